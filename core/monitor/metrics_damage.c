@@ -3,13 +3,14 @@
 #include "core/monitor/exposition.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/scrubber.h"
+#include "core/server/partition/upkeep.h"
 
 void metrics_damage(struct exposition *e)
 {
     if (!e->monitor->broker)
         return;
-    struct replica_manager *m = e->monitor->broker->replicas;
-    struct damage_stats damage = damage_stats(m);
+    struct broker *b = e->monitor->broker;
+    struct damage_stats damage = damage_stats(&b->env);
     exposition_single(e, "kraft_damaged_replicas", damage.damaged_replicas, "Replicas with known damage.");
     exposition_single(e, "kraft_unrepairable_replicas", damage.unrepairable,
                       "Damaged replicas for which the last repair found no good copy.");
@@ -19,7 +20,7 @@ void metrics_damage(struct exposition *e)
     exposition_single(e, "kraft_repair_bytes_total", (int64_t)damage.bytes_copied,
                       "Bytes fetched for repairs.");
 
-    struct scrubber_stats scrub = scrubber_stats(scrubber_of(m));
+    struct scrubber_stats scrub = scrubber_stats(b->upkeep->scrubber);
     exposition_single(e, "kraft_scrub_bytes_total", scrub.bytes, "Bytes that the scrubber has checked.");
     exposition_single(e, "kraft_scrub_passes_total", scrub.passes, "Completed passes over all replicas.");
     exposition_single(e, "kraft_scrub_errors_total", scrub.errors,

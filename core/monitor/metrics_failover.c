@@ -27,7 +27,7 @@ static void write_removals(struct exposition *e)
     exposition_family(e, "kraft_isr_removals_total",
                       "Replicas that this leader or controller has taken out of an ISR.");
     if (m->broker) {
-        struct traffic_counts total = traffic_total(replica_manager_traffic(m->broker->replicas));
+        struct traffic_counts total = traffic_total(m->broker->env.traffic);
         exposition_sample(e, LABEL(e, "reason", isr_removal_reason_name(ISR_REMOVAL_LAG)),
                           total.of[TRAFFIC_ISR_LAGGING]);
         exposition_sample(e, LABEL(e, "reason", isr_removal_reason_name(ISR_REMOVAL_SILENT)),

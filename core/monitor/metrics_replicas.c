@@ -213,7 +213,7 @@ static void write_totals(const struct scan *s, struct broker_sample sample)
 
 static void write_traffic(struct exposition *e, struct broker_sample sample, const struct slice *labels)
 {
-    struct traffic_counts total = traffic_total(replica_manager_traffic(e->monitor->broker->replicas));
+    struct traffic_counts total = traffic_total(e->monitor->broker->env.traffic);
     for (size_t f = 0; f < COUNT_OF(traffic_families); f++) {
         enum traffic_counter counter = traffic_families[f].counter;
         exposition_family(e, traffic_families[f].name, traffic_families[f].help);

@@ -123,7 +123,7 @@ static void write_uploads(struct exposition *e, struct broker *b)
 
 static void write_reads(struct exposition *e, struct broker *b)
 {
-    struct remote_cache_figures c = remote_cache_figures(b->replicas);
+    struct remote_cache_figures c = remote_cache_figures(b->env.remote);
     exposition_single(e, REMOTE "fetchbytes_total", c.served_bytes,
                       "Bytes of remote records sent to consumers.");
     exposition_single(e, REMOTE "fetchrequests_total", c.hits, "Reads that returned remote records.");

@@ -7,6 +7,7 @@
 // and marked clean.
 #include "core/base/lock_rank.h"
 #include "core/config/pools.h"
+#include "core/server/partition/upkeep.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
 
@@ -276,14 +277,14 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     for (int use = 0; use < BUDGET_USES; use++)
         b->budget[use] = &s->budget.shares[use];
     b->peer_security = &s->to_brokers;
-    b->ops = server_broker_ops();
+    b->env.ops = server_broker_ops();
     b->ops_data = s;
     b->pool_short = s->pool_short;
     b->pool_read = pool_create_sized(s->node, POOL_READ, b->threads.read_threads);
     b->pool_failover = pool_create_sized(s->node, POOL_FAILOVER, b->threads.failover_threads);
     b->pool_load = pool_create_sized(s->node, POOL_LOAD, b->threads.load_threads);
     b->pool_long = s->pool_long;
-    b->disk_stats = s->opts.disk_stats;
+    b->env.disk_stats = s->opts.disk_stats;
     store_identity_open(b, s->opts.store);
     b->settings = (struct broker_settings){.config = &c->values,
                                            .id = c->id,
@@ -412,6 +413,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
         err = broker_init(&s->broker, s->data_loops, s->data_loops_count, msg);
         s->broker_ready = err == 0;
         if (s->broker_ready) {
+            upkeep_create(&s->broker);
             for (unsigned i = 0; i < s->data_loops_count; i++)
                 server_budget_loop(s, &s->broker.loops[i].requests);
             group_service_create(&s->broker);
@@ -512,8 +514,10 @@ void server_free(struct server *s)
         atomic_store(&s->broker.epoch, -1);
     else if (s->broker_ready && atomic_load(&s->broker.epoch) < 0)
         atomic_store(&s->broker.epoch, LOG_DIR_SAME_EPOCH); // never registered
-    if (s->broker_ready)
+    if (s->broker_ready) {
+        upkeep_destroy(&s->broker);
         broker_fini(&s->broker);
+    }
     store_identity_close(&s->broker);
     if (s->controller)
         controller_node_free(s->controller);

@@ -5,6 +5,7 @@
 // The first image that reaches the data path is one that holds this process's own registration: whatever was
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
+#include "core/server/partition/upkeep.h"
 #include "core/server/server_priv.h"
 
 #include <stdlib.h>
@@ -306,7 +307,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     if (!s->published || delta->configs_count > 0 || delta->quotas_changed)
         server_quotas_update(s, image);
     if (!s->published)
-        broker_start(&s->broker);
+        upkeep_start(&s->broker);
     if (!s->published || delta->brokers_count > 0)
         server_failover_image(s, image);
     image_unref(s->published);
@@ -541,7 +542,7 @@ static void on_left(void *data)
     group_service_stop(&s->broker);
     txn_service_stop(&s->broker);
     share_state_service_stop(&s->broker);
-    broker_stop(&s->broker);
+    upkeep_stop(&s->broker);
     node_loop_post(s->broker_loop, &s->stop_broker); // second step, outside the lifecycle's call
 }
 

@@ -22,7 +22,6 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/link/partition_key.h"
-#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/stall_guard.h"
@@ -37,14 +36,6 @@
 
 typedef struct kp_report_logs_request_log log_description;
 typedef struct kp_report_logs_response_wanted wanted_log;
-
-enum loss_state {
-    LOSS_DUE,      // to be reported
-    LOSS_TAKEN,    // the controller has it
-    LOSS_REFUSED,  // the controller does not serve ReportLogs
-    LOSS_ASSIGNED, // on its way as a directory assignment
-    LOSS_ENDED,
-};
 
 struct loss {
     struct list_node link;     // in `losses`
@@ -97,7 +88,7 @@ static struct partition *find_online(const struct log_reports *r, struct uuid to
                                      struct log_dir **dir)
 {
     struct partition *p = replica_manager_find(r->broker->replicas, &topic_id, index);
-    *dir = p ? atomic_load(&p->dir) : NULL;
+    *dir = p ? partition_log_dir(p) : NULL;
     if (*dir && !log_dir_is_offline(*dir))
         return p;
     partition_unref(p);
@@ -123,28 +114,6 @@ static int published_version(struct broker *b)
     return version;
 }
 
-static enum loss_state advance_locked(const struct log_reports *r, struct loss *l, struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    if (l->state == LOSS_TAKEN)
-        partition_loss_taken_locked(p, &l->report);
-    int version = l->state == LOSS_REFUSED ? published_version(r->broker) : 0;
-    if (version > 0 && version < METADATA_VERSION_DIRECTORIES)
-        partition_loss_abandon_locked(p);
-    if (!partition_loss_is_due_locked(p)) {
-        if (dir_assignments_reporting_loss(r->dirs))
-            return LOSS_ASSIGNED;
-        partition_loss_unstore_locked(p);
-        return LOSS_ENDED;
-    }
-    if (version > 0) {
-        partition_loss_assign_locked(p);
-        return LOSS_ASSIGNED;
-    }
-    l->report = partition_loss_report_locked(p);
-    return LOSS_DUE;
-}
-
 // Like the other gather functions, returns false if the job was abandoned.
 static bool gather_loss(struct gathering *g, struct loss *l)
 {
@@ -158,9 +127,9 @@ static bool gather_loss(struct gathering *g, struct loss *l)
         partition_unref(p);
         return true;
     }
-    mutex_lock(&p->lock);
-    next.state = advance_locked(r, &next, p);
-    mutex_unlock(&p->lock);
+    int version = next.state == LOSS_REFUSED ? published_version(r->broker) : 0;
+    next.state =
+        partition_loss_advance(p, next.state, &next.report, version, dir_assignments_reporting_loss(r->dirs));
     partition_unref(p);
     if (!stall_guard_leave(&g->guard))
         return false;
@@ -195,33 +164,6 @@ static bool gather_losses(struct gathering *g)
     return true;
 }
 
-// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
-static void describe_locked(struct partition *p, log_description *out)
-{
-    MUST_HOLD(&p->lock);
-    out->end_offset = plog_end_offset(p->log);
-    out->high_watermark = p->state.high_watermark;
-    out->former_end = p->loss.former_end;
-    out->damaged_offsets = partition_damaged_offsets_locked(p);
-    for (log_offset end = out->end_offset;
-         end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
-        leader_epoch epoch = plog_epoch_of(p->log, end - 1);
-        if (epoch < 0)
-            break;
-        end = plog_start_after_epoch(p->log, epoch - 1);
-        out->epochs[out->epochs_count++] =
-            (struct kp_report_logs_request_epoch){.epoch = epoch, .start_offset = end};
-    }
-}
-
-// A log stands still only while the partition has no leader, and the controller must know of a loss first.
-static bool may_answer_locked(struct partition *p, const wanted_log *w)
-{
-    MUST_HOLD(&p->lock);
-    return p->log && p->state.epoch == w->leader_epoch && p->state.leader < 0 &&
-           !partition_loss_is_due_locked(p);
-}
-
 static bool gather_log(struct gathering *g, wanted_log w)
 {
     struct log_reports *r = g->owner;
@@ -238,13 +180,7 @@ static bool gather_log(struct gathering *g, wanted_log w)
                            .epochs = epochs};
     if (partition_needs_load(p))
         (void)partition_load(p); // the partition keeps the error
-    mutex_lock(&p->lock);
-    bool answers = may_answer_locked(p, &w);
-    if (answers && partition_needs_load(p))
-        out.error_code = KE_KAFKA_STORAGE_ERROR;
-    else if (answers)
-        describe_locked(p, &out);
-    mutex_unlock(&p->lock);
+    bool answers = partition_loss_survey(p, &out);
     partition_unref(p);
     if (!stall_guard_leave(&g->guard))
         return false;

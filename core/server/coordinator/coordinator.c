@@ -13,7 +13,8 @@ static void resign_lost(struct coordinator_loop *l)
         struct host *h = slot->value;
         if (!h->partition)
             continue;
-        const struct image_partition *p = image_partition(l->image, h->partition->topic_id, h->index);
+        const struct image_partition *p =
+            image_partition(l->image, partition_topic_id(h->partition), h->index);
         bool leads = !l->stopped && p && p->leader == l->coordinator->broker->settings.id;
         if (leads && h->shard && p->epoch == h->epoch + 1) {
             h->epoch = p->epoch; // nobody else has led in between, so the state is still right

@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/server/coordinator/host.h"
+#include "core/server/partition/partition_query.h"
 
 #define NO_ITEM (-1)
 #define VISIT_CHARGE_BYTES (64 << 10) // growth of a visit that is charged to the budget at a time
@@ -92,11 +93,8 @@ void visit_finish(struct visit *v, int16_t error)
 int16_t visit_admit(struct visit *v, struct partition *p)
 {
     int16_t error;
-    mutex_lock(&p->lock);
-    const struct producer_states *producers = partition_producers_locked(p, &error);
-    error = (int16_t)(producers ? v->op->admit(producers, v->dispatch->state) : KE_NOT_COORDINATOR);
-    mutex_unlock(&p->lock);
-    return error;
+    return partition_read_producers(p, true, v->op->admit, v->dispatch->state, &error) ? error
+                                                                                       : KE_NOT_COORDINATOR;
 }
 
 // The request's loop cannot see an answer grow on the shard's loop, so the visit charges it.

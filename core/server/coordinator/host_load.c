@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/server/coordinator/host.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_query.h"
 
 #define READ_BYTES (256U << 10)
 #define RETRY_MS 1000
@@ -82,17 +83,10 @@ static int replay_range(struct load *l, const struct plog_range *range)
 // Updates the bounds and, if `range` is given, finds the next batches.
 static int locate(struct load *l, struct plog_range *range)
 {
-    struct partition *p = l->partition;
-    mutex_lock(&p->lock);
-    int err = partition_check_locked(p, l->epoch, true) == KE_NONE ? 0 : ERR_NOTLEADER;
-    l->end = p->state.log_end;
-    if (l->next < p->state.log_start)
-        l->next = p->state.log_start;
-    struct plog_read_args args = {
-        .offset = l->next, .bound = l->end, .max_bytes = READ_BYTES, .min_one = true};
-    if (err == 0 && range)
-        err = plog_read(p->log, &args, range, &l->why);
-    mutex_unlock(&p->lock);
+    struct plog_read_args args = {.offset = l->next, .max_bytes = READ_BYTES, .min_one = true};
+    int err = partition_read_as_leader(l->partition, l->epoch, &args, range, &l->why);
+    l->next = args.offset;
+    l->end = args.bound;
     return err;
 }
 

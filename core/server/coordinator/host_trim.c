@@ -5,6 +5,7 @@
 // them too, and with them state that is much older than the failure. A failed attempt is left to the next
 // one.
 #include "core/server/coordinator/host.h"
+#include "core/server/partition/data_plane.h"
 
 static void end_wait(struct host *h)
 {
@@ -34,7 +35,7 @@ void host_trim(struct host *h)
         return;
     h->trim.offset = h->loaded_end + (log_offset)(s->obsolete.position - SHARD_POSITION_LOADED);
     s->obsolete.position = 0;
-    h->trim.waiter.home = h->loop->data->data;
+    h->trim.waiter.home = &h->loop->data->data->woken;
     h->trim.waiter.wake = wake_cb;
     h->trim.wait = (struct commit_wait){.ack = {.waiter = &h->trim.waiter,
                                                 .partition = h->partition,

@@ -6,6 +6,7 @@
 #include "core/server/coordinator/host.h"
 
 #include "core/server/partition/data_plane.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 
 #define RETRY_MS 100
@@ -35,10 +36,8 @@ static void stall(struct host *h, int16_t cause)
 
 static bool is_under_min_isr(struct partition *p)
 {
-    mutex_lock(&p->lock);
-    bool under = p->state.role == REPLICA_LEADER && partition_state_under_min_isr(&p->state);
-    mutex_unlock(&p->lock);
-    return under;
+    struct partition_snapshot s = partition_snapshot(p);
+    return s.role == REPLICA_LEADER && s.under_min_isr;
 }
 
 bool host_can_write(struct host *h)
@@ -222,6 +221,6 @@ void host_init_writer(struct host *h)
 {
     h->flush.run = flush_cb;
     list_init(&h->files.visits);
-    h->waiter.home = h->loop->data->data;
+    h->waiter.home = &h->loop->data->data->woken;
     h->waiter.wake = wake_cb;
 }

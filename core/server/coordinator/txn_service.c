@@ -158,7 +158,7 @@ static void perform(struct broker_loop *loop, struct shard_action *action, leade
     if (a->kind == TXN_WRITE_MARKERS)
         write_markers(loop, a);
     else
-        loop->broker->ops->next_producer_id(loop->broker, loop->requests.loop, a, id_allocated);
+        loop->broker->env.ops->next_producer_id(loop->broker, loop->requests.loop, a, id_allocated);
 }
 
 // ---- life cycle

@@ -10,6 +10,7 @@
 #include "core/server/coordinator/txn_service.h"
 #include "core/server/partition/data_plane.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 
 #define BROKER_VERSION_MIN 4 // of AddPartitionsToTxn
@@ -46,15 +47,8 @@ static int16_t take_guard(const struct txn_verification *v, struct partition *p,
                           const struct producer_batch *batch, producer_guard *guard)
 {
     time_ms now = data_plane_wall(v->rq->loop->data->data);
-    int16_t error;
     *guard = PRODUCER_GUARD_NONE;
-    mutex_lock(&p->lock);
-    struct producer_states *producers = partition_producers_locked(p, &error);
-    if (producers)
-        error = (int16_t)error_map_producer(
-            producer_states_guard(producers, batch, v->producer.bumps_epoch, now, guard));
-    mutex_unlock(&p->lock);
-    return error;
+    return partition_guard_producer(p, batch, v->producer.bumps_epoch, now, guard);
 }
 
 static int16_t answer_for(const struct txn_partition *asked)
@@ -80,16 +74,16 @@ int16_t txn_verify_partition(struct txn_verification *v, struct partition *p,
     }
     if (v->producer.transactional_id.len == 0)
         return KE_INVALID_REQUEST;
-    struct slice topic = topic_name(image_topic(request_image(v->rq), p->topic_id));
+    struct slice topic = topic_name(image_topic(request_image(v->rq), partition_topic_id(p)));
     if (v->asked) {
-        const struct txn_partition *asked = txn_partitions_find(v->partitions, topic, p->index);
+        const struct txn_partition *asked = txn_partitions_find(v->partitions, topic, partition_index(p));
         *guard = asked ? asked->guard : PRODUCER_GUARD_NONE;
         return answer_for(asked);
     }
     v->producer.id = batch->producer_id;
     v->producer.epoch = batch->producer_epoch;
     v->partitions.items[v->partitions.count++] = (struct txn_partition){
-        .topic = arena_dup_slice(&v->rq->arena, topic), .index = p->index, .guard = *guard};
+        .topic = arena_dup_slice(&v->rq->arena, topic), .index = partition_index(p), .guard = *guard};
     return KE_NONE;
 }
 

@@ -62,6 +62,21 @@ static void flush_appends(struct broker_loop *l)
     data_plane_flush(l->data);
 }
 
+static void fill_env(struct broker *b)
+{
+    struct broker_env *env = &b->env;
+    env->broker = b;
+    env->node = b->node;
+    env->vfs = b->vfs;
+    env->log = b->log;
+    env->store = b->store;
+    env->settings = &b->settings;
+    env->config = b->config;
+    env->producers_budget = b->budget[BUDGET_PRODUCERS];
+    env->loops_count = b->loops_count;
+    env->recovery_threads = b->threads.recovery_threads;
+}
+
 int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops_count, struct errmsg *msg)
 {
     MUST(loops_count > 0);
@@ -87,37 +102,14 @@ int broker_init(struct broker *b, struct node_loop *const *loops, unsigned loops
     }
     b->sessions = fetch_sessions_create(b->settings.fetch_sessions_max);
     fetch_sessions_set_budget(b->sessions, b->budget[BUDGET_SESSIONS]);
-    return replica_manager_open(b, &b->replicas, msg);
-}
-
-static void start_upkeep(struct node_task *t)
-{
-    struct broker *b = (struct broker *)(void *)((char *)t - offsetof(struct broker, upkeep_task));
-    replica_manager_start_upkeep(b->replicas);
-}
-
-static void stop_upkeep(struct node_task *t)
-{
-    struct broker *b = (struct broker *)(void *)((char *)t - offsetof(struct broker, stop_task));
-    replica_manager_stop_upkeep(b->replicas);
-}
-
-void broker_start(struct broker *b)
-{
-    b->upkeep_task.run = start_upkeep;
-    node_loop_post(b->loops[0].requests.loop, &b->upkeep_task);
-}
-
-void broker_stop(struct broker *b)
-{
-    b->stop_task.run = stop_upkeep;
-    node_loop_post(b->loops[0].requests.loop, &b->stop_task);
+    fill_env(b);
+    return replica_manager_open(&b->env, &b->replicas, msg);
 }
 
 void broker_fini(struct broker *b)
 {
     MUST(b->magic == BROKER_MAGIC);
-    b->ops = NULL; // the loops have ended, so a directory that fails now cannot be reported
+    b->env.ops = NULL; // the loops have ended, so a directory that fails now cannot be reported
     struct errmsg why = {""};
     if (b->replicas != NULL && replica_manager_close(b->replicas, atomic_load(&b->epoch), &why) != 0) {
         log_error(b->log, "log", "the logs could not be closed cleanly", "reason=%s", why.text);

@@ -10,9 +10,11 @@
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/partition/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/upkeep.h"
 #include "storage/compaction/compaction.h"
 #include "storage/log/log_prepare.h"
 
@@ -65,7 +67,7 @@ static int64_t setting(const struct config_chain *chain, const char *name, int64
 
 static void read_settings(struct cleaner *c)
 {
-    struct broker *b = c->manager->broker;
+    struct broker *b = c->manager->env->broker;
     const struct image *image = broker_image(b);
     struct config_chain chain =
         image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
@@ -155,13 +157,13 @@ static struct task_next pass_step(struct task *t)
     struct replica_manager *m = w->cleaner->manager;
     struct compaction_step step = {0};
     struct errmsg why = {""};
-    bool begun = w->pass != NULL || begin_pass(w, m->broker->node);
+    bool begun = w->pass != NULL || begin_pass(w, m->env->node);
     w->result = begun ? compaction_step(w->pass, w->step_bytes, &step, &why) : ERR_CANCELED;
     if (step.replaced.count > 0) {
         replica_doom_segments(m, &step.replaced);
     }
     if (begun && w->result != ERR_AGAIN) {
-        end_pass(w, m->broker, why.text);
+        end_pass(w, m->env->broker, why.text);
     }
     return (struct task_next){.outcome = w->result == ERR_AGAIN ? TASK_AGAIN : TASK_DONE,
                               .cost = step.io_bytes};
@@ -234,7 +236,7 @@ static int by_dirty_ratio(const void *a, const void *b)
 static struct task_next rate_step(struct task *t)
 {
     struct cleaner *c = LIST_ENTRY(t, struct cleaner, rate);
-    time_ms now = node_wall(c->manager->broker->node);
+    time_ms now = node_wall(c->manager->env->node);
     size_t due = 0;
     for (size_t i = 0; i < c->count; i++) {
         if (rate_candidate(&c->candidates[i], now)) {
@@ -305,15 +307,15 @@ struct cleaner *cleaner_start(struct replica_manager *m)
 {
     struct cleaner *c = mem_zalloc(sizeof *c);
     c->manager = m;
-    struct node_pool *pool = pool_create(m->broker->node, POOL_CLEANER);
-    task_class_init(&c->collecting, &m->scheduler,
+    struct node_pool *pool = pool_create(m->env->node, POOL_CLEANER);
+    task_class_init(&c->collecting, m->env->scheduler,
                     (struct task_class){.prepare = collect_prepare,
                                         .step = collect_step,
                                         .finish = collect_finish,
-                                        .pool = m->broker->pool_short});
-    task_class_init(&c->rating, &m->scheduler,
+                                        .pool = m->env->broker->pool_short});
+    task_class_init(&c->rating, m->env->scheduler,
                     (struct task_class){.step = rate_step, .finish = rate_finish, .pool = pool});
-    task_class_init(&c->passes, &m->scheduler,
+    task_class_init(&c->passes, m->env->scheduler,
                     (struct task_class){.prepare = pass_prepare,
                                         .step = pass_step,
                                         .finish = pass_finish,

@@ -4,27 +4,26 @@
 
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_query.h"
 
 #define HOLD_TERMS_MIN 20 // Kafka ignores the timeout of acks=1, so a short one must not end a hold
 
 static struct node_loop *loop_of(const struct commit *c)
 {
-    return c->waiter.home->loop->requests.loop;
+    return c->waiter.home->loop;
 }
 
 // A producer that has to retry gets the new leader as a hint.
 static void note_new_leader(struct commit_part *part)
 {
-    struct partition *p = part->partition;
-    mutex_lock(&p->lock);
-    part->entry.leader = p->state.leader;
-    part->entry.epoch = p->state.epoch;
-    mutex_unlock(&p->lock);
+    struct partition_snapshot s = partition_snapshot(part->partition);
+    part->entry.leader = s.leader;
+    part->entry.epoch = s.epoch;
 }
 
 static uint32_t lease_term_ms(const struct commit *c)
 {
-    return ack_lease_term_ms(c->waiter.home->loop->broker->settings.ack_lease);
+    return ack_lease_term_ms(data_plane_of(&c->waiter)->loop->broker->settings.ack_lease);
 }
 
 static void lease_cb(struct node_timer *t)
@@ -33,7 +32,7 @@ static void lease_cb(struct node_timer *t)
     struct wake_list wl = {.count = 0};
     for (struct commit_part *part = c->first; part != NULL; part = part->next) {
         if (part->wait.active && part->wait.hold) {
-            partition_review_held(part->partition, data_plane_wall(c->waiter.home), &wl);
+            partition_review_held(part->partition, data_plane_wall(data_plane_of(&c->waiter)), &wl);
         }
     }
     wake_list_send(&wl);
@@ -162,7 +161,7 @@ void commit_init(struct commit *c, struct data_plane *plane, int16_t acks, int32
 {
     *c = (struct commit){.done = done,
                          .op = {.appended = written_cb, .deferred = deferred_cb},
-                         .waiter = {.home = plane, .wake = wake_cb},
+                         .waiter = {.home = &plane->woken, .wake = wake_cb},
                          .timer.fire = timeout_cb,
                          .timeout_ms = timeout_ms,
                          .acks = acks};
@@ -178,12 +177,12 @@ void commit_add(struct commit *c, struct commit_part *part, struct partition *p)
     part->next = NULL;
     *(c->last != NULL ? &c->last->next : &c->first) = part;
     c->last = part;
-    data_plane_append(c->waiter.home, p, &part->entry);
+    data_plane_append(data_plane_of(&c->waiter), p, &part->entry);
 }
 
 void commit_submit(struct commit *c)
 {
-    data_plane_add_op(c->waiter.home, &c->op);
+    data_plane_add_op(data_plane_of(&c->waiter), &c->op);
 }
 
 void commit_cancel(struct commit *c)

@@ -2,15 +2,14 @@
 // The two steps of the wait for a commit.
 #include "core/server/partition/commit_wait.h"
 
+#include "core/server/partition/partition_query.h"
+
 // The high watermark only advances with enough replicas, so what is below it stays committed when the ISR
 // shrinks.
 static bool is_below_high_watermark(const struct partition_ack *ack)
 {
-    struct partition *p = ack->partition;
-    mutex_lock(&p->lock);
-    bool below = p->state.epoch == ack->epoch && ack->last_offset < p->state.high_watermark;
-    mutex_unlock(&p->lock);
-    return below;
+    struct partition_snapshot s = partition_snapshot(ack->partition);
+    return s.epoch == ack->epoch && ack->last_offset < s.high_watermark;
 }
 
 static inline void end_step(struct commit_wait *w)

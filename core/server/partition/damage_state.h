@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_DAMAGE_STATE_H
 #define KRAFT_SERVER_DAMAGE_STATE_H
 
+#include "core/base/logline.h"
 #include "core/base/types.h"
 
 #define DAMAGE_READERS 4 // the consumers share one entry, the followers the others
@@ -25,6 +26,14 @@ struct damage_state {
     bool suspected;        // a check is queued or running
     bool in_repair;        // the repairer has the partition
     bool no_good_copy;     // its last attempt found none
+};
+
+// The same for a whole broker; any thread. See damage_stats for the figures.
+struct damage_counts {
+    struct damage_listener *listener; // NULL none
+    struct log_limit log_limit;       // see damage_may_log
+    _Atomic uint64_t found, repairs, bytes_copied;
+    _Atomic int64_t damaged_replicas, unrepairable;
 };
 
 #endif

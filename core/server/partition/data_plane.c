@@ -15,74 +15,6 @@ struct append_run {
     uint32_t next;                     // next run + 1 of the bucket; 0 none
 };
 
-// ---- waking ---------------------------------------------------------------------------------------------
-
-static void tell(struct data_plane *d)
-{
-    // On its own loop the end of the turn takes care of it.
-    if (node_loop_is_current(d->loop->requests.loop)) {
-        d->woken_here = true;
-    } else if (!atomic_exchange(&d->woken_posted, true)) {
-        node_loop_post(d->loop->requests.loop, &d->woken_task);
-    }
-}
-
-void waiter_push(struct waiter *w, struct wake_list *wl)
-{
-    if (atomic_exchange_explicit(&w->pushed, true, memory_order_acq_rel)) {
-        return;
-    }
-    struct data_plane *d = w->home;
-    struct waiter *head = atomic_load_explicit(&d->woken, memory_order_relaxed);
-    do {
-        w->next = head;
-    } while (!atomic_compare_exchange_weak_explicit(&d->woken, &head, w, memory_order_acq_rel,
-                                                    memory_order_relaxed));
-    for (unsigned i = 0; i < wl->count; i++) {
-        if (wl->planes[i] == d) {
-            return;
-        }
-    }
-    if (wl->count == WAKE_PLANES_MAX) {
-        tell(d); // more loops than the list holds: it waits for the lock there, if it comes so soon
-        return;
-    }
-    wl->planes[wl->count++] = d;
-}
-
-void wake_list_send(struct wake_list *wl)
-{
-    for (unsigned i = 0; i < wl->count; i++) {
-        tell(wl->planes[i]);
-    }
-    wl->count = 0;
-}
-
-static void run_woken(struct data_plane *d)
-{
-    struct waiter *w = atomic_exchange_explicit(&d->woken, NULL, memory_order_acq_rel);
-    struct waiter *in_order = NULL; // the stack has the youngest first
-    while (w != NULL) {
-        struct waiter *next = w->next;
-        w->next = in_order;
-        in_order = w;
-        w = next;
-    }
-    while (in_order != NULL) {
-        w = in_order;
-        in_order = w->next;
-        w->next = NULL;
-        atomic_store_explicit(&w->pushed, false, memory_order_release);
-        w->wake(w); // may free itself; the others stay in our list
-    }
-}
-
-static void woken_task(struct node_task *t)
-{
-    struct data_plane *d = (struct data_plane *)(void *)((char *)t - offsetof(struct data_plane, woken_task));
-    atomic_store(&d->woken_posted, false); // the end of this turn runs them
-}
-
 // ---- appends --------------------------------------------------------------------------------------------
 
 void data_plane_append(struct data_plane *d, struct partition *p, struct append_entry *e)
@@ -126,12 +58,10 @@ void data_plane_tell_full(struct data_plane *d, struct partition *p)
     if (!log_limit_allow(&d->full_limit, node_clock(b->node), FULL_PERIOD_US, 1, NULL)) {
         return;
     }
-    mutex_lock(&p->lock);
-    const char *path = p->log != NULL ? log_dir_path(plog_dir(p->log)) : "";
-    mutex_unlock(&p->lock);
+    const struct log_dir *dir = partition_log_dir(p);
     log_error(b->log, "log",
               "the disk is full: produce is refused until space is freed; reads and deletes still work",
-              "dir=%s", path);
+              "dir=%s", dir != NULL ? log_dir_path(dir) : "");
 }
 
 void data_plane_flush(struct data_plane *d)
@@ -166,12 +96,12 @@ static void turn_end(struct node_hook *h)
     struct data_plane *d = (struct data_plane *)(void *)((char *)h - offsetof(struct data_plane, turn_end));
     // Those who are woken may append or wake others in turn.
     do {
-        d->woken_here = false;
+        d->woken.woken_here = false;
         data_plane_flush(d);
-        if (atomic_load_explicit(&d->woken, memory_order_relaxed) != NULL) {
-            run_woken(d);
+        if (atomic_load_explicit(&d->woken.stack, memory_order_relaxed) != NULL) {
+            wake_queue_run(&d->woken);
         }
-    } while (d->ops_first != NULL || d->woken_here);
+    } while (d->ops_first != NULL || d->woken.woken_here);
     d->wall = 0;
 }
 
@@ -188,11 +118,10 @@ struct data_plane *data_plane_create(struct broker_loop *loop)
     struct data_plane *d = mem_zalloc(sizeof *d);
     d->loop = loop;
     d->turn_end.run = turn_end;
-    d->woken_task.run = woken_task;
     d->codecs = codec_cache_create();
     hmap_init(&d->deferred, HMAP_U64);
     list_init(&d->unstarted);
-    atomic_init(&d->woken, NULL);
+    wake_queue_init(&d->woken, loop->requests.loop);
     node_loop_add_turn_end(loop->requests.loop, &d->turn_end);
     return d;
 }

@@ -44,14 +44,17 @@ struct data_plane {
     struct append_op *ops_first, *ops_last; // operations of this turn
     struct hmap deferred;                   // partition's address -> struct deferred_appends
     struct list unstarted;                  // those of them that this turn has begun
-    struct waiter *_Atomic woken;           // stack of woken waiters, pushed by any thread
-    struct node_task woken_task;            // tells this loop
-    atomic_bool woken_posted;               // it is under way
-    bool woken_here;                        // this loop woke one of its own waiters
+    struct wake_queue woken;                // requests that were parked
     struct log_limit full_limit;            // of the line that tells of a full disk
     struct codec_cache *codecs;             // for validation
     struct validate_result validated;       // scratch: large
 };
+
+// The plane of a waiter whose home is a plane's `woken`.
+static inline struct data_plane *data_plane_of(const struct waiter *w)
+{
+    return LIST_ENTRY(w->home, struct data_plane, woken);
+}
 
 struct data_plane *
 data_plane_create(struct broker_loop *loop); // registers the turn-end hook: before request_loop_init

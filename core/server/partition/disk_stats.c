@@ -4,7 +4,6 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
-#include "core/server/partition/replica_manager.h"
 
 struct folder {
     struct vfs *fs;
@@ -32,43 +31,43 @@ static int add_segment(void *data, const char *name, bool is_dir)
     return 0;
 }
 
-struct log_extent disk_stats_plan_recovery(struct broker *b, unsigned dir, const char *log_name)
+struct log_extent disk_stats_plan_recovery(struct broker_env *env, unsigned dir, const char *log_name)
 {
     struct log_extent sum = {0};
-    if (!b->disk_stats)
+    if (!env->disk_stats)
         return sum;
-    char *path = path_join(b->settings.log_dirs[dir], log_name);
+    char *path = path_join(env->settings->log_dirs[dir], log_name);
     sum.logs = 1;
-    (void)b->vfs->ops->list(b->vfs, path, add_segment, &(struct folder){b->vfs, path, &sum});
+    (void)env->vfs->ops->list(env->vfs, path, add_segment, &(struct folder){env->vfs, path, &sum});
     mem_free(path);
-    b->disk_stats[dir].logs_left += sum.logs;
-    b->disk_stats[dir].segments_left += sum.segments;
-    b->disk_stats[dir].bytes_left += sum.bytes;
+    env->disk_stats[dir].logs_left += sum.logs;
+    env->disk_stats[dir].segments_left += sum.segments;
+    env->disk_stats[dir].bytes_left += sum.bytes;
     return sum;
 }
 
-void disk_stats_recovered(struct broker *b, unsigned dir, struct log_extent log)
+void disk_stats_recovered(struct broker_env *env, unsigned dir, struct log_extent log)
 {
-    if (!b->disk_stats)
+    if (!env->disk_stats)
         return;
-    b->disk_stats[dir].logs_left -= log.logs;
-    b->disk_stats[dir].segments_left -= log.segments;
-    b->disk_stats[dir].bytes_left -= log.bytes;
-    b->disk_stats[dir].bytes_recovered += log.bytes;
+    env->disk_stats[dir].logs_left -= log.logs;
+    env->disk_stats[dir].segments_left -= log.segments;
+    env->disk_stats[dir].bytes_left -= log.bytes;
+    env->disk_stats[dir].bytes_recovered += log.bytes;
 }
 
-mono_us disk_stats_sync_begin(struct broker *b)
+mono_us disk_stats_sync_begin(struct broker_env *env)
 {
-    return b->disk_stats ? node_clock(b->node) : 0;
+    return env->disk_stats ? node_clock(env->node) : 0;
 }
 
-void disk_stats_sync_end(struct broker *b, const struct log_dir *dir, mono_us began)
+void disk_stats_sync_end(struct broker_env *env, const struct log_dir *dir, mono_us began)
 {
-    for (unsigned i = 0; b->disk_stats && i < b->settings.log_dirs_count; i++) {
-        if (replica_manager_dir(b->replicas, i) != dir)
+    for (unsigned i = 0; env->disk_stats && i < env->settings->log_dirs_count; i++) {
+        if (env->dirs[i].dir != dir)
             continue;
-        mutex_lock(&b->disk_stats[i].lock);
-        metric_record_owned(&b->disk_stats[i].syncs, node_clock(b->node) - began, 1);
-        mutex_unlock(&b->disk_stats[i].lock);
+        mutex_lock(&env->disk_stats[i].lock);
+        metric_record_owned(&env->disk_stats[i].syncs, node_clock(env->node) - began, 1);
+        mutex_unlock(&env->disk_stats[i].lock);
     }
 }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Recovery progress and sync times of the log directories. Without broker->disk_stats, nothing is recorded.
+// Recovery progress and sync times of the log directories. Without env->disk_stats, nothing is recorded.
 #ifndef KRAFT_SERVER_DISK_STATS_H
 #define KRAFT_SERVER_DISK_STATS_H
 
 #include "core/base/metrics.h"
-#include "core/server/partition/broker.h"
+#include "core/server/partition/broker_env.h"
 #include "storage/log/log_dir.h"
 
 // One for each entry of log.dirs. Any thread may read it.
@@ -20,10 +20,10 @@ struct log_extent {
 };
 
 // Measures a log on disk and counts it as not recovered yet. Any thread.
-struct log_extent disk_stats_plan_recovery(struct broker *b, unsigned dir, const char *log_name);
-void disk_stats_recovered(struct broker *b, unsigned dir, struct log_extent log);
+struct log_extent disk_stats_plan_recovery(struct broker_env *env, unsigned dir, const char *log_name);
+void disk_stats_recovered(struct broker_env *env, unsigned dir, struct log_extent log);
 
-mono_us disk_stats_sync_begin(struct broker *b);
-void disk_stats_sync_end(struct broker *b, const struct log_dir *dir, mono_us began);
+mono_us disk_stats_sync_begin(struct broker_env *env);
+void disk_stats_sync_end(struct broker_env *env, const struct log_dir *dir, mono_us began);
 
 #endif

@@ -21,7 +21,7 @@
 
 static bool is_usable(const struct partition *p)
 {
-    return p->tier != NULL && p->log != NULL && !p->deleted && p->manager->broker->store != NULL;
+    return p->tier != NULL && p->log != NULL && !p->deleted && p->env->store != NULL;
 }
 
 // The end of the last range below `bound` that no other replica can repair; 0 none.
@@ -65,7 +65,7 @@ static bool may_drop_below(const struct partition *p, log_offset offset)
 static struct plog_local_expiry expire_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    time_ms now = node_wall(p->manager->broker->node);
+    time_ms now = node_wall(p->env->node);
     struct plog_local_expiry expiry = {0};
     bool uploads = p->rules->tier.enabled && !p->rules->tier.frozen;
     if (!is_usable(p) || (!uploads && !partition_starts_remotely_locked(p)) ||
@@ -172,9 +172,9 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
 {
     struct release r = {.p = p, .why = why};
     find_expired(&r);
-    int err = r.below > r.from ? remote_segments_each(p->manager->broker->store, &r.head, p->index, r.from,
-                                                      check_cb, &r, NULL, why)
-                               : 0;
+    int err = r.below > r.from
+                  ? remote_segments_each(p->env->store, &r.head, p->index, r.from, check_cb, &r, NULL, why)
+                  : 0;
     err = err == ERR_EXISTS ? 0 : err;
     lock_both(p);
     *dropped = r.safe > r.from && drop_locked(&r);

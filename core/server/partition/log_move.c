@@ -26,7 +26,7 @@ static int read_piece_locked(struct log_move *move, size_t max_bytes, struct pie
     struct partition *p = move->partition;
     struct partition_log *source = p->log;
     if (plog_has_prefix(source) && plog_end_offset(move->future) < plog_start_offset(source)) {
-        int err = plog_restart_like(move->future, source, node_wall(p->manager->broker->node), &p->lock, why);
+        int err = plog_restart_like(move->future, source, node_wall(p->env->node), &p->lock, why);
         if (err != 0)
             return err;
     }
@@ -41,10 +41,9 @@ static int read_piece_locked(struct log_move *move, size_t max_bytes, struct pie
 
 static int write_piece(struct log_move *move, struct piece *piece, struct errmsg *why)
 {
-    struct replica_manager *m = move->partition->manager;
-    int err =
-        plog_future_extend(move->future, &piece->range, piece->log_start, node_wall(m->broker->node), why);
-    throttle_charge(&m->throttles[THROTTLE_LOG_DIRS], (int64_t)piece->range.len);
+    struct replica_manager *m = move->manager;
+    int err = plog_future_extend(move->future, &piece->range, piece->log_start, node_wall(m->env->node), why);
+    throttle_charge(&m->env->throttles[THROTTLE_LOG_DIRS], (int64_t)piece->range.len);
     move->unwritten += piece->range.len;
     move->caught_up = piece->range.len == 0 || plog_end_offset(move->future) == piece->log_end;
     plog_range_release(&piece->range);
@@ -57,8 +56,8 @@ static bool is_steady_locked(const struct log_move *move)
 {
     MUST_HOLD(&move->partition->lock);
     const struct partition *p = move->partition;
-    return p->log != NULL && move->truncated_to == INT64_MAX && move->target == plog_dir(move->future) &&
-           !plog_is_being_compacted(p->log);
+    return p->log != NULL && move->progress.truncated_to == INT64_MAX &&
+           move->progress.target == plog_dir(move->future) && !plog_is_being_compacted(p->log);
 }
 
 // Checks the next piece, including the header fields that no checksum covers. ERR_AGAIN: the move waits for a
@@ -123,7 +122,7 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
 {
     MUST_HOLD(&move->partition->lock);
     struct partition *p = move->partition;
-    struct replica_manager *m = p->manager;
+    struct replica_manager *m = move->manager;
     struct partition_log *old = p->log, *fresh = move->future;
     struct log_dir *from = plog_dir(old), *to = plog_dir(fresh);
     bool start_moved = plog_start_offset(old) > plog_start_offset(fresh);
@@ -151,11 +150,11 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     count_partition(m, from, -1);
     count_partition(m, to, 1);
     struct uuid dir_id = log_dir_id(to);
-    if (m->broker->ops->assign_replica_dir)
-        m->broker->ops->assign_replica_dir(m->broker, &p->topic_id, p->index, &dir_id);
+    if (m->env->ops->assign_replica_dir)
+        m->env->ops->assign_replica_dir(m->env->broker, &p->topic_id, p->index, &dir_id);
     replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix,
                            p->rules->log->file_delete_delay_ms);
-    log_info(m->broker->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
+    log_info(m->env->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
              plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(to));
     return 0;
 }
@@ -232,11 +231,11 @@ static int prepare(struct log_move *move, struct errmsg *why)
     int16_t error = partition_load(p);
     mutex_lock(&p->lock);
     bool failed = error != KE_NONE && !p->deleted;
-    bool wanted = p->log != NULL && plog_dir(p->log) != move->target;
-    if (wanted && !failed && (!move->future || plog_dir(move->future) != move->target))
-        fresh = plog_future_new(p->log, move->target);
-    log_offset truncated_to = move->truncated_to;
-    move->truncated_to = INT64_MAX;
+    bool wanted = p->log != NULL && plog_dir(p->log) != move->progress.target;
+    if (wanted && !failed && (!move->future || plog_dir(move->future) != move->progress.target))
+        fresh = plog_future_new(p->log, move->progress.target);
+    log_offset truncated_to = move->progress.truncated_to;
+    move->progress.truncated_to = INT64_MAX;
     mutex_unlock(&p->lock);
     if (failed)
         return err_set(why, ERR_OFFLINE, "the replica is offline");
@@ -244,17 +243,16 @@ static int prepare(struct log_move *move, struct errmsg *why)
         return plog_truncate_to(move->future, truncated_to, why);
     discard_future(move);
     move->future = fresh;
-    return fresh ? plog_future_begin(fresh, node_wall(p->manager->broker->node), why) : 0;
+    return fresh ? plog_future_begin(fresh, node_wall(p->env->node), why) : 0;
 }
 
 // If the source was lost, the copy may be all that is left of it and stays on disk.
 static void fail(struct log_move *move, bool source_lost, const char *reason)
 {
     const struct partition *p = move->partition;
-    log_error(p->manager->broker->log, "log",
-              "cannot move a replica to another log directory; the move is canceled",
+    log_error(p->env->log, "log", "cannot move a replica to another log directory; the move is canceled",
               "log=%s-%d to=%s reason=%s", move->future ? plog_topic(move->future) : "", p->index,
-              log_dir_path(move->target), reason);
+              log_dir_path(move->progress.target), reason);
     if (!source_lost)
         discard_future(move);
 }
@@ -270,10 +268,10 @@ enum log_move_status log_move_step(struct log_move *move, size_t max_bytes)
         err = move->caught_up ? try_switch(move, &why) : copy_some(move, max_bytes, &why);
     bool failed = err != 0 && err != ERR_AGAIN;
     mutex_lock(&p->lock);
-    move->copied_end = move->future ? plog_end_offset(move->future) : 0;
-    move->copied_bytes = move->future ? plog_size(move->future) : 0;
+    move->progress.copied_end = move->future ? plog_end_offset(move->future) : 0;
+    move->progress.copied_bytes = move->future ? plog_size(move->future) : 0;
     bool source_lost = partition_check_locked(p, -1, false) == KE_KAFKA_STORAGE_ERROR;
-    bool ended = failed || (!move->future && (p->log == NULL || plog_dir(p->log) == move->target));
+    bool ended = failed || (!move->future && (p->log == NULL || plog_dir(p->log) == move->progress.target));
     if (ended)
         p->move = NULL;
     mutex_unlock(&p->lock);

@@ -7,21 +7,18 @@
 #ifndef KRAFT_SERVER_LOG_MOVE_H
 #define KRAFT_SERVER_LOG_MOVE_H
 
-#include "core/server/partition/partition.h"
+#include "core/server/partition/partition_priv.h"
 
 struct log_move {
-    // Guarded by the partition's lock.
-    struct log_dir *target;  // where it goes; the log's own directory cancels the move
-    log_offset truncated_to; // lowest end of the source since the last step; INT64_MAX if it was not cut
-    log_offset copied_end;   // end offset of the future log
-    uint64_t copied_bytes;   // size of the future log
+    struct move_progress progress; // what the partition points to
 
     // Used by the thread that runs the steps.
-    struct partition *partition;  // one reference
-    struct list_node link;        // in the mover's queue
-    struct partition_log *future; // NULL before the first step
-    uint64_t unwritten;           // bytes at its end that were not handed to the disk
-    bool caught_up;               // the last step reached the end of the source
+    struct replica_manager *manager; // whose
+    struct partition *partition;     // one reference
+    struct list_node link;           // in the mover's queue
+    struct partition_log *future;    // NULL before the first step
+    uint64_t unwritten;              // bytes at its end that were not handed to the disk
+    bool caught_up;                  // the last step reached the end of the source
 };
 
 enum log_move_status {

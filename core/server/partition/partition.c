@@ -7,16 +7,14 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/partition_wake.h"
-#include "core/server/partition/replica_internal.h"
-#include "core/server/partition/replica_manager.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
 
-struct partition *partition_new(struct replica_manager *m, struct uuid topic_id, partition_id index,
+struct partition *partition_new(struct broker_env *env, struct uuid topic_id, partition_id index,
                                 broker_id self, struct partition_log *log, struct topic_rules *rules)
 {
     struct partition *p = mem_zalloc(sizeof *p);
@@ -24,13 +22,13 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     atomic_init(&p->refs, 1);
     mutex_init(&p->lock, LOCK_PARTITION);
     mutex_init(&p->io_lock, LOCK_PARTITION_IO);
-    p->manager = m;
-    p->traffic = m != NULL ? traffic_acquire(replica_manager_traffic(m), topic_id) : NULL;
+    p->env = env;
+    p->hot.traffic = env != NULL ? traffic_acquire(env->traffic, topic_id) : NULL;
     p->topic_id = topic_id;
     p->index = index;
     p->log = log;
     atomic_init(&p->dir, log != NULL ? plog_dir(log) : NULL);
-    atomic_init(&p->unloaded, log != NULL && !plog_is_loaded(log) && plog_end_offset(log) > 0);
+    atomic_init(&p->hot.unloaded, log != NULL && !plog_is_loaded(log) && plog_end_offset(log) > 0);
     p->rules = topic_rules_ref(rules);
     list_init(&p->watches);
     list_init(&p->acks);
@@ -39,8 +37,8 @@ struct partition *partition_new(struct replica_manager *m, struct uuid topic_id,
     partition_state_init(&p->state, self, log != NULL ? plog_start_offset(log) : 0,
                          log != NULL ? plog_end_offset(log) : 0, log != NULL ? plog_high_watermark(log) : 0);
     p->state.min_isr = rules->min_isr;
-    if (m != NULL) {
-        p->state.lag_ms_max = m->broker->settings.replica_lag_time_ms_max;
+    if (env != NULL) {
+        p->state.lag_ms_max = env->settings->replica_lag_time_ms_max;
     }
     return p;
 }
@@ -49,6 +47,21 @@ struct partition *partition_ref(struct partition *p)
 {
     (void)atomic_fetch_add_explicit(&p->refs, 1, memory_order_relaxed);
     return p;
+}
+
+struct uuid partition_topic_id(const struct partition *p)
+{
+    return p->topic_id;
+}
+
+partition_id partition_index(const struct partition *p)
+{
+    return p->index;
+}
+
+struct log_dir *partition_log_dir(const struct partition *p)
+{
+    return atomic_load(&p->dir);
 }
 
 void partition_unref(struct partition *p)
@@ -64,7 +77,7 @@ void partition_unref(struct partition *p)
         plog_drop(p->log);
     }
     topic_rules_unref(p->rules);
-    traffic_release(p->traffic);
+    traffic_release(p->hot.traffic);
     partition_state_fini(&p->state);
     mem_free(p->tier);
     mutex_fini(&p->lock);
@@ -236,9 +249,9 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     if (err != 0) {
         return err;
     }
-    if (p->manager != NULL) {
+    if (p->env != NULL) {
         log_error(
-            p->manager->broker->log, "log", "truncated a corrupt log after a clean shutdown",
+            p->env->log, "log", "truncated a corrupt log after a clean shutdown",
             "log=%s-%d segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",
             plog_topic(p->log), p->index, (long long)r.cut_segment, (unsigned long long)r.cut_pos,
             (unsigned long long)r.cut_bytes, r.batches_after, r.kept_as, (long long)r.end_offset);
@@ -255,9 +268,8 @@ static int load_damaged(struct partition *p, struct errmsg *why)
 static void adopt_log_start(struct partition *p)
 {
     log_offset start = partition_starts_remotely_locked(p) ? 0 : plog_start_offset(p->log);
-    if (start > p->state.log_start && p->manager != NULL) {
-        log_warn(p->manager->broker->log, "log",
-                 "the oldest segments are missing; the log now starts after them",
+    if (start > p->state.log_start && p->env != NULL) {
+        log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
                  "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index,
                  (long long)p->state.log_start, (long long)start);
     }
@@ -279,15 +291,15 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
         adopt_log_start(p);
         partition_tier_review_locked(p, NULL);
     }
-    if (err != 0 && p->load_error == KE_NONE && p->manager != NULL) {
-        log_error(p->manager->broker->log, "log", "log cannot be read", "log=%s-%d reason=%s",
-                  plog_topic(p->log), p->index, why->text);
+    if (err != 0 && p->load_error == KE_NONE && p->env != NULL) {
+        log_error(p->env->log, "log", "log cannot be read", "log=%s-%d reason=%s", plog_topic(p->log),
+                  p->index, why->text);
     }
     if (partition_needs_load(p)) {
         partition_note_damage_locked(p);
     }
     p->load_error = (int16_t)error_map(err);
-    atomic_store(&p->unloaded, err != 0);
+    atomic_store(&p->hot.unloaded, err != 0);
     return err == 0 && p->resigned ? KE_NOT_LEADER_OR_FOLLOWER : p->load_error;
 }
 
@@ -333,7 +345,7 @@ bool partition_await_flush(struct partition *p, struct partition_ack *ack)
     }
     mutex_unlock(&p->lock);
     if (waits) {
-        replica_manager_want_flush(p->manager, p);
+        p->env->want_flush(p);
     }
     return waits;
 }

@@ -2,8 +2,9 @@
 // A replica of a partition on this broker: state, log and who waits for it, under one mutex.
 //
 // A monitor: every function takes the lock itself, for a short critical section, and never calls back under
-// it. Those whose name ends in _locked are called with the lock held. Any thread. Lock order: partition's
-// io_lock, partition, then replica manager or log directory.
+// it. The struct and its lock are private (partition_priv.h), as are the functions whose name ends in
+// _locked; code above asks through partition_query.h. Any thread. Lock order: partition's io_lock, partition,
+// then replica manager or log directory.
 //
 // An append is one critical section: leader and epoch, duplicates, offsets, write, log end, high watermark.
 // Offsets are given out only together with the write, so two loops can never leave a hole.
@@ -15,8 +16,6 @@
 #include "core/base/uuid.h"
 #include "core/protocol/gen/errors.h"
 #include "core/replica/partition_state.h"
-#include "core/server/partition/damage_state.h"
-#include "core/server/partition/log_tail.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
 #include "core/server/partition/write_behind.h"
@@ -24,60 +23,29 @@
 #include "storage/log/log_purge.h"
 
 struct append_op;
+struct broker_env;
 struct node_pool;
-struct replica_manager;
 
-// Committed records that a replica has lost (partition_loss.h).
-struct partition_loss {
-    log_offset former_end; // where the log ended before the last loss; 0 none
-    uint32_t count;        // of reports so far
-    int32_t taken_epoch;   // partition epoch of the last report that the controller took
-    bool pending;          // the controller may not know yet
-    bool was_short;        // the log was cut already when the loss was reported
-    bool unrefilled;       // no fetch has reached the high watermark since the loss
+struct partition; // partition_priv.h
+
+// The first member of struct partition: what requests read of it inline, without the lock.
+struct partition_hot {
+    struct topic_traffic *traffic; // one reference; constant; NULL without a broker
+    atomic_bool unloaded;          // the log has records on disk and was not loaded yet
 };
 
-struct partition {
-    uint32_t magic;       // PARTITION_MAGIC
-    atomic_uint refs;     // owners: the manager's table and those who use it now
-    struct mutex io_lock; // held by pool threads over a flush and by whoever takes the log away; before
-                          // `lock`, one at a time
-    struct mutex lock;    // guards all that follows but what never changes
-    struct replica_manager *manager; // whose; constant
-    struct uuid topic_id;            // constant
-    partition_id index;              // constant
-    atomic_bool unloaded;        // the log has records on disk and was not loaded yet; read without the lock
-    int16_t load_error;          // why the last attempt to load it failed; KE_NONE
-    struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
-    bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
-    bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
-    bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
-    bool realigning;             // it leads, but serves nobody until its log fits the remote tier
-    bool others_in_elr;          // as of the assignment in `state`; the published image may be older
-    log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
-    struct partition_loss loss;  // the report of that
-    struct partition_log
-        *log; // NULL when deleted, or when its directory is offline since before it was opened
-    struct topic_rules *rules;    // one reference
-    struct partition_state state; // role, ISR, offsets
-    struct log_tail tail;         // as leader: uncommitted batches
-    struct list watches;          // partition_watch: parked fetches
-    struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
-    struct list held;             // partition_ack: acks=1 appends that wait for the followers (ack_lease.h)
-    struct list flushes;          // partition_ack: appends that wait for the disk, by offset
-    struct list_node flush_link;  // in the flusher's list of partitions
-    atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
-    struct write_behind_state behind; // what the disk has not been given yet
-    struct log_move *move;            // to another log directory; NULL none. Owned by the log mover
-    struct topic_traffic *traffic;    // one reference; constant; NULL without a manager
-    int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
-    struct damage_state damage;       // see partition_damage.h
-    struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
-};
-#define PARTITION_MAGIC 0x50415254u
+static inline const struct partition_hot *partition_hot(const struct partition *p)
+{
+    return (const struct partition_hot *)p;
+}
 
 struct partition *partition_ref(struct partition *p);
 void partition_unref(struct partition *p); // NULL allowed
+
+// These take no lock.
+struct uuid partition_topic_id(const struct partition *p);
+partition_id partition_index(const struct partition *p);
+struct log_dir *partition_log_dir(const struct partition *p); // NULL without a log
 
 // ---- append ---------------------------------------------------------------------------------------------
 
@@ -117,9 +85,6 @@ int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms
 // The threads that create files in the partition's log directory.
 struct node_pool *partition_files_pool(const struct partition *p);
 
-// The producers of a partition that this broker leads, or NULL with an enum kafka_error in *error.
-struct producer_states *partition_producers_locked(struct partition *p, int16_t *error);
-
 // An append that waits, for the high watermark (acks=all) or for the disk.
 struct partition_ack {
     struct list_node link;       // in the partition's list; unlinked when it is done
@@ -135,20 +100,14 @@ struct partition_ack {
 bool partition_await_ack(struct partition *p, struct partition_ack *ack);
 // The same for an acks=1 append that the lease did not cover. It waits until the ISR, however small, has it.
 bool partition_hold_ack(struct partition *p, struct partition_ack *ack);
-void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl);
 // Loads the log unless it is loaded. Blocks: call it on a pool, with no lock held. Returns an enum
 // kafka_error.
 int16_t partition_load(struct partition *p);
 // Whether partition_load has work to do. Data loops ask first: a load holds the lock while it reads.
 static inline bool partition_needs_load(struct partition *p)
 {
-    return atomic_load_explicit(&p->unloaded, memory_order_relaxed);
+    return atomic_load_explicit(&partition_hot(p)->unloaded, memory_order_relaxed);
 }
-// Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.
-int16_t partition_load_locked(struct partition *p);
-// The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
-// that never had anything stays as it is.
-int16_t partition_know_end_locked(struct partition *p);
 // Waits for the disk; the manager's flusher is told. False: it is there already.
 bool partition_await_flush(struct partition *p, struct partition_ack *ack);
 void partition_forget_ack(struct partition *p,
@@ -210,15 +169,6 @@ void partition_read_ahead(struct partition *p, log_offset offset, size_t max_byt
 void partition_preload_index(struct partition *p, log_offset offset);
 void partition_watch_remove(struct partition *p, struct partition_watch *w);
 
-// ---- offsets
-// ------------------------------------------------------------------------------------------------- Leader
-// and epoch check of A2. KE_NONE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER,
-// UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR.
-int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only);
-// End offset of the largest epoch at or below `epoch` (KIP-101). False: undefined (the epoch is above all we
-// know, or none is known).
-bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
-                                   log_offset *end);
 // DeleteRecords: moves the log start to `offset` (-1: high watermark). *target: where to; *low: smallest log
 // start of the live replicas.
 int16_t partition_delete_records(struct partition *p, log_offset offset, log_offset *target, log_offset *low,
@@ -231,17 +181,5 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
                                       struct wake_list *wl);
 void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms now,
                          struct wake_list *wl); // takes a reference
-// Wakes everybody with an error: deleted, or the directory went offline.
-void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl);
-
-// Counts appended bytes for write-behind.
-static inline void partition_appended_locked(struct partition *p, size_t bytes)
-{
-    MUST_HOLD(&p->lock);
-    p->behind.unwritten += bytes;
-    if (p->behind.unwritten >=
-        atomic_load_explicit(&p->behind.counted, memory_order_relaxed) + WRITE_BEHIND_STEP_BYTES)
-        write_behind_count_locked(p);
-}
 
 #endif

@@ -8,12 +8,11 @@
 //
 // A batch for which the log needs file work ends the run. partition_append does that work without the lock
 // and goes on; the batch is then checked again, because the partition may have changed.
-#include "core/server/partition/data_plane.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_prepare.h"
 
@@ -63,8 +62,8 @@ static void write_out(struct stretch *s)
             s->entries[i]->flush_due = result.flush_due;
         }
         traffic_add(p, TRAFFIC_APPENDS, s->count);
-        if (p->manager != NULL && (p->state.others_count > 0 || p->tail.len > 0)) {
-            log_tail_append(&p->tail, &p->manager->tails, s->bytes, s->count);
+        if (p->env != NULL && (p->state.others_count > 0 || p->tail.len > 0)) {
+            log_tail_append(&p->tail, &p->env->tails, s->bytes, s->count);
         }
     }
     s->count = 0;
@@ -169,20 +168,6 @@ static void add(struct stretch *s, struct append_entry *e)
     s->has_marker |= e->marker != NULL;
     s->pending += e->size;
     s->count++;
-}
-
-struct producer_states *partition_producers_locked(struct partition *p, int16_t *error)
-{
-    MUST_HOLD(&p->lock);
-    *error = partition_check_locked(p, -1, true);
-    if (*error == KE_NONE) {
-        *error = partition_load_locked(p);
-    }
-    struct producer_states *states = *error == KE_NONE ? plog_producers(p->log) : NULL;
-    if (states == NULL && *error == KE_NONE) {
-        *error = KE_KAFKA_STORAGE_ERROR;
-    }
-    return states;
 }
 
 static void mark_acked(struct partition *p, struct append_entry *first, const struct append_entry *end,
@@ -320,5 +305,5 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
 
 struct node_pool *partition_files_pool(const struct partition *p)
 {
-    return replica_dir_of(p->manager, atomic_load(&p->dir))->files_pool;
+    return replica_dir_of(p->env, atomic_load(&p->dir))->files_pool;
 }

@@ -1,52 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-// Verifies suspected ranges in the background, and reports the damage of this broker's replicas.
-//
-// Clients can raise suspicions, so the work is bounded: a partition has at most one in the queue, the broker
-// runs one step at a time with a pause after each, and a partition is left alone for a while after a check.
-//
-// A step reads 4 MiB, at 64 MiB/s at most, and the rest after a check lasts 1 to 60 seconds, depending on how
-// much it read. A check that a replica's fetch waits for covers only that response's first batch, and is
-// exempt from the rate if it passes.
+// Reports the damage of this broker's replicas, and decides which suspicions are worth a check.
 #include "core/server/partition/partition_damage.h"
 
 #include "core/base/mem.h"
-#include "core/config/pools.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/replica_internal.h"
 #include "storage/layout.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_purge.h"
 
-#define STEP_BYTES (4U << 20)    // what other suspicions and a shutdown wait for
-#define PACE_BYTES_PER_MS 65536U // 64 MiB/s for all checks together
-#define PAUSE_MS_MIN 2U          // between two steps
-#define QUIET_US_MIN 1000000U    // after a check; one more microsecond for every few bytes that it read
-#define QUIET_BYTES_PER_US 4U
-#define QUIET_US_MAX 60000000U
-#define RESTARTS_MAX 8 // of one check, when the log changes under it
 #define LOG_PERIOD_US 10000000
 #define LOG_LINES 50
 
-struct suspicion {
-    struct task task;
-    struct partition *partition;  // one reference
-    log_offset from, next, bound; // the range, and how far it is checked
-    uint64_t bytes;               // read so far
-    unsigned restarts;            // see RESTARTS_MAX
-    bool awaited;                 // a follower's read waits for the result
-};
-
-struct damage_tracker {
-    struct damage_listener *listener;               // NULL none
-    struct task_class checks;                       // of suspicions
-    struct log_limit log_limit;                     // see damage_may_log
-    _Atomic uint64_t found, repairs, bytes_copied;  // see damage_stats
-    _Atomic int64_t damaged_replicas, unrepairable; // see damage_stats
-};
-
-struct damage_stats damage_stats(struct replica_manager *m)
+struct damage_stats damage_stats(struct broker_env *env)
 {
-    struct damage_tracker *t = m->damage;
+    struct damage_counts *t = &env->damage;
     return (struct damage_stats){.found = atomic_load(&t->found),
                                  .repairs = atomic_load(&t->repairs),
                                  .bytes_copied = atomic_load(&t->bytes_copied),
@@ -54,25 +22,24 @@ struct damage_stats damage_stats(struct replica_manager *m)
                                  .unrepairable = atomic_load(&t->unrepairable)};
 }
 
-void damage_listen(struct replica_manager *m, struct damage_listener *l)
+void damage_listen(struct broker_env *env, struct damage_listener *l)
 {
-    m->damage->listener = l;
+    env->damage.listener = l;
 }
 
-void damage_count_repair(struct replica_manager *m)
+void damage_count_repair(struct broker_env *env)
 {
-    (void)atomic_fetch_add(&m->damage->repairs, 1);
+    (void)atomic_fetch_add(&env->damage.repairs, 1);
 }
 
-void damage_count_copied(struct replica_manager *m, uint64_t bytes)
+void damage_count_copied(struct broker_env *env, uint64_t bytes)
 {
-    (void)atomic_fetch_add(&m->damage->bytes_copied, bytes);
+    (void)atomic_fetch_add(&env->damage.bytes_copied, bytes);
 }
 
-bool damage_may_log(struct replica_manager *m)
+bool damage_may_log(struct broker_env *env)
 {
-    return log_limit_allow(&m->damage->log_limit, node_clock(m->broker->node), LOG_PERIOD_US, LOG_LINES,
-                           NULL);
+    return log_limit_allow(&env->damage.log_limit, node_clock(env->node), LOG_PERIOD_US, LOG_LINES, NULL);
 }
 
 struct plog_owner partition_log_owner(struct partition *p)
@@ -150,10 +117,10 @@ static void skip_missing_locally(struct partition *p, log_offset offset)
     if (err != 0)
         return;
     log_offset lost_from = remote_end > old_start ? remote_end : old_start;
-    log_warn(
-        p->manager->broker->log, "log", "the oldest local segments are missing; the store is used instead",
-        "log=%s-%d old_local_start=%lld new_local_start=%lld lost_offsets=%lld", plog_topic(p->log), p->index,
-        (long long)old_start, (long long)offset, (long long)(offset > lost_from ? offset - lost_from : 0));
+    log_warn(p->env->log, "log", "the oldest local segments are missing; the store is used instead",
+             "log=%s-%d old_local_start=%lld new_local_start=%lld lost_offsets=%lld", plog_topic(p->log),
+             p->index, (long long)old_start, (long long)offset,
+             (long long)(offset > lost_from ? offset - lost_from : 0));
     partition_state_committed(&p->state, offset);
     plog_set_high_watermark(p->log, p->state.high_watermark);
 }
@@ -168,7 +135,7 @@ void partition_skip_missing_locked(struct partition *p, log_offset offset)
     log_offset old_start = p->state.log_start;
     if (offset <= old_start || plog_advance_start(p->log, offset, NULL) != 0)
         return;
-    log_warn(p->manager->broker->log, "log", "the oldest segments are missing; the log now starts after them",
+    log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
              "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)old_start,
              (long long)offset);
     if (partition_state_log_start(&p->state, offset))
@@ -199,8 +166,8 @@ static void log_damage(struct partition *p, const struct plog_damage *d)
 {
     char dir[LAYOUT_PATH_BYTES];
     plog_path(p->log, dir, sizeof dir);
-    if (damage_may_log(p->manager))
-        log_error(p->manager->broker->log, "repair", d->missing ? "log has lost records" : "log is damaged",
+    if (damage_may_log(p->env))
+        log_error(p->env->log, "repair", d->missing ? "log has lost records" : "log is damaged",
                   "log=%s-%d file=%s/%020lld.log position=%llu first_offset=%lld last_offset=%lld",
                   plog_topic(p->log), p->index, dir, (long long)d->segment, (unsigned long long)d->position,
                   (long long)d->from, (long long)d->to - 1);
@@ -208,13 +175,13 @@ static void log_damage(struct partition *p, const struct plog_damage *d)
 
 static void set_no_good_copy(struct partition *p, bool value)
 {
-    (void)atomic_fetch_add(&p->manager->damage->unrepairable, (int)value - (int)p->damage.no_good_copy);
+    (void)atomic_fetch_add(&p->env->damage.unrepairable, (int)value - (int)p->damage.no_good_copy);
     p->damage.no_good_copy = value;
 }
 
 static void begin_repair(struct partition *p)
 {
-    struct damage_tracker *t = p->manager->damage;
+    struct damage_counts *t = &p->env->damage;
     (void)atomic_fetch_add(&t->damaged_replicas, !p->damage.in_repair);
     p->damage.in_repair = true;
     set_no_good_copy(p, false);
@@ -225,7 +192,7 @@ static void begin_repair(struct partition *p)
 // `fresh`: the range that a check has just discovered; NULL if it is not known which are new.
 static void report(struct partition *p, const struct plog_damage *fresh)
 {
-    struct damage_tracker *t = p->manager->damage;
+    struct damage_counts *t = &p->env->damage;
     unsigned count, known = p->damage.ranges;
     struct plog_damage *ranges = list_damage(p, &count);
     bool news = count > known || (count > 0 && fresh != NULL);
@@ -252,7 +219,7 @@ static void report(struct partition *p, const struct plog_damage *fresh)
 void partition_note_damage_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    if (p->manager == NULL || p->log == NULL || (p->damage.ranges == 0 && !plog_is_damaged(p->log)))
+    if (p->env == NULL || p->log == NULL || (p->damage.ranges == 0 && !plog_is_damaged(p->log)))
         return;
     if (p->state.role == REPLICA_LEADER && p->state.replicas_count == 1)
         partition_skip_missing_locked(p, partition_source_state_locked(p).first_stored);
@@ -277,7 +244,7 @@ bool partition_end_repair_locked(struct partition *p, bool no_good_copy)
     partition_tier_note_damage_locked(p);
     if (whole && p->damage.in_repair) {
         p->damage.in_repair = false;
-        (void)atomic_fetch_sub(&p->manager->damage->damaged_replicas, 1);
+        (void)atomic_fetch_sub(&p->env->damage.damaged_replicas, 1);
     }
     return whole;
 }
@@ -293,7 +260,7 @@ int partition_verify(struct partition *p, const struct plog_check_args *args, st
         (void)partition_load(p); // plog_check reports a log that is still not loaded
     int err = plog_check(&owner, args, out, msg);
     mutex_lock(&p->lock);
-    if (p->manager != NULL && err == 0 && out->damaged && out->discovered)
+    if (p->env != NULL && err == 0 && out->damaged && out->discovered)
         report(p, &out->damage);
     partition_note_damage_locked(p);
     mutex_unlock(&p->lock);
@@ -317,25 +284,19 @@ static void suspect(struct partition *p, log_offset from, log_offset bound, bool
     if (p->damage.suspected)
         return;
     p->damage.suspected = true;
-    struct suspicion *s = mem_alloc(sizeof *s);
-    *s = (struct suspicion){.partition = partition_ref(p),
-                            .from = from,
-                            .next = from,
-                            .bound = bound < p->state.log_end ? bound : p->state.log_end,
-                            .awaited = awaited};
-    (awaited ? task_wake_first : task_wake)(&p->manager->damage->checks, &s->task);
+    p->env->verify(p, from, bound < p->state.log_end ? bound : p->state.log_end, awaited);
 }
 
 void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)
 {
     MUST_HOLD(&p->lock);
     struct plog_damage known;
-    if (p->manager == NULL)
+    if (p->env == NULL)
         return;
     partition_note_damage_locked(p);
     if (partition_next_damage_locked(p, from, &known) && known.from <= from)
         return;
-    if (node_clock(p->manager->broker->node) >= p->damage.quiet_until)
+    if (node_clock(p->env->node) >= p->damage.quiet_until)
         suspect(p, from, bound, false);
 }
 
@@ -349,69 +310,11 @@ void partition_suspect(struct partition *p, log_offset from, log_offset bound)
 bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound)
 {
     MUST_HOLD(&p->lock);
-    if (p->manager == NULL)
+    if (p->env == NULL)
         return true;
     for (int i = 0; i < DAMAGE_READERS; i++)
         if (p->damage.confirmed[i] == from + 1)
             return true;
     suspect(p, from, bound, true);
     return false;
-}
-
-static void suspicion_free(struct task *t)
-{
-    struct suspicion *s = LIST_ENTRY(t, struct suspicion, task);
-    partition_unref(s->partition);
-    mem_free(s);
-}
-
-static void conclude(struct suspicion *s, int err)
-{
-    struct partition *p = s->partition;
-    struct wake_list wl = {.count = 0};
-    uint64_t quiet_us = QUIET_US_MIN + s->bytes / QUIET_BYTES_PER_US;
-    mutex_lock(&p->lock);
-    p->damage.suspected = false;
-    if (!s->awaited)
-        p->damage.quiet_until =
-            node_clock(p->manager->broker->node) + (quiet_us < QUIET_US_MAX ? quiet_us : QUIET_US_MAX);
-    if (err == 0 && s->awaited) { // a read stops in front of any damage that was found
-        memmove(p->damage.confirmed + 1, p->damage.confirmed, (DAMAGE_READERS - 1) * sizeof(log_offset));
-        p->damage.confirmed[0] = s->from + 1;
-    }
-    if (err == 0)
-        partition_wake_watches_locked(p, 0, true, &wl);
-    mutex_unlock(&p->lock);
-    wake_list_send(&wl);
-}
-
-static struct task_next check_step(struct task *t)
-{
-    struct suspicion *s = LIST_ENTRY(t, struct suspicion, task);
-    struct plog_check_args args = {.from = s->next, .bound = s->bound, .max_bytes = STEP_BYTES};
-    struct plog_check_result result = {0};
-    int err = partition_verify(s->partition, &args, &result, NULL);
-    s->bytes += result.bytes;
-    bool more = err == 0 && result.next > s->next && result.next < s->bound;
-    // A pause after a short check that a reader waits for would slow down the copying of compacted logs.
-    bool passed = s->awaited && err == 0 && !more && !result.damaged;
-    struct task_next next = {.outcome = TASK_DONE,
-                             .rest_ms = passed ? 0 : PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS};
-    if (more)
-        s->next = result.next;
-    if (more || (err == ERR_AGAIN && s->restarts++ < RESTARTS_MAX))
-        next.outcome = s->awaited && s->bytes == 0 ? TASK_AGAIN : TASK_LATER;
-    else
-        conclude(s, err);
-    return next;
-}
-
-struct damage_tracker *damage_tracker_create(struct replica_manager *m)
-{
-    struct damage_tracker *t = mem_zalloc(sizeof *t);
-    task_class_init(&t->checks, &m->scheduler,
-                    (struct task_class){.step = check_step,
-                                        .release = suspicion_free,
-                                        .pool = pool_create(m->broker->node, POOL_VERIFY)});
-    return t;
 }

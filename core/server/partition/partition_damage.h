@@ -18,7 +18,7 @@ struct damage_stats {
     int64_t damaged_replicas; // gauge: replicas with known damage
     int64_t unrepairable;     // gauge: those of them for which no replica had a good copy at the last attempt
 };
-struct damage_stats damage_stats(struct replica_manager *m); // any thread
+struct damage_stats damage_stats(struct broker_env *env); // any thread
 
 // One step of plog_check, with its errors. Loads the log first and reports the damage that it finds. Blocks:
 // call it on a pool, with no lock held.
@@ -64,15 +64,11 @@ struct plog_owner partition_log_owner(struct partition *p);
 struct damage_listener {
     void (*found)(struct damage_listener *l, struct partition *p);
 };
-void damage_listen(struct replica_manager *m, struct damage_listener *l); // before the first image
-void damage_count_repair(struct replica_manager *m);
-void damage_count_copied(struct replica_manager *m, uint64_t bytes);
-bool damage_may_log(struct replica_manager *m); // limits the lines of a broker with many damaged replicas
+void damage_listen(struct broker_env *env, struct damage_listener *l); // before the first image
+void damage_count_repair(struct broker_env *env);
+void damage_count_copied(struct broker_env *env, uint64_t bytes);
+bool damage_may_log(struct broker_env *env); // limits the lines of a broker with many damaged replicas
 // Ends an attempt to repair. True: the log has no damage any more, or is gone.
 bool partition_end_repair_locked(struct partition *p, bool no_good_copy);
-
-// ---- for the replica manager ----------------------------------------------------------------------------
-
-struct damage_tracker *damage_tracker_create(struct replica_manager *m); // free it with mem_free
 
 #endif

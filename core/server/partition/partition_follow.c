@@ -3,11 +3,9 @@
 // response of a former leader changes nothing.
 #include "core/server/partition/partition_follow.h"
 
-#include "core/server/partition/log_move.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/replica_aside.h"
-#include "core/server/partition/replica_internal.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_purge.h"
 #include "storage/log/log_keep.h"
@@ -112,7 +110,7 @@ static void log_truncation(const struct partition *p)
 {
     const struct partition_state *s = &p->state;
     log_offset end = plog_end_offset(p->log);
-    if (p->manager == NULL || end == s->log_end)
+    if (p->env == NULL || end == s->log_end)
         return;
     bool committed = end < s->high_watermark && s->log_start < s->high_watermark;
     const char *message = "truncated the log to match the leader";
@@ -120,7 +118,7 @@ static void log_truncation(const struct partition *p)
         message = "truncated committed records that the leader does not have";
     else if (end > s->log_end)
         message = "restarted the log at the leader's log start";
-    log_write(p->manager->broker->log, committed ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica", message,
+    log_write(p->env->log, committed ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica", message,
               "log=%s-%d leader=%d epoch=%d old_end=%lld new_end=%lld high_watermark=%lld",
               plog_topic(p->log), p->index, s->leader, s->epoch, (long long)s->log_end, (long long)end,
               (long long)s->high_watermark);
@@ -144,11 +142,11 @@ static bool must_keep(const struct partition_state *s, const struct follower_act
 void partition_report_kept_locked(const struct partition *p, const struct plog_keep *keep)
 {
     MUST_HOLD(&p->lock);
-    if (p->manager == NULL)
+    if (p->env == NULL)
         return;
-    struct log_sink *log = p->manager->broker->log;
-    replica_aside_dropped(p->manager, keep->dropped_bytes);
-    replica_aside_changed(p->manager);
+    struct log_sink *log = p->env->log;
+    p->env->aside_dropped += (int64_t)keep->dropped_bytes;
+    p->env->aside_changed = true;
     if (keep->kept_bytes > 0)
         log_write(log, keep->reason == ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
                   "kept the removed records in cutoff files",
@@ -178,8 +176,8 @@ static int cut_and_keep(struct partition *p, const struct follower_position *at,
         if (err != ERR_AGAIN && a->start_over != NULL)
             partition_report_loss_locked(p, p->state.log_end);
     }
-    if (p->manager != NULL && a->start_over != NULL)
-        log_warn(p->manager->broker->log, "replica", "copying the log again from the leader's log start",
+    if (p->env != NULL && a->start_over != NULL)
+        log_warn(p->env->log, "replica", "copying the log again from the leader's log start",
                  "log=%s-%d old_start=%lld old_end=%lld new_start=%lld reason=%s", plog_topic(p->log),
                  p->index, (long long)p->state.log_start, (long long)p->state.log_end, (long long)a->offset,
                  a->start_over);

@@ -2,13 +2,14 @@
 // Expands and shrinks a leader's ISR.
 #include "core/server/partition/partition_isr.h"
 
-#include "core/server/partition/replica_internal.h"
+#include "core/metadata/image.h"
+#include "core/server/partition/partition_priv.h"
 
 static void send_proposal(struct partition *p)
 {
-    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b != NULL && b->ops != NULL && b->ops->propose_isr != NULL)
-        b->ops->propose_isr(b, p);
+    const struct broker_env *env = p->env;
+    if (env != NULL && env->ops != NULL && env->ops->propose_isr != NULL)
+        env->ops->propose_isr(env->broker, p);
 }
 
 static bool leads_others(const struct partition *p)
@@ -19,11 +20,12 @@ static bool leads_others(const struct partition *p)
 static void update_standings(struct partition *p)
 {
     struct partition_state *s = &p->state;
-    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b == NULL || b->ops == NULL || b->ops->follower_standing == NULL)
+    const struct broker_env *env = p->env;
+    if (env == NULL || env->ops == NULL || env->ops->follower_standing == NULL)
         return;
     for (int32_t i = 0; i < s->others_count; i++)
-        partition_state_set_standing(s, s->others[i].id, b->ops->follower_standing(b, s->others[i].id));
+        partition_state_set_standing(s, s->others[i].id,
+                                     env->ops->follower_standing(env->broker, s->others[i].id));
 }
 
 static bool has_follower_in_doubt(const struct partition_state *s)
@@ -154,9 +156,9 @@ bool partition_may_ack_locked(struct partition *p, time_ms now)
 {
     MUST_HOLD(&p->lock);
     struct partition_state *s = &p->state;
-    if (s->others_count == 0 || p->manager == NULL)
+    if (s->others_count == 0 || p->env == NULL)
         return true;
-    struct ack_lease_times times = p->manager->broker->settings.ack_lease;
+    struct ack_lease_times times = p->env->settings->ack_lease;
     if (times.period_ms == 0 || ack_lease_covers(s, times, now))
         return true;
     if (!ack_lease_is_overdue(s, times, now))

@@ -2,7 +2,11 @@
 // The states of a replica's loss: pending, known to the controller, and made good.
 #include "core/server/partition/partition_loss.h"
 
-#include "core/server/partition/replica_internal.h"
+#include "core/controller/log_survey.h"
+#include "core/metadata/metadata_version.h"
+#include "core/protocol/gen/report_logs_request.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
 
 bool partition_has_successor_locked(const struct partition *p)
@@ -15,8 +19,8 @@ bool partition_has_successor_locked(const struct partition *p)
 void partition_report_loss_locked(struct partition *p, log_offset end)
 {
     MUST_HOLD(&p->lock);
-    struct broker *b = p->manager != NULL ? p->manager->broker : NULL;
-    if (b == NULL || b->ops == NULL || b->ops->report_loss == NULL || p->log == NULL || end <= 0 ||
+    const struct broker_env *env = p->env;
+    if (env == NULL || env->ops == NULL || env->ops->report_loss == NULL || p->log == NULL || end <= 0 ||
         p->state.replicas_count == 1) {
         return;
     }
@@ -29,7 +33,7 @@ void partition_report_loss_locked(struct partition *p, log_offset end)
     log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, p->lost_end);
     if (!p->loss.pending) {
         p->loss.pending = true;
-        b->ops->report_loss(b, &p->topic_id, p->index);
+        env->ops->report_loss(env->broker, &p->topic_id, p->index);
     }
 }
 
@@ -112,10 +116,10 @@ void partition_loss_taken_locked(struct partition *p, const struct loss_report *
 void partition_loss_assign_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    struct broker *b = p->manager->broker;
+    struct broker_env *env = p->env;
     struct uuid lost = UUID_DIR_LOST, dir = log_dir_id(plog_dir(p->log));
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &lost);
-    b->ops->assign_replica_dir(b, &p->topic_id, p->index, &dir);
+    env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &lost);
+    env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &dir);
     p->loss.pending = p->loss.unrefilled = false;
     if (p->lost_end == LOG_LOST_WHOLE && !p->resigned) {
         p->lost_end =
@@ -123,7 +127,8 @@ void partition_loss_assign_locked(struct partition *p)
     }
 }
 
-void partition_loss_abandon_locked(struct partition *p)
+// The controller cannot be told in any way, so the replica goes on with what it has.
+static void partition_loss_abandon_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     p->loss.pending = false;
@@ -134,10 +139,74 @@ void partition_loss_abandon_locked(struct partition *p)
 void partition_loss_unstore_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    const struct replica_manager *m = p->manager;
-    for (unsigned i = 0; i < m->dirs_count && p->log != NULL && !p->loss.pending; i++) {
-        if (m->dirs[i].dir != NULL) {
-            log_dir_clear_loss(m->dirs[i].dir, plog_topic(p->log), p->index);
+    const struct broker_env *env = p->env;
+    for (unsigned i = 0; i < env->settings->log_dirs_count && p->log != NULL && !p->loss.pending; i++) {
+        if (env->dirs[i].dir != NULL) {
+            log_dir_clear_loss(env->dirs[i].dir, plog_topic(p->log), p->index);
         }
     }
+}
+
+static enum loss_state advance_locked(struct partition *p, enum loss_state state, struct loss_report *report,
+                                      int version, bool assigning)
+{
+    MUST_HOLD(&p->lock);
+    if (state == LOSS_TAKEN)
+        partition_loss_taken_locked(p, report);
+    if (version > 0 && version < METADATA_VERSION_DIRECTORIES)
+        partition_loss_abandon_locked(p);
+    if (!partition_loss_is_due_locked(p)) {
+        if (assigning)
+            return LOSS_ASSIGNED;
+        partition_loss_unstore_locked(p);
+        return LOSS_ENDED;
+    }
+    if (version > 0) {
+        partition_loss_assign_locked(p);
+        return LOSS_ASSIGNED;
+    }
+    *report = partition_loss_report_locked(p);
+    return LOSS_DUE;
+}
+
+enum loss_state partition_loss_advance(struct partition *p, enum loss_state state, struct loss_report *report,
+                                       int version, bool assigning)
+{
+    mutex_lock(&p->lock);
+    state = advance_locked(p, state, report, version, assigning);
+    mutex_unlock(&p->lock);
+    return state;
+}
+
+// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
+static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
+{
+    MUST_HOLD(&p->lock);
+    out->end_offset = plog_end_offset(p->log);
+    out->high_watermark = p->state.high_watermark;
+    out->former_end = p->loss.former_end;
+    out->damaged_offsets = partition_damaged_offsets_locked(p);
+    for (log_offset end = out->end_offset;
+         end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {
+        leader_epoch epoch = plog_epoch_of(p->log, end - 1);
+        if (epoch < 0)
+            break;
+        end = plog_start_after_epoch(p->log, epoch - 1);
+        out->epochs[out->epochs_count++] =
+            (struct kp_report_logs_request_epoch){.epoch = epoch, .start_offset = end};
+    }
+}
+
+// A log stands still only while the partition has no leader, and the controller must know of a loss first.
+bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_log *out)
+{
+    mutex_lock(&p->lock);
+    bool answers = p->log && p->state.epoch == out->leader_epoch && p->state.leader < 0 &&
+                   !partition_loss_is_due_locked(p);
+    if (answers && partition_needs_load(p))
+        out->error_code = KE_KAFKA_STORAGE_ERROR;
+    else if (answers)
+        describe_locked(p, out);
+    mutex_unlock(&p->lock);
+    return answers;
 }

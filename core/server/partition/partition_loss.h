@@ -3,7 +3,7 @@
 //
 // As leader it would make the other replicas truncate theirs. So it stops serving, and the controller removes
 // it from the ISR and ELR and elects again. The loss is pending, and stored in the log directory, until the
-// controller has it. All functions are called with the partition's lock held and do no I/O.
+// controller has it. No function here does I/O.
 #ifndef KRAFT_SERVER_PARTITION_LOSS_H
 #define KRAFT_SERVER_PARTITION_LOSS_H
 
@@ -28,6 +28,23 @@ struct loss_report {
     bool was_last;           // the replica was the whole ISR, which it does not leave without ELR
 };
 
+enum loss_state {
+    LOSS_DUE,      // to be reported
+    LOSS_TAKEN,    // the controller has it
+    LOSS_REFUSED,  // the controller does not serve ReportLogs
+    LOSS_ASSIGNED, // on its way as a directory assignment
+    LOSS_ENDED,
+};
+
+// Takes the lock and makes the next step from `state`; *report is what was or is to be sent. `version` is the
+// metadata.version after LOSS_REFUSED, else 0. `assigning`: a loss is on its way as a directory assignment.
+enum loss_state partition_loss_advance(struct partition *p, enum loss_state state, struct loss_report *report,
+                                       int version, bool assigning);
+// Takes the lock and describes the log for an election, if it has no leader in out->leader_epoch and no loss
+// to report. out->epochs has room for LOG_SURVEY_EPOCHS_MAX.
+struct kp_report_logs_request_log;
+bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_log *out);
+
 // Whether the controller still has to be told. Ends the pending loss of a replica that has caught up.
 bool partition_loss_is_due_locked(struct partition *p);
 struct loss_report partition_loss_report_locked(const struct partition *p);
@@ -35,8 +52,6 @@ struct loss_report partition_loss_report_locked(const struct partition *p);
 void partition_loss_taken_locked(struct partition *p, const struct loss_report *report);
 // Reports the loss to a controller that does not serve ReportLogs, through a directory assignment.
 void partition_loss_assign_locked(struct partition *p);
-// The controller cannot be told in any way, so the replica goes on with what it has.
-void partition_loss_abandon_locked(struct partition *p);
 // Removes the stored loss from every log directory, unless another one is pending.
 void partition_loss_unstore_locked(struct partition *p);
 

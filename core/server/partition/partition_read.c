@@ -3,13 +3,13 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/read_guard.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
-#include "core/server/partition/replica_internal.h"
 
 static void refuse(struct partition_read *out, int16_t error)
 {
@@ -174,8 +174,8 @@ static bool is_throttled(const struct partition *p, broker_id replica, time_ms n
 static void read_throttled(struct partition *p, struct partition_read_args args, time_ms now,
                            struct partition_read *out)
 {
-    struct throttle *throttle = &p->manager->throttles[THROTTLE_LEADER];
-    struct throttle_grant grant = throttle_ask(throttle, node_clock(p->manager->broker->node));
+    struct throttle *throttle = &p->env->throttles[THROTTLE_LEADER];
+    struct throttle_grant grant = throttle_ask(throttle, node_clock(p->env->node));
     out->throttled_ms = grant.wait_ms;
     if (grant.wait_ms > 0) {
         return;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the indexes and bytes that a fetch found missing, on a pool and without the partition's lock.
 #include "core/base/mem.h"
-#include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 
 #define STEPS_MAX 64 // of one job, each an index or the bytes; the next job goes on from there
 

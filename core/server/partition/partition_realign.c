@@ -16,11 +16,10 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/builder.h"
-#include "core/server/partition/log_move.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/replica_internal.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
 #include "storage/remote/footer.h"
@@ -41,7 +40,7 @@ struct attempt {
 
 static time_ms now_of(const struct attempt *a)
 {
-    return node_wall(a->p->manager->broker->node);
+    return node_wall(a->p->env->node);
 }
 
 static int check_locked(const struct attempt *a)
@@ -72,7 +71,7 @@ static int reclaim_locked(struct attempt *a)
     int err = plog_prefix_reclaim(p->log, start, a->why);
     if (err != 0)
         return err;
-    log_info(p->manager->broker->log, "tier", "copying records that have left the store from another replica",
+    log_info(p->env->log, "tier", "copying records that have left the store from another replica",
              "log=%s-%d first_offset=%lld last_offset=%lld", plog_topic(p->log), p->index, (long long)start,
              (long long)old_start - 1);
     if (p->move != NULL)
@@ -123,7 +122,7 @@ static int begin_locked(struct attempt *a)
 
 static int read_footer(struct attempt *a)
 {
-    struct object_store *store = a->p->manager->broker->store;
+    struct object_store *store = a->p->env->store;
     if (a->head.objects == 0)
         return 0;
     if (store == NULL)
@@ -149,7 +148,7 @@ static int check_object_cb(void *data, const struct remote_entry *segment)
     struct remote_footer footer;
     if (segment->base >= a->checked_end)
         return ERR_EXISTS;
-    int err = remote_footer_load(a->p->manager->broker->store, segment, a->p->index, &footer, NULL, a->why);
+    int err = remote_footer_load(a->p->env->store, segment, a->p->index, &footer, NULL, a->why);
     remote_footer_fini(&footer);
     if (err != ERR_NOTFOUND && err != ERR_CORRUPT)
         return err;
@@ -162,8 +161,8 @@ static int check_objects(struct attempt *a)
 {
     if (!a->restarts || a->local_start >= a->checked_end)
         return 0;
-    int err = remote_segments_each(a->p->manager->broker->store, &a->head, a->p->index, a->local_start,
-                                   check_object_cb, a, NULL, a->why);
+    int err = remote_segments_each(a->p->env->store, &a->head, a->p->index, a->local_start, check_object_cb,
+                                   a, NULL, a->why);
     return err == ERR_EXISTS ? 0 : err;
 }
 
@@ -255,7 +254,7 @@ static int restart_locked(struct attempt *a)
     adopt_log_locked(a);
     bool leads = p->state.role == REPLICA_LEADER;
     if (err == 0)
-        log_write(p->manager->broker->log, leads && !a->restored ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "tier",
+        log_write(p->env->log, leads && !a->restored ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "tier",
                   "restarted the log at the remote end",
                   "log=%s-%d role=%s epoch=%d old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
                   leads ? "leader" : "follower", p->state.epoch, (long long)old_end, (long long)a->head.end);
@@ -296,7 +295,7 @@ static int write_marker_locked(struct attempt *a, const struct producer_entry *e
         partition_appended_locked(p, batch.len);
         (void)partition_state_appended(&p->state, plog_end_offset(p->log), now_of(a));
         partition_high_watermark_moved_locked(p, 0, &a->wl);
-        log_warn(p->manager->broker->log, "tier", "wrote the lost marker of a tiered transaction again",
+        log_warn(p->env->log, "tier", "wrote the lost marker of a tiered transaction again",
                  "log=%s-%d producer_id=%lld outcome=%s", plog_topic(p->log), p->index,
                  (long long)options.producer_id, commit ? "commit" : "abort");
     }

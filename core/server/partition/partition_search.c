@@ -3,9 +3,9 @@
 #include "core/server/partition/partition_search.h"
 
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_cache.h"
-#include "core/server/partition/replica_internal.h"
 #include "core/server/request/error_map.h"
 
 #define NOT_FOUND ((struct plog_timestamp){.offset = -1, .timestamp = -1, .epoch = -1})
@@ -29,7 +29,7 @@ static void look_locked(struct partition *p, const struct partition_search *s, s
              : s->committed ? plog_last_stable(p->log, p->state.high_watermark)
                             : p->state.high_watermark;
     v->knows_end = !s->consumer || partition_state_knows_end(&p->state);
-    v->cache = p->manager->remote;
+    v->cache = p->env->remote;
     const struct remote_head *head = partition_head_locked(p);
     v->head = head ? *head : (struct remote_head){0};
     v->root = span_of_head(&v->head, p->index);
@@ -167,4 +167,46 @@ bool partition_search_run(struct partition *p, struct partition_search *s)
     if (s->error == KE_NONE && s->found.offset < 0 && !v.knows_end)
         s->error = KE_OFFSET_NOT_AVAILABLE;
     return true;
+}
+
+static struct plog_timestamp start_at(struct partition *p, log_offset offset)
+{
+    return (struct plog_timestamp){.offset = offset, .epoch = plog_epoch_of(p->log, offset)};
+}
+
+// A topic without tiering has neither offset of KIP-1005 and KIP-1023.
+static void find_end_locked(struct partition *p, struct partition_search *s)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_state *state = &p->state;
+    const struct remote_head *head = partition_head_locked(p);
+    bool uploaded = head != NULL && head->objects > 0;
+    if (s->timestamp == TIME_LATEST && s->consumer && !partition_state_knows_end(state)) {
+        s->error = KE_OFFSET_NOT_AVAILABLE;
+    } else if (s->timestamp == TIME_LATEST) {
+        s->found.offset = !s->consumer   ? state->log_end
+                          : s->committed ? plog_last_stable(p->log, state->high_watermark)
+                                         : state->high_watermark;
+        s->found.epoch = state->epoch;
+    } else if (s->timestamp == TIME_EARLIEST) {
+        s->found = start_at(p, state->log_start);
+    } else if (s->timestamp == TIME_EARLIEST_LOCAL) {
+        s->found = start_at(p, partition_local_start_locked(p));
+    } else if (p->rules->tier.enabled && s->timestamp == TIME_EARLIEST_PENDING) {
+        s->found = start_at(p, uploaded && head->end > state->log_start ? head->end : state->log_start);
+    } else if (p->rules->tier.enabled && uploaded) {
+        s->found = (struct plog_timestamp){.offset = head->end - 1, .epoch = head->last_epoch};
+    }
+}
+
+void partition_search_end(struct partition *p, struct partition_search *s)
+{
+    s->found = (struct plog_timestamp){.offset = -1, .epoch = -1};
+    mutex_lock(&p->lock);
+    s->error = partition_check_locked(p, s->current_epoch, s->leader_only);
+    if (s->error == KE_NONE)
+        s->error = partition_know_end_locked(p);
+    if (s->error == KE_NONE)
+        find_end_locked(p, s);
+    mutex_unlock(&p->lock);
 }

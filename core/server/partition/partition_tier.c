@@ -7,8 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/realigner.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/partition/partition_priv.h"
 #include "storage/log/log_prefix.h"
 
 static log_offset higher(log_offset a, log_offset b)
@@ -23,7 +22,7 @@ static log_offset lower(log_offset a, log_offset b)
 
 static bool has_store(const struct partition *p)
 {
-    return p->manager != NULL && p->manager->broker->store != NULL;
+    return p->env != NULL && p->env->store != NULL;
 }
 
 static bool is_tiered(const struct partition *p)
@@ -39,7 +38,7 @@ static bool has_objects(const struct partition *p)
 // After a recovery of the metadata, the store may have a newer head until a leader has looked.
 static bool head_is_current(const struct partition *p)
 {
-    return p->manager == NULL || p->tier->head.generation >= atomic_load(&p->manager->generation);
+    return p->env == NULL || p->tier->head.generation >= atomic_load(&p->env->generation);
 }
 
 // A prefix may reach beyond the head's end: the head is outdated, or the records are to be copied back.
@@ -200,8 +199,8 @@ void partition_tier_review_locked(struct partition *p, struct wake_list *wl)
         p->state.role == REPLICA_LEADER && head != NULL && partition_fit_locked(p, head) != REMOTE_FITS;
     if (p->realigning && served && wl != NULL)
         partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
-    if (!p->tier->queued && p->manager != NULL && partition_needs_realigner_locked(p))
-        realigner_add_locked(p->manager->realigner, p);
+    if (!p->tier->queued && p->env != NULL && partition_needs_realigner_locked(p))
+        p->env->realign(p);
 }
 
 void partition_tier_note_damage_locked(struct partition *p)
@@ -272,8 +271,8 @@ void partition_tier_open(struct partition *p, const struct remote_head *head)
     if (p->log == NULL || (head == NULL && !p->rules->tier.enabled && !has_store(p)))
         return;
     struct errmsg why = {""};
-    if (plog_prefix_open(p->log, &why) != 0 && p->manager != NULL)
-        log_warn(p->manager->broker->log, "tier", "cannot read the remote prefix; the store's is used",
+    if (plog_prefix_open(p->log, &why) != 0 && p->env != NULL)
+        log_warn(p->env->log, "tier", "cannot read the remote prefix; the store's is used",
                  "log=%s-%d reason=%s", plog_topic(p->log), p->index, why.text);
     if (head == NULL && !is_tiered(p) && !plog_has_prefix(p->log))
         return;

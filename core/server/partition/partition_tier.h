@@ -11,7 +11,7 @@
 
 #include "core/protocol/remote_head.h"
 #include "core/replica/remote_fit.h"
-#include "core/server/partition/partition.h"
+#include "core/server/partition/partition_priv.h"
 
 // Exists once the topic is tiered on this broker, or the partition has a head.
 struct partition_tier {

@@ -12,6 +12,7 @@
 
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 
 // Several consumers, or one that waits for fetch.min.bytes, also read an offset more than once.
 #define STUCK_MS 750

@@ -5,10 +5,12 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/partition/broker.h"
 #include "core/server/partition/local_retention.h"
 #include "core/server/partition/partition_realign.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/upkeep.h"
 
 #define PAUSE_MS_MIN 50U
 #define PAUSE_MS_MAX 2000U
@@ -30,24 +32,28 @@ struct realigner {
     struct log_limit log_limit; // of warnings
 };
 
-struct node_pool *realigner_pool(struct replica_manager *m)
+static struct realigner *realigner_of(const struct partition *p)
 {
-    return m->realigner->class.pool;
+    return p->env->broker->upkeep->realigner;
+}
+
+struct node_pool *realigner_pool(struct realigner *r)
+{
+    return r->class.pool;
 }
 
 static void warn_locked(struct realignment *a, const char *reason)
 {
     MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
-    struct broker *b = p->manager->broker;
+    struct broker_env *env = p->env;
     const char *message = "local segments are kept because their objects cannot be found; retrying";
     if (partition_start_to_reclaim_locked(p) >= 0)
         message = "cannot begin to copy the records that have left the store, retrying";
     else if (p->realigning)
         message = "the leader's log must restart at the remote end and cannot, retrying";
-    if (log_limit_allow(&p->manager->realigner->log_limit, node_clock(b->node), LOG_PERIOD_US, LOG_LINES,
-                        NULL))
-        log_warn(b->log, "tier", message, "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
+    if (log_limit_allow(&realigner_of(p)->log_limit, node_clock(env->node), LOG_PERIOD_US, LOG_LINES, NULL))
+        log_warn(env->log, "tier", message, "log=%s-%d reason=%s", plog_topic(p->log), p->index, reason);
 }
 
 static struct task_next attempt(struct task *t)
@@ -62,7 +68,7 @@ static struct task_next attempt(struct task *t)
     if (err == 0 && has_expired)
         err = local_retention_release(p, &dropped, &why);
     if (dropped)
-        replica_retain(p->manager, p);
+        replica_retain(p->env->broker->replicas, p);
     t->failures = dropped ? 0 : t->failures;
     struct errmsg failure = {""};
     mutex_lock(&p->lock);
@@ -72,17 +78,16 @@ static struct task_next attempt(struct task *t)
         (void)err_set(&failure, 0, "%s-%d: %s", plog_topic(p->log), p->index, why.text);
     }
     mutex_unlock(&p->lock);
-    mutex_lock(&p->manager->realigner->lock);
+    mutex_lock(&realigner_of(p)->lock);
     a->failure = failure;
     if (!needed)
         list_remove(&a->link);
-    mutex_unlock(&p->manager->realigner->lock);
+    mutex_unlock(&realigner_of(p)->lock);
     return task_next(needed ? TASK_RETRY : TASK_DONE);
 }
 
-int32_t realigner_failures(struct replica_manager *m, struct errmsg *first)
+int32_t realigner_failures(struct realigner *r, struct errmsg *first)
 {
-    struct realigner *r = m->realigner;
     int32_t count = 0;
     mutex_lock(&r->lock);
     LIST_FOR_EACH(node, &r->all)
@@ -102,9 +107,10 @@ static void release(struct task *t)
     mem_free(a);
 }
 
-void realigner_add_locked(struct realigner *r, struct partition *p)
+void realigner_add_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
+    struct realigner *r = realigner_of(p);
     struct realignment *a = mem_zalloc(sizeof *a);
     a->partition = partition_ref(p);
     p->tier->queued = true;
@@ -117,10 +123,10 @@ void realigner_add_locked(struct realigner *r, struct partition *p)
 struct realigner *realigner_create(struct replica_manager *m)
 {
     struct realigner *r = mem_zalloc(sizeof *r);
-    task_class_init(&r->class, &m->scheduler,
+    task_class_init(&r->class, m->env->scheduler,
                     (struct task_class){.step = attempt,
                                         .release = release,
-                                        .pool = pool_create(m->broker->node, POOL_REALIGN),
+                                        .pool = pool_create(m->env->node, POOL_REALIGN),
                                         .slots = pool_specs[POOL_REALIGN].threads,
                                         .retry_ms_first = PAUSE_MS_MIN,
                                         .retry_ms_max = PAUSE_MS_MAX});

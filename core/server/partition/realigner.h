@@ -14,11 +14,11 @@ struct realigner *realigner_create(struct replica_manager *m);
 void realigner_destroy(struct realigner *r); // after scheduler_fini
 
 // With the partition's lock held; sets partition_tier.queued. Any thread.
-void realigner_add_locked(struct realigner *r, struct partition *p);
+void realigner_add_locked(struct partition *p);
 // For the fetchers, which repeat a restart by themselves. Any thread.
-struct node_pool *realigner_pool(struct replica_manager *m);
+struct node_pool *realigner_pool(struct realigner *r);
 
 // How many replicas keep failing, and the error of one of them. Any thread.
-int32_t realigner_failures(struct replica_manager *m, struct errmsg *first);
+int32_t realigner_failures(struct realigner *r, struct errmsg *first);
 
 #endif

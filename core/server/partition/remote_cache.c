@@ -19,6 +19,7 @@
 #include "core/server/partition/remote_cache_priv.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/waiter.h"
 
 #define MEMORY_BYTES_MAX (80U << 20) // of chunks
 #define SCAN_FROM_BYTES (32U << 20)  // read in sequence, or else the share below
@@ -37,7 +38,7 @@
 
 static mono_us now_of(const struct remote_cache *c)
 {
-    return node_clock(c->manager->broker->node);
+    return node_clock(c->opts.node);
 }
 
 static bool is_chunk(const struct cache_entry *e)
@@ -211,9 +212,8 @@ static void drop_directory(struct remote_cache *c, struct list *chunks, unsigned
     mutex_unlock(&c->lock);
 }
 
-bool remote_cache_review_due(struct replica_manager *m)
+bool remote_cache_review_due(struct remote_cache *c)
 {
-    struct remote_cache *c = m->remote;
     if (!c)
         return false;
     mutex_lock(&c->lock);
@@ -222,13 +222,12 @@ bool remote_cache_review_due(struct replica_manager *m)
     return due;
 }
 
-void remote_cache_review(struct replica_manager *m)
+void remote_cache_review(struct remote_cache *c)
 {
-    struct remote_cache *c = m->remote;
-    if (!remote_cache_review_due(m))
+    if (!remote_cache_review_due(c))
         return;
-    for (unsigned dir = 0; dir < m->dirs_count; dir++) {
-        if (remote_download__spare_bytes(m, dir) < 0) {
+    for (unsigned dir = 0; dir < c->opts.dirs_count; dir++) {
+        if (remote_download__spare_bytes(c->opts.usable_dir(c->opts.data, dir)) < 0) {
             drop_directory(c, &c->chunks.held, dir);
             drop_directory(c, &c->chunks.loose, dir);
             drop_directory(c, &c->chunks.passed, dir);
@@ -319,13 +318,13 @@ static struct cache_entry *start(struct remote_cache *c, const struct span *span
     return e;
 }
 
-static void add_reader(struct cache_entry *e, struct partition *p)
+static void add_reader(struct remote_cache *c, struct cache_entry *e, struct partition *p)
 {
     for (uint32_t i = 0; i < e->readers_count; i++)
         if (e->readers[i] == p)
             return;
     e->readers = mem_realloc(e->readers, (e->readers_count + 1) * sizeof(struct partition *));
-    e->readers[e->readers_count++] = partition_ref(p);
+    e->readers[e->readers_count++] = c->opts.hold(p);
 }
 
 // ---- lookups
@@ -345,7 +344,7 @@ static void note_use(struct remote_cache *c, struct cache_entry *e, const struct
             enqueue(c, e);
     }
     if (q->reader && e->state != ENTRY_READY)
-        add_reader(e, q->reader);
+        add_reader(c, e, q->reader);
 }
 
 // Returns the span's entry if it is ready. Otherwise `a` says why not.
@@ -526,12 +525,8 @@ void remote_cache__finish(struct remote_cache *c, struct cache_entry *e, bool pr
     publish(c, e, result);
     mutex_unlock(&c->lock);
     struct wake_list wl = {.count = 0};
-    for (uint32_t i = 0; i < readers_count; i++) {
-        mutex_lock(&readers[i]->lock);
-        partition_wake_watches_locked(readers[i], 0, true, &wl);
-        mutex_unlock(&readers[i]->lock);
-        partition_unref(readers[i]);
-    }
+    for (uint32_t i = 0; i < readers_count; i++)
+        c->opts.wake(readers[i], &wl);
     wake_list_send(&wl);
     mem_free(readers);
     remote_cache__unref(parent);

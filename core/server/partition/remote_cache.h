@@ -11,20 +11,35 @@
 #include "storage/remote/cached_chunk.h"
 
 struct config_chain;
+struct log_dir;
 struct node_pool;
 struct partition;
 struct remote_cache;
-struct replica_manager;
+struct wake_list;
 
 #define REMOTE_CACHE_REVIEW_MS 1000
 
-struct remote_cache *remote_cache_create(struct replica_manager *m); // NULL if the broker has no store
+struct remote_cache_opts {
+    struct node *node;
+    struct log_sink *log;
+    struct object_store *store;
+    const struct config_values *config; // the broker's file; may be NULL
+    unsigned open_files_max;            // of the logs; 0 not known
+    unsigned dirs_count;
+    void *data;
+    struct log_dir *(*usable_dir)(void *data, unsigned index); // NULL: keep no chunks there
+    struct partition *(*hold)(struct partition *reader);       // takes a reference
+    // Signals a reader's watches and drops that reference. No lock is held.
+    void (*wake)(struct partition *reader, struct wake_list *wl);
+};
+
+struct remote_cache *remote_cache_create(const struct remote_cache_opts *opts); // NULL without a store
 void remote_cache_destroy(struct remote_cache *c); // after the pools have ended; may be NULL
 void remote_cache_configure(struct remote_cache *c, const struct config_chain *broker); // `c` may be NULL
 
-bool remote_cache_review_due(struct replica_manager *m);
+bool remote_cache_review_due(struct remote_cache *c);
 // Drops what is idle, and all files in log directories that are offline or short of space. Blocks.
-void remote_cache_review(struct replica_manager *m);
+void remote_cache_review(struct remote_cache *c);
 
 enum remote_use {
     REMOTE_FETCH,    // a reader waits; subject to the fetch rate
@@ -71,8 +86,8 @@ void remote_cache_discard(struct remote_cache *c, struct cached_chunk *chunk); /
 void remote_cache_release(struct cached_chunk *chunk);
 
 // The cache's pool, for one request that reads the store by itself. NULL if too many do so already.
-struct node_pool *remote_cache_borrow_pool(struct replica_manager *m);
-void remote_cache_return_pool(struct replica_manager *m);
+struct node_pool *remote_cache_borrow_pool(struct remote_cache *c);
+void remote_cache_return_pool(struct remote_cache *c);
 
 struct remote_cache_figures {
     int64_t bytes, limit_bytes; // of chunks, with those that are being downloaded
@@ -81,11 +96,10 @@ struct remote_cache_figures {
     int64_t served_bytes, downloaded_bytes;
     int64_t errors; // failed downloads
 };
-// All zero if the broker has no store.
-struct remote_cache_figures remote_cache_figures(const struct replica_manager *m);
+// All zero if `c` is NULL.
+struct remote_cache_figures remote_cache_figures(struct remote_cache *c);
 
-int32_t remote_cache_fetch_wait_ms(const struct replica_manager *m); // remote.fetch.max.wait.ms
-int64_t
-remote_cache_search_wait_ms(const struct replica_manager *m); // remote.list.offsets.request.timeout.ms
+int32_t remote_cache_fetch_wait_ms(struct remote_cache *c);  // remote.fetch.max.wait.ms
+int64_t remote_cache_search_wait_ms(struct remote_cache *c); // remote.list.offsets.request.timeout.ms
 
 #endif

@@ -3,8 +3,12 @@
 #ifndef KRAFT_SERVER_REMOTE_CACHE_PRIV_H
 #define KRAFT_SERVER_REMOTE_CACHE_PRIV_H
 
+#include "core/base/hmap.h"
+#include "core/base/list.h"
+#include "core/base/logline.h"
+#include "core/base/node.h"
 #include "core/server/partition/remote_cache.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/scheduler/throttle.h"
 
 // QUEUED -> LOADING -> READY or FAILED. Only the last two are evicted.
 enum entry_state { ENTRY_QUEUED, ENTRY_LOADING, ENTRY_READY, ENTRY_FAILED };
@@ -43,7 +47,7 @@ struct shelf {
 };
 
 struct remote_cache {
-    struct replica_manager *manager;
+    struct remote_cache_opts opts;
     struct node_pool *pool;
     struct throttle rate;                         // remote.log.manager.fetch.max.bytes.per.second
     struct mutex naming;                          // see cache_file_on_disk; never held with `lock`
@@ -90,7 +94,8 @@ void remote_cache__finish(struct remote_cache *c, struct cache_entry *e, bool pr
 
 // remote_download.c
 void remote_download__start_worker(struct remote_cache *c);
-// Free bytes of a log directory beyond what the cache leaves to the logs; negative if it has too few.
-int64_t remote_download__spare_bytes(const struct replica_manager *m, unsigned dir);
+// Free bytes of a log directory beyond what the cache leaves to the logs; negative if it has too few
+// or is NULL.
+int64_t remote_download__spare_bytes(struct log_dir *dir);
 
 #endif

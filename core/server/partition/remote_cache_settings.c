@@ -15,18 +15,16 @@
 #define CHUNKS_MAX 4096
 #define DESCRIPTOR_SHARE 4 // chunks add at most this fraction to the open files of the logs
 
-struct remote_cache *remote_cache_create(struct replica_manager *m)
+struct remote_cache *remote_cache_create(const struct remote_cache_opts *opts)
 {
-    struct broker *b = m->broker;
-    if (!b->store)
+    if (!opts->store)
         return NULL;
     struct remote_cache *c = mem_zalloc(sizeof *c);
-    c->manager = m;
+    c->opts = *opts;
     _Static_assert(POOL_REMOTE_READ_THREADS == THREADS_MAX + BORROWERS_MAX * FAN_OUT_JOBS_MAX,
                    "nobody waits for a thread");
-    c->pool = pool_create(b->node, POOL_REMOTE_READ);
-    uint32_t files =
-        b->settings.open_files_max > 0 ? b->settings.open_files_max / DESCRIPTOR_SHARE : CHUNKS_MAX;
+    c->pool = pool_create(opts->node, POOL_REMOTE_READ);
+    uint32_t files = opts->open_files_max > 0 ? opts->open_files_max / DESCRIPTOR_SHARE : CHUNKS_MAX;
     c->chunks_max = files < CHUNKS_MIN ? CHUNKS_MIN : files < CHUNKS_MAX ? files : CHUNKS_MAX;
     throttle_init(&c->rate);
     mutex_init(&c->naming, LOCK_REMOTE_CACHE_NAMES);
@@ -41,7 +39,7 @@ struct remote_cache *remote_cache_create(struct replica_manager *m)
     list_init(&c->garbage);
     list_init(&c->urgent);
     list_init(&c->prefetch);
-    remote_cache_configure(c, &(struct config_chain){.file = b->settings.config});
+    remote_cache_configure(c, &(struct config_chain){.file = opts->config});
     return c;
 }
 
@@ -91,22 +89,21 @@ void remote_cache_configure(struct remote_cache *c, const struct config_chain *b
     mutex_unlock(&c->lock);
 }
 
-struct node_pool *remote_cache_borrow_pool(struct replica_manager *m)
+struct node_pool *remote_cache_borrow_pool(struct remote_cache *c)
 {
-    if (atomic_fetch_add(&m->remote->borrowers, 1) < BORROWERS_MAX)
-        return m->remote->pool;
-    remote_cache_return_pool(m);
+    if (atomic_fetch_add(&c->borrowers, 1) < BORROWERS_MAX)
+        return c->pool;
+    remote_cache_return_pool(c);
     return NULL;
 }
 
-void remote_cache_return_pool(struct replica_manager *m)
+void remote_cache_return_pool(struct remote_cache *c)
 {
-    (void)atomic_fetch_sub(&m->remote->borrowers, 1);
+    (void)atomic_fetch_sub(&c->borrowers, 1);
 }
 
-struct remote_cache_figures remote_cache_figures(const struct replica_manager *m)
+struct remote_cache_figures remote_cache_figures(struct remote_cache *c)
 {
-    struct remote_cache *c = m->remote;
     if (!c)
         return (struct remote_cache_figures){0};
     mutex_lock(&c->lock);
@@ -117,12 +114,12 @@ struct remote_cache_figures remote_cache_figures(const struct replica_manager *m
     return figures;
 }
 
-int32_t remote_cache_fetch_wait_ms(const struct replica_manager *m)
+int32_t remote_cache_fetch_wait_ms(struct remote_cache *c)
 {
-    return m->remote ? m->remote->fetch_wait_ms : 0;
+    return c ? c->fetch_wait_ms : 0;
 }
 
-int64_t remote_cache_search_wait_ms(const struct replica_manager *m)
+int64_t remote_cache_search_wait_ms(struct remote_cache *c)
 {
-    return m->remote ? m->remote->search_wait_ms : 0;
+    return c ? c->search_wait_ms : 0;
 }

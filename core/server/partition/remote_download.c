@@ -3,6 +3,7 @@
 #include "core/base/limits.h"
 #include "core/base/mem.h"
 #include "core/server/partition/remote_cache_priv.h"
+#include "storage/log/log_dir.h"
 #include "storage/remote/cache_file.h"
 
 // The cache leaves this much of a disk free, so that its next review comes before the logs need the space.
@@ -17,13 +18,13 @@ struct worker {
     struct remote_cache *cache;
 };
 
-int64_t remote_download__spare_bytes(const struct replica_manager *m, unsigned dir)
+int64_t remote_download__spare_bytes(struct log_dir *dir)
 {
     uint64_t available, total;
-    if (!replica_manager_dir_is_online(m, dir) || replica_manager_dir_is_cordoned(m, dir))
+    if (!dir)
         return -1;
-    if (log_dir_space(m->dirs[dir].dir, &available, &total) != 0 || available > INT64_MAX)
-        return log_dir_is_full(m->dirs[dir].dir) ? -1 : INT64_MAX;
+    if (log_dir_space(dir, &available, &total) != 0 || available > INT64_MAX)
+        return log_dir_is_full(dir) ? -1 : INT64_MAX;
     uint64_t share = total / FREE_SHARE;
     uint64_t kept = share < FREE_BYTES_MIN ? FREE_BYTES_MIN : share < FREE_BYTES_MAX ? share : FREE_BYTES_MAX;
     return (int64_t)available - (int64_t)kept;
@@ -31,28 +32,31 @@ int64_t remote_download__spare_bytes(const struct replica_manager *m, unsigned d
 
 static bool may_log(const struct remote_cache *c, struct log_limit *limit)
 {
-    return log_limit_allow(limit, node_clock(c->manager->broker->node), LOG_PERIOD_US, LOG_LINES, NULL);
+    return log_limit_allow(limit, node_clock(c->opts.node), LOG_PERIOD_US, LOG_LINES, NULL);
 }
 
 // Returns the log directory that has taken the chunk, or -1.
 static int write_to_disk(struct remote_cache *c, struct slice bytes, struct vfs_file **out)
 {
-    const struct replica_manager *m = c->manager;
     int best = -1;
+    const struct log_dir *dir = NULL;
     int64_t most = (int64_t)bytes.len;
-    for (unsigned dir = 0; dir < m->dirs_count; dir++) {
-        int64_t spare = remote_download__spare_bytes(m, dir);
-        best = spare > most ? (int)dir : best;
-        most = spare > most ? spare : most;
+    for (unsigned i = 0; i < c->opts.dirs_count; i++) {
+        struct log_dir *candidate = c->opts.usable_dir(c->opts.data, i);
+        int64_t spare = remote_download__spare_bytes(candidate);
+        if (spare > most) {
+            best = (int)i;
+            dir = candidate;
+            most = spare;
+        }
     }
-    if (best < 0)
+    if (!dir)
         return -1;
-    const struct log_dir *dir = m->dirs[best].dir;
     struct errmsg why;
     if (cache_file_on_disk(log_dir_fs(dir), log_dir_path(dir), &c->naming, bytes, out, &why) == 0)
         return best;
     if (may_log(c, &c->failure_lines))
-        log_warn(m->broker->log, "tier", "cannot write to the remote read cache", "reason=%s", why.text);
+        log_warn(c->opts.log, "tier", "cannot write to the remote read cache", "reason=%s", why.text);
     return -1;
 }
 
@@ -68,7 +72,7 @@ static struct download_result download_chunk(struct remote_cache *c, struct cach
     }
     struct chunk *buffer = chunk_alloc(span->bytes);
     struct slice bytes = slice_of(buffer->data, span->bytes);
-    result.err = span_load_chunk(c->manager->broker->store, span, buffer->data, why);
+    result.err = span_load_chunk(c->opts.store, span, buffer->data, why);
     if (result.err == 0)
         result.err = cached_chunk_init(&e->chunk, span, bytes, &e->parent->table.aborted, why);
     if (result.err == 0 && !e->in_memory)
@@ -83,18 +87,17 @@ static struct download_result download_chunk(struct remote_cache *c, struct cach
 
 static struct download_result download(struct remote_cache *c, struct cache_entry *e)
 {
-    struct broker *b = c->manager->broker;
     struct errmsg why = {""};
     struct download_result result = {.dir = -1};
     if (e->span.kind == SPAN_CHUNK)
         result = download_chunk(c, e, &why);
     else
-        result.err = span_table_load(b->store, &e->span, &e->table, &why);
+        result.err = span_table_load(c->opts.store, &e->span, &e->table, &why);
     bool damaged = result.err == ERR_CORRUPT || result.err == ERR_RANGE;
     if (damaged && may_log(c, &c->damage_lines))
-        log_error(b->log, "tier", "a remote object is damaged", "reason=%s", why.text);
+        log_error(c->opts.log, "tier", "a remote object is damaged", "reason=%s", why.text);
     else if (!damaged && result.err != 0 && result.err != ERR_CANCELED && may_log(c, &c->failure_lines))
-        log_warn(b->log, "tier", "cannot read from the object store", "reason=%s", why.text);
+        log_warn(c->opts.log, "tier", "cannot read from the object store", "reason=%s", why.text);
     return result;
 }
 

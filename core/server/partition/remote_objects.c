@@ -4,8 +4,8 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/replica_internal.h"
 #include "storage/log/log_prefix.h"
 #include "storage/remote/segment_upload.h"
 
@@ -29,7 +29,7 @@ static int open_exports_locked(struct partition *p, const struct remote_head *he
         return err_set(msg, ERR_RANGE, "this replica lacks the older leader epochs");
     int err = 0;
     if (plog_active_base(p->log) < segment->end)
-        err = plog_roll_unlocking(p->log, node_wall(p->manager->broker->node), &p->lock, msg);
+        err = plog_roll_unlocking(p->log, node_wall(p->env->node), &p->lock, msg);
     for (log_offset from = segment->base; err == 0 && from < segment->end; from = x->list[x->count++].end) {
         if (x->count == EXPORTS_MAX)
             return err_set(msg, ERR_RANGE, "this replica has them in too many segments");
@@ -43,7 +43,7 @@ static int find_object(const struct partition *p, const struct remote_entry *seg
                        const struct store_call *call, struct errmsg *msg)
 {
     struct remote_footer footer;
-    int err = remote_footer_load(p->manager->broker->store, segment, p->index, &footer, call, msg);
+    int err = remote_footer_load(p->env->store, segment, p->index, &footer, call, msg);
     remote_footer_fini(&footer);
     return err;
 }
@@ -51,7 +51,7 @@ static int find_object(const struct partition *p, const struct remote_entry *seg
 static int upload_again(struct partition *p, const struct remote_head *head,
                         const struct remote_entry *segment, const struct store_call *call, struct errmsg *msg)
 {
-    struct broker *b = p->manager->broker;
+    struct broker_env *env = p->env;
     struct exports *x = mem_zalloc(sizeof *x);
     (void)partition_load(p); // the next step notices a failure
     mutex_lock(&p->io_lock);
@@ -61,14 +61,14 @@ static int upload_again(struct partition *p, const struct remote_head *head,
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     if (err == 0)
-        err = remote_segment_restore(b->store, x->list, x->count, p->index, segment,
+        err = remote_segment_restore(env->store, x->list, x->count, p->index, segment,
                                      segment->end == head->end, call, msg);
     if (err == ERR_CORRUPT)
         partition_suspect(p, segment->base, segment->end);
     if (err == 0)
         err = find_object(p, segment, call, msg);
     if (err == 0)
-        log_warn(b->log, "tier", "the store had lost a segment; uploaded it again",
+        log_warn(env->log, "tier", "the store had lost a segment; uploaded it again",
                  "log=%s-%d first_offset=%lld last_offset=%lld", topic, p->index, (long long)segment->base,
                  (long long)segment->end - 1);
     for (unsigned i = 0; i < x->count; i++)

@@ -2,9 +2,9 @@
 // Serves a consumer from cached chunks, and prefetches the chunks that it will need next.
 #include "core/server/partition/remote_read.h"
 
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_cache.h"
-#include "core/server/partition/replica_internal.h"
 
 // The prefetch window grows with what a reader has taken, so a look at a few records downloads one chunk.
 #define WINDOW_PER_BYTE_READ 4
@@ -73,7 +73,7 @@ bool remote_read_locked(struct partition *p, const struct partition_read_args *a
                         struct partition_read *out)
 {
     MUST_HOLD(&p->lock);
-    struct remote_cache *cache = p->manager->remote;
+    struct remote_cache *cache = p->env->remote;
     if (!cache) { // the store has been taken out of this broker's configuration
         tell_waiting(out, 0, KE_KAFKA_STORAGE_ERROR);
         return true;

@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
+#include "core/server/partition/partition_cache.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_tier.h"
@@ -48,7 +49,7 @@ void replica_random_hex(struct replica_manager *m, char out[33])
 {
     static const char digits[] = "0123456789abcdef";
     uint8_t bytes[16];
-    node_random(m->broker->node, bytes, sizeof bytes);
+    node_random(m->env->node, bytes, sizeof bytes);
     for (unsigned i = 0; i < sizeof bytes; i++) {
         out[2 * i] = digits[bytes[i] >> 4];
         out[2 * i + 1] = digits[bytes[i] & 15];
@@ -102,7 +103,7 @@ static unsigned choose_dir(struct replica_manager *m, const struct delta_partiti
     if (best < m->dirs_count) {
         return best;
     }
-    int asked = log_mover_take_preferred(m->mover, topic_name(d->topic), d->index);
+    int asked = replica_take_preferred_dir(m, topic_name(d->topic), d->index);
     if (asked >= 0 && replica_manager_dir_is_online(m, (unsigned)asked) && !m->dirs[asked].cordoned) {
         return (unsigned)asked;
     }
@@ -129,7 +130,7 @@ static struct partition_log *new_log(struct replica_manager *m, unsigned dir, co
     struct partition_log *log = NULL;
     struct errmsg why = {""};
     if (plog_open(m->dirs[dir].dir, &args, &log, &why) != 0) {
-        log_error(m->broker->log, "log", "log cannot be opened", "topic=%s partition=%d reason=%s", name,
+        log_error(m->env->log, "log", "log cannot be opened", "topic=%s partition=%d reason=%s", name,
                   d->index, why.text);
         return NULL;
     }
@@ -172,7 +173,7 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
         (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
     if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
         return true;
-    log_warn(m->broker->log, "log", "log belongs to an older topic of this name and was set aside",
+    log_warn(m->env->log, "log", "log belongs to an older topic of this name and was set aside",
              "log=%s reason=%s", s->name, why.text);
     return false;
 }
@@ -189,7 +190,7 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     for (struct stored_log *next = s = wanted_first(m, s, wanted); s != NULL; s = next) {
         next = s->twin;
         if (log != NULL) {
-            log_warn(m->broker->log, "log", "log also exists in another directory; this copy was set aside",
+            log_warn(m->env->log, "log", "log also exists in another directory; this copy was set aside",
                      "log=%s dir=%s", key, log_dir_path(m->dirs[s->dir].dir));
             keep_aside(m, s);
         } else if (is_of_topic(m, s, topic_id(d->topic))) {
@@ -241,10 +242,10 @@ static void report_loss(struct replica_manager *m, struct partition *p, log_offs
 {
     mutex_lock(&p->lock);
     if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
-        log_warn(m->broker->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
+        log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
                  plog_topic(p->log), p->index);
     } else if (p->log != NULL) {
-        log_warn(m->broker->log, "log", "log is shorter than it was and will be copied from the leader",
+        log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
                  (long long)p->state.log_end, (long long)former_end);
     }
@@ -282,7 +283,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
 {
     struct replica_manager *m = a->m;
     struct uuid id = topic_id(d->topic);
-    struct uuid wanted = partition_directory_of(d->after, m->broker->settings.id);
+    struct uuid wanted = partition_directory_of(d->after, m->env->settings->id);
     char *name = slice_dup_str(topic_name(d->topic));
     bool held = is_held(m, name, d->index);
     log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted);
@@ -298,7 +299,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
         if (log != NULL && !uuid_is_reserved(wanted) && find_dir(m, wanted) == m->dirs_count) {
             char text[UUID_TEXT_BYTES];
             uuid_format(wanted, text);
-            log_error(m->broker->log, "log",
+            log_error(m->env->log, "log",
                       "the replica's log directory is missing; it starts empty, and its records are lost "
                       "unless another replica has them",
                       "log=%s-%d directory.id=%s", name, d->index, text);
@@ -311,11 +312,11 @@ static struct partition *create(struct applying *a, const struct delta_partition
     // The controller moves leadership away from a replica that it knows to be in an offline directory.
     bool placed = log != NULL || (!held && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
                                   !replica_manager_dir_is_online(m, dir));
-    if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->broker->ops != NULL &&
-        m->broker->ops->assign_replica_dir != NULL) {
-        m->broker->ops->assign_replica_dir(m->broker, &id, d->index, &m->dirs[dir].id);
+    if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->env->ops != NULL &&
+        m->env->ops->assign_replica_dir != NULL) {
+        m->env->ops->assign_replica_dir(m->env->broker, &id, d->index, &m->dirs[dir].id);
     }
-    struct partition *p = partition_new(m, id, d->index, m->broker->settings.id, log, rules);
+    struct partition *p = partition_new(m->env, id, d->index, m->env->settings->id, log, rules);
     struct remote_head head;
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
@@ -426,10 +427,10 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
         if ((keep ? plog_set_stray(log, hex, &why) : plog_delete(log, hex, &why)) != 0) {
-            log_error(m->broker->log, "log", "log could not be deleted", "reason=%s", why.text);
+            log_error(m->env->log, "log", "log could not be deleted", "reason=%s", why.text);
         }
         if (keep) {
-            log_warn(m->broker->log, "log", "log is not in the recovered metadata, kept aside as stray",
+            log_warn(m->env->log, "log", "log is not in the recovered metadata, kept aside as stray",
                      "log=%s-%d dir=%s", topic, d->index, log_dir_path(dir));
             replica_aside_changed(m);
         } else {
@@ -458,13 +459,12 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
 
 static void warn_of_unmet_need(struct applying *a, const struct image_topic *topic)
 {
-    const char *need =
-        a->needs_named < NEEDS_NAMED_MAX ? topic_unmet_need(a->m->broker, a->image, topic) : NULL;
+    const char *need = a->needs_named < NEEDS_NAMED_MAX ? topic_unmet_need(a->m->env, a->image, topic) : NULL;
     if (need == NULL) {
         return;
     }
     a->needs_named++;
-    log_warn(a->m->broker->log, "log", "a topic needs something that this broker cannot do",
+    log_warn(a->m->env->log, "log", "a topic needs something that this broker cannot do",
              "topic=" SLICE_FMT " reason=%s", SLICE_ARG(topic_name(topic)), need);
 }
 
@@ -473,7 +473,7 @@ static struct topic_rules *rules_for(struct applying *a, const struct image_topi
     if (a->topic != topic) {
         topic_rules_unref(a->rules);
         a->topic = topic;
-        a->rules = topic_rules_make(a->image, &a->m->broker->settings, topic_name(topic));
+        a->rules = topic_rules_make(a->image, a->m->env->settings, topic_name(topic));
         warn_of_unmet_need(a, topic);
         if (a->rules->log->flush_ms != INT64_MAX) {
             atomic_store(&a->m->timed_flush, true);
@@ -490,19 +490,19 @@ static void set_brokers(void *data, struct partition *p)
         return;
     }
     step_begin(a, p->dir);
-    partition_set_brokers(p, a->image, node_wall(a->m->broker->node), &a->wl);
+    partition_set_brokers(p, a->image, node_wall(a->m->env->node), &a->wl);
     (void)step_end(a);
 }
 
 // A replica that is removed and added again between two images keeps its log, but the controller forgets
 // where it is.
-static void report_if_unassigned(struct broker *b, struct partition *p, const struct delta_partition *d)
+static void report_if_unassigned(struct broker_env *env, struct partition *p, const struct delta_partition *d)
 {
     struct log_dir *dir = p->dir;
-    if (dir != NULL && b->ops != NULL && b->ops->assign_replica_dir != NULL &&
-        uuid_equal(partition_directory_of(d->after, b->settings.id), UUID_DIR_UNASSIGNED)) {
+    if (dir != NULL && env->ops != NULL && env->ops->assign_replica_dir != NULL &&
+        uuid_equal(partition_directory_of(d->after, env->settings->id), UUID_DIR_UNASSIGNED)) {
         struct uuid id = log_dir_id(dir);
-        b->ops->assign_replica_dir(b, &p->topic_id, p->index, &id);
+        env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &id);
     }
 }
 
@@ -514,7 +514,7 @@ static void raise_min_isr(struct applying *a, const struct delta_partition *d)
     struct partition *p = replica_manager_find(a->m, &id, d->index);
     if (p != NULL && rules_for(a, d->topic)->min_isr > p->rules->min_isr) { // only this thread sets the rules
         step_begin(a, p->dir);
-        partition_set_rules(p, a->rules, node_wall(a->m->broker->node), &a->wl);
+        partition_set_rules(p, a->rules, node_wall(a->m->env->node), &a->wl);
         (void)step_end(a);
     }
     partition_unref(p);
@@ -531,7 +531,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
     struct uuid id = topic_id(d->topic);
     struct partition *p = replica_manager_find(m, &id, d->index);
     if (p != NULL) {
-        report_if_unassigned(m->broker, p, d);
+        report_if_unassigned(m->env, p, d);
     }
     p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
     if (p == NULL) {
@@ -541,14 +541,14 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .epoch = d->after->epoch,
                                       .partition_epoch = d->after->partition_epoch,
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
-                                      .others_in_elr = has_others_in_elr(d->after, m->broker->settings.id),
+                                      .others_in_elr = has_others_in_elr(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,
                                       .isr = partition_isr(d->after),
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);
-    enum partition_change change = partition_apply(p, &to, node_wall(m->broker->node), &a->wl);
-    if (step_end(a) && to.leader == m->broker->settings.id && (to.replicas_count > 1 || to.recovering)) {
+    enum partition_change change = partition_apply(p, &to, node_wall(m->env->node), &a->wl);
+    if (step_end(a) && to.leader == m->env->settings->id && (to.replicas_count > 1 || to.recovering)) {
         set_brokers(a, p);
     }
     if (!a->abandoned && (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER)) {
@@ -564,7 +564,7 @@ static void set_topic_rules(struct applying *a, const struct image_topic *topic)
         struct partition *p = replica_manager_find(a->m, &id, i);
         if (p != NULL) {
             step_begin(a, p->dir);
-            partition_set_rules(p, rules_for(a, topic), node_wall(a->m->broker->node), &a->wl);
+            partition_set_rules(p, rules_for(a, topic), node_wall(a->m->env->node), &a->wl);
             (void)step_end(a);
             partition_unref(p);
         }
@@ -622,7 +622,7 @@ void replica_retire_strays(struct replica_manager *m)
     while ((slot = hmap_next(&m->stored, &at)) != NULL) {
         for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
             next = s->twin;
-            log_warn(m->broker->log, "log", "log is not in the cluster's metadata and was set aside as stray",
+            log_warn(m->env->log, "log", "log is not in the cluster's metadata and was set aside as stray",
                      "log=%s dir=%s", s->name, log_dir_path(m->dirs[s->dir].dir));
             keep_aside(m, s);
         }
@@ -634,7 +634,7 @@ static void apply_role(struct applying *a, enum delta_role role,
                        void (*apply)(struct applying *a, const struct delta_partition *d))
 {
     for (int64_t i = 0; i < a->delta->partitions_count && !a->abandoned; i++) {
-        if (delta_partition_role(&a->delta->partitions[i], a->m->broker->settings.id) == role) {
+        if (delta_partition_role(&a->delta->partitions[i], a->m->env->settings->id) == role) {
             apply(a, &a->delta->partitions[i]);
         }
     }
@@ -670,7 +670,6 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         m->seen_image = true;
         replica_retire_strays(m);
         settle_losses(m);
-        log_mover_resume(m->mover);
     }
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {

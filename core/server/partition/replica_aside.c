@@ -12,9 +12,7 @@
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
 
 struct replica_aside {
-    atomic_bool changed;                    // since the last review began
     _Atomic int64_t limit;                  // kraft.log.cutoff.max.bytes
-    _Atomic int64_t dropped;                // bytes evicted or not kept
     _Atomic int64_t bytes[][ASIDE_REASONS]; // for each log directory
 };
 
@@ -39,12 +37,7 @@ void replica_aside_set_limit(struct replica_manager *m, int64_t bytes)
 
 void replica_aside_changed(struct replica_manager *m)
 {
-    atomic_store(&m->aside->changed, true);
-}
-
-void replica_aside_dropped(struct replica_manager *m, uint64_t bytes)
-{
-    (void)atomic_fetch_add(&m->aside->dropped, (int64_t)bytes);
+    atomic_store(&m->env->aside_changed, true);
 }
 
 int64_t replica_aside_bytes(const struct replica_manager *m, unsigned dir, enum aside_reason reason)
@@ -54,7 +47,7 @@ int64_t replica_aside_bytes(const struct replica_manager *m, unsigned dir, enum 
 
 int64_t replica_aside_dropped_bytes(const struct replica_manager *m)
 {
-    return atomic_load(&m->aside->dropped);
+    return atomic_load(&m->env->aside_dropped);
 }
 
 static bool can_make_room(const struct replica_manager *m, unsigned dir)
@@ -69,7 +62,7 @@ static bool can_make_room(const struct replica_manager *m, unsigned dir)
 
 bool replica_aside_review_due(struct replica_manager *m)
 {
-    bool due = atomic_load(&m->aside->changed);
+    bool due = atomic_load(&m->env->aside_changed);
     for (unsigned i = 0; i < m->dirs_count && !due; i++)
         due = can_make_room(m, i);
     return due;
@@ -99,12 +92,12 @@ static void evict(struct replica_manager *m, unsigned index, struct aside_list *
     for (size_t i = 0; i < list->count; i++)
         held += list->items[i].reason == ASIDE_STRAY ? 0 : list->items[i].bytes;
     uint64_t excess = held > limit ? held - limit : 0;
-    replica_aside_dropped(m,
-                          log_aside_evict(dir, list, excess > shortage ? excess : shortage, ASIDE_COMMITTED));
+    m->env->aside_dropped +=
+        (int64_t)log_aside_evict(dir, list, excess > shortage ? excess : shortage, ASIDE_COMMITTED);
     for (const struct aside_item *item = list->items; item < list->items + list->count; item++)
         if (item->removed)
-            log_write(m->broker->log, item->reason == ASIDE_COMMITTED ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN,
-                      "log", "deleted a cutoff file to free space", "dir=%s name=%s bytes=%llu cause=%s",
+            log_write(m->env->log, item->reason == ASIDE_COMMITTED ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
+                      "deleted a cutoff file to free space", "dir=%s name=%s bytes=%llu cause=%s",
                       log_dir_path(dir), item->name, (unsigned long long)item->bytes,
                       shortage > excess ? "the disk is full" : "kraft.log.cutoff.max.bytes");
 }
@@ -126,8 +119,8 @@ static void review_dir(struct replica_manager *m, unsigned index)
 
 void replica_aside_review(struct replica_manager *m)
 {
-    remote_cache_review(m); // copies go before records that may have no other
-    bool changed = atomic_exchange(&m->aside->changed, false);
+    remote_cache_review(m->env->remote); // copies go before records that may have no other
+    bool changed = atomic_exchange(&m->env->aside_changed, false);
     for (unsigned i = 0; i < m->dirs_count; i++)
         if (changed ? replica_manager_dir_is_online(m, i)
                     : can_make_room(m, i) && shortage_of(m->dirs[i].dir) > 0)

@@ -18,7 +18,6 @@ void replica_aside_destroy(struct replica_aside *a);
 // Any thread.
 void replica_aside_set_limit(struct replica_manager *m, int64_t bytes); // -1: a share of the file system
 void replica_aside_changed(struct replica_manager *m);                  // asks for a review
-void replica_aside_dropped(struct replica_manager *m, uint64_t bytes);  // counts bytes that found no space
 bool replica_aside_review_due(struct replica_manager *m);
 // As of the last review of that directory.
 int64_t replica_aside_bytes(const struct replica_manager *m, unsigned dir, enum aside_reason reason);

@@ -3,6 +3,7 @@
 #include "core/server/partition/replica_check.h"
 
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 
 // Errors: ERR_NOTFOUND, ERR_OFFLINE, or those of a load.
 static int load(struct replica_check *c, struct errmsg *msg)

@@ -92,10 +92,10 @@ static void sync_files(struct flushing *x)
 {
     if (!x->begun)
         return;
-    struct broker *b = x->p->manager->broker;
-    mono_us began = disk_stats_sync_begin(b);
+    struct broker_env *env = x->p->env;
+    mono_us began = disk_stats_sync_begin(env);
     (void)plog_flush_run(&x->f, NULL);
-    disk_stats_sync_end(b, x->p->dir, began);
+    disk_stats_sync_end(env, x->p->dir, began);
 }
 
 static int16_t end(struct flushing *x, struct wake_list *wl)
@@ -112,7 +112,7 @@ static int16_t end(struct flushing *x, struct wake_list *wl)
     mutex_unlock(&p->io_lock);
     // A flush takes so many files and no more: those whose records are not among them go on waiting.
     if (partition_flush_done(p, clean, flush_error(err), wl) && x->begun && err == 0)
-        replica_manager_want_flush(p->manager, p);
+        flusher_want(p);
     return flush_error(err);
 }
 
@@ -147,7 +147,7 @@ static void unlock_and_start(struct flusher *f)
 // Takes over a reference.
 static void enqueue(struct partition *p)
 {
-    struct flusher *f = replica_dir_of(p->manager, atomic_load(&p->dir))->flusher;
+    struct flusher *f = replica_dir_of(p->env, atomic_load(&p->dir))->flusher;
     mutex_lock(&f->lock);
     list_add_tail(&f->wanted, &p->flush_link);
     if (++f->queued == 1) // otherwise a lane is coming already, and it starts the next one
@@ -165,7 +165,7 @@ static void dequeue(struct partition *p, unsigned served)
         partition_unref(p);
 }
 
-void replica_manager_want_flush(struct replica_manager *m, struct partition *p)
+void flusher_want(struct partition *p)
 {
     if (atomic_fetch_add(&p->flushes_asked, 1) == 0)
         enqueue(partition_ref(p));
@@ -186,7 +186,7 @@ static void start_writing(struct partition *p)
 // Under the flusher's lock.
 static bool may_sync_all(const struct flusher *f)
 {
-    return f->queued >= SYNC_ALL_FROM && node_clock(f->manager->broker->node) >= f->sync_all_from;
+    return f->queued >= SYNC_ALL_FROM && node_clock(f->manager->env->node) >= f->sync_all_from;
 }
 
 // Syncs one log, unless the group has grown large meanwhile. Called and returns with the flusher's lock held.
@@ -217,17 +217,17 @@ static void sync_next(struct flusher *f)
 // Returns the result of log_dir_sync_all. The logs are synced one by one if that fails.
 static int flush_together(struct flusher *f, struct list *group, unsigned count)
 {
-    struct broker *b = f->manager->broker;
+    struct broker_env *env = f->manager->env;
     struct flushing *all = mem_calloc(count, sizeof *all);
     for (struct flushing *x = all; x < all + count; x++) {
         x->p = LIST_ENTRY(list_pop(group), struct partition, flush_link);
         x->served = atomic_load(&x->p->flushes_asked);
         begin(x, false);
     }
-    mono_us began = disk_stats_sync_begin(b);
+    mono_us began = disk_stats_sync_begin(env);
     int err = log_dir_is_offline(f->dir) ? ERR_OFFLINE : log_dir_sync_all(f->dir, NULL);
     if (err == 0)
-        disk_stats_sync_end(b, f->dir, began);
+        disk_stats_sync_end(env, f->dir, began);
     struct wake_list wl = {.count = 0};
     for (struct flushing *x = all; x < all + count; x++) {
         if (err != 0 || atomic_load(&x->p->dir) != f->dir) // it may have moved while it was queued
@@ -250,11 +250,11 @@ static bool has_few_dirty_pages(struct vfs *fs, unsigned logs)
 // Syncs all queued logs at once, or puts that off. Called and returns with the flusher's lock held.
 static void try_sync_all(struct flusher *f)
 {
-    struct broker *b = f->manager->broker;
+    struct broker_env *env = f->manager->env;
     unsigned count = f->queued;
     f->syncing_all = true;
     mutex_unlock(&f->lock);
-    bool cheap = has_few_dirty_pages(b->vfs, count);
+    bool cheap = has_few_dirty_pages(env->vfs, count);
     mutex_lock(&f->lock);
     if (cheap) {
         struct list group;
@@ -269,7 +269,7 @@ static void try_sync_all(struct flusher *f)
         if (err == ERR_UNSUPPORTED)
             f->sync_all_from = INT64_MAX;
     } else {
-        f->sync_all_from = node_clock(b->node) + SYNC_ALL_RETRY_US;
+        f->sync_all_from = node_clock(env->node) + SYNC_ALL_RETRY_US;
     }
     f->syncing_all = false;
 }
@@ -294,7 +294,7 @@ static void run_lane(struct node_job *j)
 static void flush_if_wanted(void *data, struct partition *p)
 {
     const struct flusher *f = data;
-    struct node *node = f->manager->broker->node;
+    struct node *node = f->manager->env->node;
     if (atomic_load(&p->dir) != f->dir)
         return;
     mutex_lock(&p->lock);
@@ -337,7 +337,7 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)
     struct flusher *f = mem_zalloc(sizeof *f);
     f->manager = m;
     f->dir = dir;
-    f->pool = pool_create(m->broker->node, POOL_FLUSH);
+    f->pool = pool_create(m->env->node, POOL_FLUSH);
     mutex_init(&f->lock, LOCK_FLUSH_QUEUE);
     list_init(&f->wanted);
     list_init(&f->started);

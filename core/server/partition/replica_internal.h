@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// The replica manager's own struct, shared by its files only.
+// The replica manager's own struct, shared by its files and by upkeep.
 #ifndef KRAFT_SERVER_REPLICA_INTERNAL_H
 #define KRAFT_SERVER_REPLICA_INTERNAL_H
 
 #include "core/base/hmap.h"
 #include "core/base/node.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/log_mover.h"
-#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_observer.h"
-#include "core/server/scheduler/scheduler.h"
 
 // The partitions of one topic that this broker has.
 struct topic_replicas {
@@ -26,17 +23,6 @@ struct stored_log {
     struct partition_log *log; // opened and recovered
     unsigned dir;              // directory it is in
     struct stored_log *twin;   // of the same name in another directory; NULL: none
-};
-
-// A directory of log.dirs.
-struct replica_dir {
-    struct log_dir *dir;               // NULL: could not be opened
-    struct uuid id;                    // directory.id
-    atomic_int partitions;             // logs in it: new ones go where there are fewest
-    atomic_bool cordoned;              // listed in cordoned.log.dirs
-    struct flusher *flusher;           // NULL without `dir`
-    struct write_behind *write_behind; // the same
-    struct node_pool *files_pool;      // creates the files that appends wait for
 };
 
 // Something that was taken out of a log and is removed from the disk once its delay is over.
@@ -57,7 +43,7 @@ struct stranded {
 };
 
 struct replica_manager {
-    struct broker *broker;              // whose
+    struct broker_env *env;             // which it completes
     struct file_cache *files;           // descriptors of all logs
     struct replica_dir *dirs;           // as in settings.log_dirs
     unsigned dirs_count;                // number of them
@@ -65,46 +51,49 @@ struct replica_manager {
     struct hmap topics;                 // topic id -> topic_replicas
     struct hmap stored;                 // name -> stored_log; used by the applying thread only
     struct replica_observer *observers; // constant from the first image on
-    struct log_tail_counts tails;       // partitions whose log_tail holds memory
     atomic_uint removals;               // partitions that left `topics` so far; written under `lock`
     struct removed_replica *removed;    // the latest of them, for the loops' caches; under `lock`
     struct stranded *stranded;          // closed with the manager
+    bool opened;                        // replica_manager_open has succeeded
     bool seen_image;                    // the first image was applied
-    _Atomic leader_epoch generation;    // of the metadata (core/recovery/generation.h)
     struct doomed *doomed;              // to be removed later
-    struct scheduler scheduler;         // of background work, on the first data loop
-    struct cleaner *cleaner;            // compaction; NULL until upkeep starts
     atomic_bool timed_flush;            // some topic has flush.ms: look every second
-    unsigned flush_looks;               // times that the flush upkeep ran
 
     struct replica_aside *aside;         // sums of what is set aside
     struct replica_retention *retention; // the clocks that retention goes by
 
-    struct throttle throttles[THROTTLE_KINDS]; // of replication and moves
-    struct log_mover *mover;                   // moves between log directories
-    struct damage_tracker *damage;             // suspected and known damage
-    struct realigner *realigner;               // for replicas that need their remote tier
-    struct scrubber *scrubber;                 // checks the logs in the background
-    struct remote_cache *remote;               // of remote reads; NULL without an object store
-    struct traffic *traffic;                   // counters per topic
+    // Directories for replicas that are not here yet (replica_placement.c).
+    struct list interrupted;         // moves; until the first image
+    struct list preferences;         // oldest first; under `lock`
+    struct hmap preferences_by_name; // the same
 };
 
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
 struct partition *replica_table_put(struct hmap *topics, struct partition *p);
-struct replica_dir *replica_dir_of(struct replica_manager *m, const struct log_dir *dir); // one of its own
 // replica_flush.c
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
 void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
+void flusher_want(struct partition *p);  // broker_env.want_flush: joins the directory's group commit
 void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
-// replica_upkeep.c
-void replica_retain(struct replica_manager *m, struct partition *p); // one retention step; blocks
-void replica_doomed_free(struct doomed *d);                          // not its segments
+// replica_removal.c
+bool replica_removal_due(struct replica_manager *m);
+void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks
+void replica_doomed_free(struct doomed *d);          // not its segments
 void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files);
 // What plog_delete has left of a partition.
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
                             partition_id partition, const char uuid_text[33], int64_t delay_ms);
+// replica_placement.c
+void replica_placements_init(struct replica_manager *m);
+void replica_placements_fini(struct replica_manager *m);
+int replica_take_preferred_dir(struct replica_manager *m, struct slice topic, partition_id index); // -1 none
+// At startup: `dir` holds the future log of a move that a stop or crash interrupted.
+void replica_note_interrupted_move(struct replica_manager *m, unsigned dir, const char *name,
+                                   struct uuid topic_id, partition_id index);
+// After the first image: calls `move` for those that are still wanted, and removes the others. Blocks.
+void replica_resume_moves(struct replica_manager *m, int16_t (*move)(struct partition *p, unsigned dir));
 // replica_open.c
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
 // replica_settings.c

@@ -5,14 +5,10 @@
 #include "core/base/assert.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
-#include "core/server/partition/cleaner.h"
-#include "core/server/partition/partition_damage.h"
-#include "core/server/partition/realigner.h"
 #include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_retention.h"
-#include "core/server/partition/scrubber.h"
 #include "core/server/partition/traffic.h"
 
 #define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
@@ -22,50 +18,68 @@ static void start_writers(struct replica_manager *m)
     for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
         if (d->dir != NULL) {
             d->flusher = flusher_create(m, d->dir);
-            d->write_behind = write_behind_create(m->broker, d->dir);
+            d->write_behind = write_behind_create(m->env, d->dir);
         }
     }
 }
 
-int replica_manager_open(struct broker *b, struct replica_manager **out, struct errmsg *msg)
+static struct log_dir *usable_dir_cb(void *data, unsigned index)
+{
+    const struct replica_manager *m = data;
+    bool usable = replica_manager_dir_is_online(m, index) && !replica_manager_dir_is_cordoned(m, index);
+    return usable ? m->dirs[index].dir : NULL;
+}
+
+static void wake_reader_cb(struct partition *p, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    partition_wake_watches_locked(p, 0, true, wl);
+    mutex_unlock(&p->lock);
+    partition_unref(p);
+}
+
+static struct remote_cache *create_remote_cache(struct replica_manager *m)
+{
+    return remote_cache_create(&(struct remote_cache_opts){.node = m->env->node,
+                                                           .log = m->env->log,
+                                                           .store = m->env->store,
+                                                           .config = m->env->settings->config,
+                                                           .open_files_max = m->env->settings->open_files_max,
+                                                           .dirs_count = m->env->settings->log_dirs_count,
+                                                           .data = m,
+                                                           .usable_dir = usable_dir_cb,
+                                                           .hold = partition_ref,
+                                                           .wake = wake_reader_cb});
+}
+
+int replica_manager_open(struct broker_env *env, struct replica_manager **out, struct errmsg *msg)
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
-    m->broker = b;
-    m->traffic = traffic_create(b->loops_count);
-    log_tail_counts_init(&m->tails, b->loops_count);
-    m->aside = replica_aside_create(b->settings.log_dirs_count);
+    m->env = env;
+    env->want_flush = flusher_want;
+    m->env->traffic = traffic_create(env->loops_count);
+    log_tail_counts_init(&m->env->tails, env->loops_count);
+    m->aside = replica_aside_create(env->settings->log_dirs_count);
     m->retention = replica_retention_create(m);
-    m->files = file_cache_new(b->settings.open_files_max > 0 ? b->settings.open_files_max : OPEN_FILES_MAX);
+    m->files =
+        file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
     mutex_init(&m->lock, LOCK_REPLICAS);
     hmap_init(&m->topics, HMAP_UUID);
     hmap_init(&m->stored, HMAP_SLICE);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
-        throttle_init(&m->throttles[i]);
+        throttle_init(&m->env->throttles[i]);
     }
-    scheduler_init(&m->scheduler, b->loops[0].requests.loop);
-    m->mover = log_mover_create(m);
-    m->damage = damage_tracker_create(m);
-    m->realigner = realigner_create(m);
-    m->scrubber = scrubber_create(m);
-    m->remote = remote_cache_create(m);
+    replica_placements_init(m);
+    env->remote = create_remote_cache(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
         (void)replica_manager_close(m, -1, NULL);
         return err;
     }
     start_writers(m);
+    m->opened = true;
     *out = m;
     return 0;
-}
-
-struct replica_dir *replica_dir_of(struct replica_manager *m, const struct log_dir *dir)
-{
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (m->dirs[i].dir == dir) {
-            return &m->dirs[i];
-        }
-    }
-    UNREACHABLE("every log is in one of the manager's directories");
 }
 
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index)
@@ -136,16 +150,6 @@ void replica_manager_each(struct replica_manager *m, void (*each)(void *data, st
     mem_free(all);
 }
 
-struct traffic *replica_manager_traffic(const struct replica_manager *m)
-{
-    return m->traffic;
-}
-
-struct log_mover *replica_manager_mover(const struct replica_manager *m)
-{
-    return m->mover;
-}
-
 unsigned replica_manager_dirs(const struct replica_manager *m)
 {
     return m->dirs_count;
@@ -184,13 +188,8 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
 
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
 {
-    scheduler_fini(&m->scheduler);
-    cleaner_destroy(m->cleaner);
-    scrubber_destroy(m->scrubber);
-    log_mover_destroy(m->mover);
-    realigner_destroy(m->realigner);
-    mem_free(m->damage);
-    remote_cache_destroy(m->remote);
+    replica_placements_fini(m);
+    remote_cache_destroy(m->env->remote);
     for (unsigned i = 0; i < m->dirs_count; i++) {
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);
@@ -242,11 +241,11 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     hmap_fini(&m->stored);
     mutex_fini(&m->lock);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
-        throttle_fini(&m->throttles[i]);
+        throttle_fini(&m->env->throttles[i]);
     }
     replica_retention_destroy(m->retention);
     replica_aside_destroy(m->aside);
-    traffic_free(m->traffic);
+    traffic_free(m->env->traffic);
     mem_free(m->removed);
     file_cache_free(m->files);
     mem_free(m);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// This broker's partitions: opened, created, changed and deleted as the image says; their upkeep.
+// This broker's partitions: opened, created, changed and deleted as the image says.
 //
 // Life: replica_manager_open (locks and lists the log directories, opens what they hold, recovers what was
-// not stopped cleanly), then replica_manager_apply for each new image, upkeep by timers on the first data
-// loop with jobs on the pools, replica_manager_close.
+// not stopped cleanly), then replica_manager_apply for each new image, replica_manager_close.
 //
 // A partition that is on disk but not in the first image is stray: its directory is renamed and kept.
 #ifndef KRAFT_SERVER_REPLICA_MANAGER_H
@@ -15,18 +14,14 @@
 #include "core/server/partition/partition.h"
 #include "storage/log/log_dir.h"
 
-struct broker;
+struct broker_env;
 struct node_pool;
 struct replica_manager;
 struct stall_guard;
 
 // Blocks on the disk. Errors: ERR_LOCKED, ERR_IO, ERR_CORRUPT when no directory could be opened; one that
 // fails among several is offline.
-int replica_manager_open(struct broker *b, struct replica_manager **out, struct errmsg *msg);
-// Starts the timers: once the loops run. On the first data loop.
-void replica_manager_start_upkeep(struct replica_manager *m);
-// Stops upkeep for good; jobs that run are waited for by node_shutdown. On the first data loop.
-void replica_manager_stop_upkeep(struct replica_manager *m);
+int replica_manager_open(struct broker_env *env, struct replica_manager **out, struct errmsg *msg);
 // Clean stop: closes all logs, writes checkpoints and marks. After the loops and pools have ended.
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg);
 
@@ -47,9 +42,6 @@ void replica_manager_each(struct replica_manager *m, void (*each)(void *data, st
 
 uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned index); // see write_behind.h
 
-// A partition has appends that wait for the disk: group commit of its directory. Any thread.
-void replica_manager_want_flush(struct replica_manager *m, struct partition *p);
-
 unsigned replica_manager_dirs(const struct replica_manager *m); // log directories
 struct log_dir *replica_manager_dir(const struct replica_manager *m,
                                     unsigned index); // NULL: could not be opened
@@ -58,8 +50,7 @@ bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned i
 const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index); // as clients name it
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path);     // its index; -1 none
 
-struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind);
-struct traffic *replica_manager_traffic(const struct replica_manager *m);
-struct log_mover *replica_manager_mover(const struct replica_manager *m);
+// Remembers, until the broker stops, where to create a replica that is not here yet. Any thread.
+void replica_prefer_dir(struct replica_manager *m, struct slice topic, partition_id index, unsigned dir);
 
 #endif

@@ -6,6 +6,8 @@
 #include "core/metadata/delta.h"
 #include "core/server/partition/partition.h"
 
+struct replica_manager;
+
 // A partition entered a new leader epoch or left this broker. Everything is borrowed for the call.
 struct role_change {
     struct partition *partition; // already in its new role; partition_ref keeps it

@@ -9,21 +9,20 @@
 #include "core/server/partition/replica_recovery.h"
 #include "storage/log/log_tiered.h"
 
-static void report_offline(struct broker *b, struct log_dir *dir)
+static void report_offline(struct broker_env *env, struct log_dir *dir)
 {
     struct uuid id = log_dir_id(dir);
-    if (b->ops != NULL && b->ops->log_dir_offline != NULL) {
-        b->ops->log_dir_offline(b, &id);
+    if (env->ops != NULL && env->ops->log_dir_offline != NULL) {
+        env->ops->log_dir_offline(env->broker, &id);
     }
 }
 
 static void dir_offline(void *data, struct log_dir *dir, const char *reason)
 {
     struct replica_manager *m = data;
-    log_error(m->broker->log, "log", "log directory is offline", "dir=%s reason=%s", log_dir_path(dir),
-              reason);
-    if (m->broker->replicas != NULL) { // else the start may yet fail and free whoever is told
-        report_offline(m->broker, dir);
+    log_error(m->env->log, "log", "log directory is offline", "dir=%s reason=%s", log_dir_path(dir), reason);
+    if (m->opened) { // else the start may yet fail and free whoever is told
+        report_offline(m->env, dir);
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         struct log_dir *other = m->dirs[i].dir;
@@ -36,38 +35,39 @@ static void dir_offline(void *data, struct log_dir *dir, const char *reason)
 
 static void space_changed(void *data, struct log_dir *dir)
 {
-    struct broker *b = ((struct replica_manager *)data)->broker;
+    const struct replica_manager *m = data;
+    struct broker_env *env = m->env;
     if (!log_dir_is_full(dir)) {
-        log_info(b->log, "log", "the disk has room again", "dir=%s", log_dir_path(dir));
+        log_info(env->log, "log", "the disk has room again", "dir=%s", log_dir_path(dir));
     }
-    if (b->replicas != NULL && b->ops != NULL && b->ops->log_dir_space_changed != NULL) {
-        b->ops->log_dir_space_changed(b);
+    if (m->opened && env->ops != NULL && env->ops->log_dir_space_changed != NULL) {
+        env->ops->log_dir_space_changed(env->broker);
     }
 }
 
-static bool may_have_tiered_logs(const struct broker *b)
+static bool may_have_tiered_logs(const struct broker_env *env)
 {
-    const struct broker_settings *s = &b->settings;
+    const struct broker_settings *s = env->settings;
     bool tiering = false;
     if (s->config != NULL) {
         (void)config_read_bool(config_values_get(s->config, "remote.log.storage.system.enable"), &tiering);
     }
     for (unsigned i = 0; i < s->log_dirs_count && !tiering; i++) {
-        tiering = log_tiered_was_enabled(b->vfs, s->log_dirs[i]);
+        tiering = log_tiered_was_enabled(env->vfs, s->log_dirs[i]);
     }
     return tiering;
 }
 
 static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
 {
-    const struct broker_settings *s = &m->broker->settings;
-    struct log_dir_options opts = {.fs = m->broker->vfs,
+    const struct broker_settings *s = m->env->settings;
+    struct log_dir_options opts = {.fs = m->env->vfs,
                                    .path = s->log_dirs[i],
                                    .files = m->files,
                                    .reserve_bytes = LOG_DIR_RESERVE_BYTES,
                                    .keep_free_bytes = LOG_DIR_KEEP_FREE_BYTES,
-                                   .producers_budget = m->broker->budget[BUDGET_PRODUCERS],
-                                   .tiering = may_have_tiered_logs(m->broker),
+                                   .producers_budget = m->env->producers_budget,
+                                   .tiering = may_have_tiered_logs(m->env),
                                    .offline = dir_offline,
                                    .space_changed = space_changed,
                                    .data = m};
@@ -77,12 +77,12 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
         return err;
     }
     if (*log_dir_warning(m->dirs[i].dir)) {
-        log_warn(m->broker->log, "log", "log directory was changed or damaged since its last use",
+        log_warn(m->env->log, "log", "log directory was changed or damaged since its last use",
                  "dir=%s reason=%s", s->log_dirs[i], log_dir_warning(m->dirs[i].dir));
     }
     if (log_dir_is_full(m->dirs[i].dir)) {
         log_error(
-            m->broker->log, "log",
+            m->env->log, "log",
             "the disk is full; released the reserve, and refusing produce requests until space is freed",
             "dir=%s", s->log_dirs[i]);
     }
@@ -93,11 +93,11 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
 
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
 {
-    const struct broker_settings *s = &m->broker->settings;
+    const struct broker_settings *s = m->env->settings;
     m->dirs_count = s->log_dirs_count;
-    m->dirs = mem_calloc(m->dirs_count, sizeof *m->dirs);
+    m->dirs = m->env->dirs = mem_calloc(m->dirs_count, sizeof *m->dirs);
     for (unsigned i = 0; i < m->dirs_count; i++) {
-        m->dirs[i].files_pool = pool_create(m->broker->node, POOL_FILES);
+        m->dirs[i].files_pool = pool_create(m->env->node, POOL_FILES);
     }
     struct dir_outcome *outcomes = mem_calloc(m->dirs_count, sizeof *outcomes);
     // A directory that another process works on is never a reason to go on without it.
@@ -118,8 +118,8 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         const struct dir_outcome *o = &outcomes[i];
         if (o->err != 0) {
-            log_error(m->broker->log, "log", "log directory cannot be used", "dir=%s reason=%s",
-                      s->log_dirs[i], o->why.text);
+            log_error(m->env->log, "log", "log directory cannot be used", "dir=%s reason=%s", s->log_dirs[i],
+                      o->why.text);
             first_error = first_error == 0 ? err_set(msg, o->err, "%s", o->why.text) : first_error;
         } else {
             online++;
@@ -128,7 +128,7 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
     mem_free(outcomes);
     for (unsigned i = 0; i < m->dirs_count && online > 0; i++) {
         if (m->dirs[i].dir != NULL && log_dir_is_offline(m->dirs[i].dir)) {
-            report_offline(m->broker, m->dirs[i].dir);
+            report_offline(m->env, m->dirs[i].dir);
         }
     }
     return online > 0 ? 0 : first_error;

@@ -53,11 +53,11 @@ static int note_entry(void *data, const struct log_dir_entry *e)
     struct dir_recovery *d = data;
     struct uuid moved_topic;
     if (e->kind == LOG_DIR_FUTURE && log_dir_identify_future(d->dir, e->name, &moved_topic))
-        log_mover_note_interrupted(d->m->mover, d->index, e->name, moved_topic, e->partition);
+        replica_note_interrupted_move(d->m, d->index, e->name, moved_topic, e->partition);
     if (e->kind == LOG_DIR_HELD) {
         struct errmsg why;
         (void)foreign_error(&why, FOREIGN_TIERED, e->name);
-        log_error(d->m->broker->log, "log", "the replica stays offline", "dir=%s reason=%s",
+        log_error(d->m->env->log, "log", "the replica stays offline", "dir=%s reason=%s",
                   log_dir_path(d->dir), why.text);
     }
     if (e->kind != LOG_DIR_PARTITION || strcmp(e->topic, METADATA_TOPIC) == 0)
@@ -75,12 +75,12 @@ static int note_entry(void *data, const struct log_dir_entry *e)
 static void measure_log(struct dir_recovery *d, struct found_log *f)
 {
     if (!f->clean)
-        f->extent = disk_stats_plan_recovery(d->m->broker, d->index, f->name);
+        f->extent = disk_stats_plan_recovery(d->m->env, d->index, f->name);
 }
 
 static void report(struct dir_recovery *d, const char *name, const struct plog_recovery *r)
 {
-    struct log_sink *log = d->m->broker->log;
+    struct log_sink *log = d->m->env->log;
     unsigned before = r->scanned ? atomic_fetch_add(&d->recovered, 1) : 0;
     if (r->cut)
         log_warn(log, "log", r->unreadable ? "truncated a corrupt log" : "truncated the torn tail of a log",
@@ -115,9 +115,9 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
     if (err == 0 || found.cut) // the next attempt finds no trace of a cut
         report(d, f->name, &found);
     if (err == 0) {
-        disk_stats_recovered(d->m->broker, d->index, f->extent);
+        disk_stats_recovered(d->m->env, d->index, f->extent);
     } else if (alone || (err != ERR_NOSPACE && err != ERR_BUSY)) { // other threads may have used them up
-        log_error(d->m->broker->log, "log", "log cannot be opened", "log=%s reason=%s", f->name, why.text);
+        log_error(d->m->env->log, "log", "log cannot be opened", "log=%s reason=%s", f->name, why.text);
         err_prefix(&why, "%s", f->name);
         fail(d, err, why.text);
     }
@@ -152,7 +152,7 @@ static void store(struct dir_recovery *d, struct found_log *f)
     *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index};
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
-        log_error(m->broker->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,
+        log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,
                   log_dir_path(m->dirs[s->twin->dir].dir), log_dir_path(d->dir));
     (void)atomic_fetch_add(&m->dirs[d->index].partitions, 1);
 }
@@ -166,7 +166,7 @@ static void finish(struct dir_recovery *d, mono_us began)
         if (f->log) {
             store(d, f);
         } else {
-            disk_stats_recovered(d->m->broker, d->index, f->extent);
+            disk_stats_recovered(d->m->env, d->index, f->extent);
             mem_free(f->name);
         }
     }
@@ -177,19 +177,19 @@ static void finish(struct dir_recovery *d, mono_us began)
     log_dir_loaded(d->dir);
     const char *doubt = log_witness_start(d->dir);
     if (d->recovered > 0 && doubt)
-        log_warn(d->m->broker->log, "log", "the last stop may have lost records that were not flushed",
+        log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",
                  "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt);
     if (d->recovered > 0)
-        log_info(d->m->broker->log, "log", "recovered a log directory", "dir=%s logs=%u ms=%llu",
+        log_info(d->m->env->log, "log", "recovered a log directory", "dir=%s logs=%u ms=%llu",
                  log_dir_path(d->dir), atomic_load(&d->recovered),
-                 (unsigned long long)(node_clock(d->m->broker->node) - began) / 1000);
+                 (unsigned long long)(node_clock(d->m->env->node) - began) / 1000);
 }
 
 void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes)
 {
-    struct node *node = m->broker->node;
+    struct node *node = m->env->node;
     mono_us began = node_clock(node);
-    unsigned per_dir = m->broker->threads.recovery_threads;
+    unsigned per_dir = m->env->recovery_threads;
     struct dir_recovery *dirs = mem_calloc(m->dirs_count, sizeof *dirs);
     struct recovery r = {.threads = mem_calloc(m->dirs_count * per_dir + 1, sizeof(struct dir_recovery *))};
     for (unsigned i = 0; i < m->dirs_count; i++) {

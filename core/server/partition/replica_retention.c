@@ -25,15 +25,15 @@ struct replica_retention {
 
 static struct clock_reading reading_of(const struct replica_manager *m, time_ms wall)
 {
-    return (struct clock_reading){wall, (int64_t)(node_clock(m->broker->node) / 1000)};
+    return (struct clock_reading){wall, (int64_t)(node_clock(m->env->node) / 1000)};
 }
 
 struct replica_retention *replica_retention_create(struct replica_manager *m)
 {
     struct replica_retention *r = mem_zalloc(sizeof *r);
     mutex_init(&r->lock, LOCK_RETENTION_CLOCK);
-    retention_clock_init(&r->clock, reading_of(m, node_wall(m->broker->node)));
-    r->wait_ms = config_resolve_long(&(struct config_chain){.file = m->broker->settings.config},
+    retention_clock_init(&r->clock, reading_of(m, node_wall(m->env->node)));
+    r->wait_ms = config_resolve_long(&(struct config_chain){.file = m->env->settings->config},
                                      CONFIG_KIND_BROKER, "kraft.log.retention.clock.wait.ms");
     return r;
 }
@@ -46,7 +46,7 @@ void replica_retention_destroy(struct replica_retention *r)
 
 void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wall)
 {
-    if (id == m->broker->settings.id)
+    if (id == m->env->settings->id)
         return;
     mutex_lock(&m->retention->lock);
     retention_clock_witness(&m->retention->clock, id, reading_of(m, wall));
@@ -56,7 +56,7 @@ void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wa
 int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
 {
     mutex_lock(&m->retention->lock);
-    struct clock_reading own = reading_of(m, node_wall(m->broker->node));
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
     time_ms agreed = retention_clock_now(&m->retention->clock, own, 0);
     mutex_unlock(&m->retention->lock);
     return own.wall - agreed;
@@ -67,7 +67,7 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
 {
     struct replica_retention *r = m->retention;
     mutex_lock(&r->lock);
-    struct clock_reading own = reading_of(m, node_wall(m->broker->node));
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
     time_ms agreed =
         retention_clock_now(&r->clock, own, retention_ms < r->wait_ms ? retention_ms : r->wait_ms);
     bool held_back = agreed != RETENTION_TIME_NONE && agreed < own.wall;
@@ -75,7 +75,7 @@ static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
     r->held_back = held_back;
     mutex_unlock(&r->lock);
     if (is_news)
-        log_warn(m->broker->log, "log", "this node's clock is ahead of all others; retention uses their time",
+        log_warn(m->env->log, "log", "this node's clock is ahead of all others; retention uses their time",
                  "ahead_ms=%lld", (long long)(own.wall - agreed));
     return agreed;
 }
@@ -85,17 +85,17 @@ time_ms replica_retention_time_locked(struct replica_manager *m, const struct pa
     MUST_HOLD(&p->lock);
     if (p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
         return agreed_time(m, p->rules->log->retention_ms);
-    return node_wall(m->broker->node);
+    return node_wall(m->env->node);
 }
 
 void replica_retention_note_kept_locked(struct replica_manager *m, const struct partition *p, time_ms newest)
 {
     MUST_HOLD(&p->lock);
-    struct node *node = m->broker->node;
+    struct node *node = m->env->node;
     time_ms now = node_wall(node);
     if (newest > now + AHEAD_MS_MIN && log_limit_allow(&m->retention->warnings, node_clock(node),
                                                        WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
-        log_warn(m->broker->log, "log",
+        log_warn(m->env->log, "log",
                  "retention.ms waits for a record whose time is in the future; check the producers' clocks",
                  "log=%s-%d ahead_ms=%lld", plog_topic(p->log), p->index, (long long)(newest - now));
 }
@@ -104,7 +104,7 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                   struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
-    time_ms now = node_wall(m->broker->node), kept_for = -1;
+    time_ms now = node_wall(m->env->node), kept_for = -1;
     struct plog_retention rules = {.now = now,
                                    .kept_for = &kept_for,
                                    .expiry_time = now,

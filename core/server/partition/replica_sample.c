@@ -55,7 +55,7 @@ static void sample_topic(struct broker *b, struct topic_sample *t)
         if (!p)
             continue;
         if (t->count == 0)
-            t->traffic = traffic_of_topic(p->traffic);
+            t->traffic = traffic_of_topic(p->hot.traffic);
         t->replicas[t->count].index = i;
         measure(b, p, &t->replicas[t->count++]);
         partition_unref(p);

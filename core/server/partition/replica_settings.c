@@ -24,15 +24,15 @@ static struct slice without_trailing_slashes(struct slice path)
 
 const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index)
 {
-    const struct server_config *c = m->broker->config;
-    return c && c->absolute_log_dirs ? c->absolute_log_dirs[index] : m->broker->settings.log_dirs[index];
+    const struct server_config *c = m->env->config;
+    return c && c->absolute_log_dirs ? c->absolute_log_dirs[index] : m->env->settings->log_dirs[index];
 }
 
 int replica_manager_dir_named(const struct replica_manager *m, struct slice path)
 {
     path = without_trailing_slashes(path);
     for (unsigned i = 0; i < m->dirs_count; i++)
-        if (slice_equal_str(path, m->broker->settings.log_dirs[i]) ||
+        if (slice_equal_str(path, m->env->settings->log_dirs[i]) ||
             slice_equal_str(path, replica_manager_dir_path(m, i)))
             return (int)i;
     return -1;
@@ -48,22 +48,18 @@ static bool lists_dir(const struct replica_manager *m, struct slice list, unsign
 
 void replica_read_settings(struct replica_manager *m, const struct image *image)
 {
-    const struct broker_settings *s = &m->broker->settings;
+    const struct broker_settings *s = m->env->settings;
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
-        throttle_set_rate(&m->throttles[i], config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
+        throttle_set_rate(&m->env->throttles[i],
+                          config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
-    remote_cache_configure(m->remote, &chain);
-    atomic_store(&m->generation, generation_of(image));
+    remote_cache_configure(m->env->remote, &chain);
+    atomic_store(&m->env->generation, generation_of(image));
     bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
     struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
     for (unsigned i = 0; i < m->dirs_count; i++)
         atomic_store(&m->dirs[i].cordoned, supported && lists_dir(m, cordoned, i));
-}
-
-struct throttle *replica_manager_throttle(struct replica_manager *m, enum throttle_kind kind)
-{
-    return &m->throttles[kind];
 }
 
 bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index)

@@ -4,10 +4,12 @@
 // A blocked thread may hold any of those locks for ever. So each partition is replaced in the table by one
 // without a log, which answers KAFKA_STORAGE_ERROR, and the old one is kept until the manager closes.
 #include "core/base/mem.h"
+#include "core/server/partition/partition_cache.h"
 #include "core/server/partition/replica_internal.h"
 
 struct stranding {
     struct node_job job;             // ends the waits on the old partitions
+    struct replica_manager *manager; // whose
     const struct log_dir *dir;       // the stalled one
     const struct image_delta *delta; // the change that was being applied; not valid in the job
     struct stranded *first, *end;    // this directory's part of the manager's list
@@ -16,15 +18,16 @@ struct stranding {
 static void replace(void *data, struct partition *p)
 {
     const struct stranding *s = data;
-    struct replica_manager *m = p->manager;
+    struct replica_manager *m = s->manager;
     if (atomic_load(&p->dir) != s->dir) {
         return;
     }
     const struct image *image =
         image_topic(s->delta->to, p->topic_id) != NULL ? s->delta->to : s->delta->from;
     const struct image_topic *topic = image_topic(image, p->topic_id);
-    struct topic_rules *rules = topic_rules_make(image, &m->broker->settings, topic_name(topic));
-    struct partition *offline = partition_new(m, p->topic_id, p->index, m->broker->settings.id, NULL, rules);
+    struct topic_rules *rules = topic_rules_make(image, m->env->settings, topic_name(topic));
+    struct partition *offline =
+        partition_new(m->env, p->topic_id, p->index, m->env->settings->id, NULL, rules);
     topic_rules_unref(rules);
     struct stranded *old = mem_alloc(sizeof *old);
     mutex_lock(&m->lock);
@@ -57,7 +60,8 @@ void replica_manager_strand(struct replica_manager *m, const struct log_dir *dir
                             const struct image_delta *delta, struct node_pool *pool)
 {
     struct stranding *s = mem_alloc(sizeof *s);
-    *s = (struct stranding){.job.work = end_waits, .dir = dir, .delta = delta, .end = m->stranded};
+    *s = (struct stranding){
+        .job.work = end_waits, .manager = m, .dir = dir, .delta = delta, .end = m->stranded};
     replica_manager_each(m, replace, s);
     s->first = m->stranded;
     node_pool_run(pool, &s->job);

@@ -22,9 +22,11 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/partition/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/replica_check.h"
 #include "core/server/partition/replica_internal.h"
+#include "core/server/partition/upkeep.h"
 #include "storage/format/scrub_checkpoint.h"
 
 #define STEP_BYTES_MAX (4 << 20) // read in one step: what a shutdown or a request waits for
@@ -71,7 +73,7 @@ static bool in_pass(const struct scrubber *s)
 // A wall clock that was set back starts a pass, too.
 static bool is_due(const struct scrubber *s)
 {
-    time_ms now = node_wall(s->manager->broker->node);
+    time_ms now = node_wall(s->manager->env->node);
     return in_pass(s) || now < s->at.started || now - s->at.started >= s->interval_ms;
 }
 
@@ -90,7 +92,7 @@ static void restore(struct scrubber *s)
 {
     const char *dir = checkpoint_dir(s->manager);
     if (dir != NULL)
-        (void)scrub_checkpoint_read(s->manager->broker->vfs, dir, &s->at);
+        (void)scrub_checkpoint_read(s->manager->env->vfs, dir, &s->at);
     s->restored = true;
 }
 
@@ -98,7 +100,7 @@ static void restore(struct scrubber *s)
 static void save(struct scrubber *s)
 {
     const char *dir = s->unsaved ? checkpoint_dir(s->manager) : NULL;
-    if (dir != NULL && scrub_checkpoint_write(s->manager->broker->vfs, dir, &s->at) == 0)
+    if (dir != NULL && scrub_checkpoint_write(s->manager->env->vfs, dir, &s->at) == 0)
         s->unsaved = false;
 }
 
@@ -132,7 +134,7 @@ static int by_id_descending(const void *a, const void *b)
 
 static void begin_pass(struct scrubber *s)
 {
-    struct broker *b = s->manager->broker;
+    struct broker *b = s->manager->env->broker;
     if (in_pass(s))
         log_info(b->log, "scrubber", "resuming a pass", "partition=%d offset=%lld", s->at.partition,
                  (long long)s->at.offset);
@@ -147,7 +149,7 @@ static void begin_pass(struct scrubber *s)
 
 static void end_pass(struct scrubber *s)
 {
-    struct broker *b = s->manager->broker;
+    struct broker *b = s->manager->env->broker;
     s->at =
         (struct scrub_checkpoint){.started = s->at.started, .completed = node_wall(b->node), .partition = -1};
     mem_free(s->topics);
@@ -210,7 +212,7 @@ static void log_failure(struct scrubber *s, const char *reason)
 {
     struct partition *p = s->check.partition;
     mutex_lock(&p->lock);
-    log_warn(s->manager->broker->log, "scrubber", "cannot check a replica", "log=%s-%d offset=%lld reason=%s",
+    log_warn(s->manager->env->log, "scrubber", "cannot check a replica", "log=%s-%d offset=%lld reason=%s",
              p->log != NULL ? plog_topic(p->log) : "", p->index, (long long)s->at.offset, reason);
     mutex_unlock(&p->lock);
 }
@@ -276,7 +278,7 @@ static struct task_next step(struct task *t)
         advance(s, &gained);
         s->unsaved = true;
     }
-    mono_us now = node_clock(s->manager->broker->node);
+    mono_us now = node_clock(s->manager->env->node);
     if (!in_pass(s) || now - s->saved >= SAVE_EVERY_MS * 1000ULL) {
         save(s);
         s->saved = now;
@@ -292,7 +294,7 @@ static struct task_next step(struct task *t)
 // False: the scrubber is switched off.
 static bool read_settings(struct scrubber *s)
 {
-    struct broker *b = s->manager->broker;
+    struct broker *b = s->manager->env->broker;
     const struct image *image = broker_image(b);
     struct config_chain chain =
         image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
@@ -313,7 +315,7 @@ static bool has_work(struct scrubber *s)
     mutex_lock(&s->manager->lock);
     bool any = hmap_count(&s->manager->topics) > 0;
     mutex_unlock(&s->manager->lock);
-    return any && node_now(s->manager->scheduler.loop) >= s->started + (mono_us)delay_ms * 1000;
+    return any && node_now(s->manager->env->scheduler->loop) >= s->started + (mono_us)delay_ms * 1000;
 }
 
 static struct task_next prepare(struct task *t)
@@ -328,10 +330,10 @@ struct scrubber *scrubber_create(struct replica_manager *m)
 {
     struct scrubber *s = mem_zalloc(sizeof *s);
     s->manager = m;
-    task_class_init(&s->class, &m->scheduler,
+    task_class_init(&s->class, m->env->scheduler,
                     (struct task_class){.prepare = prepare,
                                         .step = step,
-                                        .pool = pool_create(m->broker->node, POOL_SCRUBBER),
+                                        .pool = pool_create(m->env->node, POOL_SCRUBBER),
                                         .throttle = &s->throttle});
     s->at.partition = -1;
     s->stats.progress = 1;
@@ -342,7 +344,7 @@ struct scrubber *scrubber_create(struct replica_manager *m)
 
 void scrubber_start(struct scrubber *s)
 {
-    s->started = s->saved = node_now(s->manager->scheduler.loop);
+    s->started = s->saved = node_now(s->manager->env->scheduler->loop);
     task_wake_after(&s->class, &s->task, IDLE_CHECK_MS);
 }
 
@@ -354,11 +356,6 @@ void scrubber_destroy(struct scrubber *s)
     throttle_fini(&s->throttle);
     mutex_fini(&s->lock);
     mem_free(s);
-}
-
-struct scrubber *scrubber_of(const struct replica_manager *m)
-{
-    return m->scrubber;
 }
 
 struct scrubber_stats scrubber_stats(struct scrubber *s)

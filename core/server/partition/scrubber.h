@@ -26,8 +26,6 @@ void scrubber_start(struct scrubber *s);
 // Saves the position. After the loops and pools have ended, before the logs close.
 void scrubber_destroy(struct scrubber *s);
 
-// The rest may be called on any thread.
-struct scrubber *scrubber_of(const struct replica_manager *m);
 struct scrubber_stats scrubber_stats(struct scrubber *s);
 // Runs a requested check on the scrubber's one thread, between its own steps. False: too many are waiting.
 // After true, the job's `done` must call scrubber_release.

@@ -5,10 +5,10 @@
 
 #include "core/metadata/image.h"
 
-struct broker;
+struct broker_env;
 
 // A constant text that names the need and the remedy; NULL if all are met. Any thread.
-const char *topic_unmet_need(const struct broker *b, const struct image *image,
+const char *topic_unmet_need(const struct broker_env *env, const struct image *image,
                              const struct image_topic *topic);
 
 #endif

@@ -7,7 +7,7 @@
 #include "core/config/topic_config.h"
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
-#include "core/server/partition/broker.h"
+#include "core/server/partition/broker_env.h"
 #include "core/server/partition/image_configs.h"
 
 _Static_assert(TOPIC_CODEC_NONE == (int)CODEC_NONE && TOPIC_CODEC_GZIP == (int)CODEC_GZIP &&

@@ -4,10 +4,6 @@
 
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
-#include "core/metadata/image.h"
-#include "core/protocol/gen/produce_response.h"
-#include "core/server/partition/broker.h"
-#include "core/server/request/request_stats.h"
 
 struct traffic {
     unsigned parts;                // of each topic; constant
@@ -113,27 +109,4 @@ struct traffic_counts traffic_total(struct traffic *t)
         add_to(&sum, slot->value);
     mutex_unlock(&t->lock);
     return sum;
-}
-
-__attribute__((cold)) static void count_failure(struct request *rq,
-                                                const struct kp_produce_response_topic_produce_response *of,
-                                                partition_id index)
-{
-    const struct image *image = request_image(rq);
-    const struct image_topic *t =
-        uuid_is_zero(of->topic_id) ? image_topic_named(image, of->name) : image_topic(image, of->topic_id);
-    if (t)
-        traffic_add(request_partition(rq, topic_id(t), index), TRAFFIC_FAILED_APPENDS, 1);
-}
-
-void traffic_count_produce(struct request *rq, const struct kp_produce_response *out)
-{
-    for (int32_t i = 0; i < out->responses_count; i++) {
-        const struct kp_produce_response_topic_produce_response *t = &out->responses[i];
-        for (int32_t k = 0; k < t->partition_responses_count; k++) {
-            request_stats_error(rq, t->partition_responses[k].error_code);
-            if (t->partition_responses[k].error_code != KE_NONE)
-                count_failure(rq, t, t->partition_responses[k].index);
-        }
-    }
 }

@@ -55,18 +55,14 @@ struct traffic_part *traffic__add_part(struct traffic_part *_Atomic *place);
 // `p` may be NULL.
 static inline void traffic_add(const struct partition *p, enum traffic_counter counter, int64_t n)
 {
-    if (!p || !p->traffic || n <= 0)
+    struct topic_traffic *topic = p ? partition_hot(p)->traffic : NULL;
+    if (!topic || n <= 0)
         return;
-    struct traffic_part *_Atomic *place = &p->traffic->parts[thread_slot() & p->traffic->mask];
+    struct traffic_part *_Atomic *place = &topic->parts[thread_slot() & topic->mask];
     struct traffic_part *part = atomic_load_explicit(place, memory_order_acquire);
     if (!part)
         part = traffic__add_part(place);
     atomic_fetch_add_explicit(&part->counters[counter], n, memory_order_relaxed);
 }
-
-struct kp_produce_response;
-struct request;
-// Counts the error codes of a produce request, also with acks=0. Needs rq->loop->stats.
-void traffic_count_produce(struct request *rq, const struct kp_produce_response *out);
 
 #endif

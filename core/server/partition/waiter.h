@@ -5,22 +5,30 @@
 
 #include <stdatomic.h>
 #include "core/base/list.h"
+#include "core/base/node.h"
 
-struct data_plane;
+// The woken waiters of one loop. Its owner calls wake_queue_run at the end of each turn.
+struct wake_queue {
+    struct node_loop *loop;
+    struct waiter *_Atomic stack; // pushed by any thread
+    struct node_task task;        // makes the loop take a turn
+    atomic_bool posted;           // `task` is under way
+    bool woken_here;              // the loop has woken one of its own waiters; the owner clears it
+};
 
 struct waiter {
-    struct data_plane *home; // plane of the loop that it lives on
+    struct wake_queue *home; // of the loop that it lives on
     void (*wake)(
         struct waiter *w); // on that loop, once for each waiter_push that answered; `pushed` is clear again
-    struct waiter *next;   // in the plane's list of woken ones
+    struct waiter *next;   // in the queue's stack
     atomic_bool pushed;    // it is in that list
 };
 
 // Loops that have to be told, collected under a partition's lock and told after it. A broker may have more:
 // the rest is told at once.
-#define WAKE_PLANES_MAX 16
+#define WAKE_QUEUES_MAX 16
 struct wake_list {
-    struct data_plane *planes[WAKE_PLANES_MAX]; // each once
+    struct wake_queue *queues[WAKE_QUEUES_MAX]; // each once
     unsigned count;                             // number of them
 };
 
@@ -29,5 +37,8 @@ struct wake_list {
 void waiter_push(struct waiter *w, struct wake_list *wl);
 // Tells the loops. Any thread, without locks.
 void wake_list_send(struct wake_list *wl);
+
+void wake_queue_init(struct wake_queue *q, struct node_loop *loop);
+void wake_queue_run(struct wake_queue *q); // wakes the waiters in the order of their pushes
 
 #endif

@@ -14,7 +14,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/partition/partition_priv.h"
 #include "storage/log/log_write_back.h"
 
 #define IN_FLIGHT_BYTES_MAX (4U << 20) // keeps a disk busy; reads and syncs queue behind no more than this
@@ -148,10 +148,10 @@ void write_behind_count_locked(struct partition *p)
     struct write_behind_state *s = &p->behind;
     struct write_behind *w = atomic_load_explicit(&s->queue, memory_order_relaxed);
     bool listed = w != NULL;
-    if (!listed && (p->manager == NULL || p->log == NULL))
+    if (!listed && (p->env == NULL || p->log == NULL))
         return;
     if (!listed)
-        w = replica_dir_of(p->manager, plog_dir(p->log))->write_behind;
+        w = replica_dir_of(p->env, plog_dir(p->log))->write_behind;
     set_counted(w, p, s->unwritten);
     bool eager = s->unwritten >= WRITE_BEHIND_EAGER_BYTES;
     if (listed && (atomic_load(&s->due) || !eager) && (!is_pressed(w) || atomic_load(&w->running)))
@@ -251,13 +251,14 @@ uint64_t write_behind_default_limit(uint64_t machine_bytes, unsigned dirs_count)
     return share < LIMIT_BYTES_MIN ? LIMIT_BYTES_MIN : share > LIMIT_BYTES_MAX ? LIMIT_BYTES_MAX : share;
 }
 
-struct write_behind *write_behind_create(struct broker *b, struct log_dir *dir)
+struct write_behind *write_behind_create(struct broker_env *env, struct log_dir *dir)
 {
     struct write_behind *w = mem_zalloc(sizeof *w);
-    w->node = b->node;
+    w->node = env->node;
     w->dir = dir;
-    w->backlog_max = b->settings.dir_backlog_bytes > 0 ? b->settings.dir_backlog_bytes : LIMIT_BYTES_MIN;
-    w->pool = pool_create(b->node, POOL_WRITE_BEHIND);
+    w->backlog_max =
+        env->settings->dir_backlog_bytes > 0 ? env->settings->dir_backlog_bytes : LIMIT_BYTES_MIN;
+    w->pool = pool_create(env->node, POOL_WRITE_BEHIND);
     w->job.work = step;
     mutex_init(&w->lock, LOCK_WRITE_BEHIND);
     list_init(&w->waiting);

@@ -26,7 +26,7 @@
 #define WRITE_BEHIND_BURST_US 1000000         // after a rest of this length, writing starts this much later
 #define WRITE_BEHIND_RETRY_MS 10              // between two looks at a congested partition
 
-struct broker;
+struct broker_env;
 struct log_dir;
 struct partition;
 struct write_behind;
@@ -43,7 +43,7 @@ struct write_behind_state {
 
 // The default limit of a directory. `machine_bytes` may be 0 for unknown.
 uint64_t write_behind_default_limit(uint64_t machine_bytes, unsigned dirs_count);
-struct write_behind *write_behind_create(struct broker *b, struct log_dir *dir);
+struct write_behind *write_behind_create(struct broker_env *env, struct log_dir *dir);
 void write_behind_destroy(struct write_behind *w); // after the pools have stopped; NULL allowed
 void write_behind_tick(struct write_behind *w);    // about once a second
 uint64_t write_behind_backlog(const struct write_behind *w);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // A fetcher's work that waits for the disk: loading, new files, truncation, checkpoints and flushes.
 // A restart at the remote end also waits for the store.
+#include "core/server/partition/data_plane.h"
+#include "core/server/partition/upkeep.h"
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
@@ -146,7 +148,7 @@ void followed__start_realign(struct followed *e)
     struct disk_task *t = e->task = task_new(e, 0);
     t->at = e->at;
     t->job = (struct node_job){.work = realign_work, .done = realign_done, .loop = e->fetcher->loop};
-    node_pool_run(realigner_pool(e->fetcher->broker->replicas), &t->job);
+    node_pool_run(realigner_pool(e->fetcher->broker->upkeep->realigner), &t->job);
 }
 
 static void checkpoint_work(struct node_job *j)
@@ -206,7 +208,7 @@ static void flush_done(struct waiter *w)
 void followed__start_flush(struct followed *e)
 {
     struct disk_task *t = e->task = task_new(e, 0);
-    t->waiter = (struct waiter){.home = e->fetcher->home->data, .wake = flush_done};
+    t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
     t->flush = (struct partition_ack){.waiter = &t->waiter,
                                       .partition = t->partition,
                                       .last_offset = e->at.log_end - 1,

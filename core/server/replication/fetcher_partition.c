@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Moves a fetcher's partitions between their states; fetcher.h has the diagram.
+#include "core/server/partition/partition_priv.h"
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
@@ -22,7 +23,7 @@ static void end_waits(struct followed *e)
 
 static struct throttle *throttle_of(const struct fetcher *f)
 {
-    return replica_manager_throttle(f->broker->replicas, THROTTLE_FOLLOWER);
+    return &f->broker->env.throttles[THROTTLE_FOLLOWER];
 }
 
 // A replica that has reached the high watermark is about to join the ISR, and producers wait for it.

@@ -19,6 +19,7 @@
 #include "core/server/link/failure_detector.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 
 #define GATHER_MS 1                 // one fetch may let thousands of replicas join

@@ -27,6 +27,7 @@
 #include "core/server/link/peer_line.h"
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/replication/repair_attempt.h"
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/scheduler/scheduler.h"
@@ -325,7 +326,7 @@ struct repairer *repairer_create(struct broker *b, struct replica_fetchers *fetc
                                         .pool = pool_create(b->node, POOL_REPAIR),
                                         .slots = pool_specs[POOL_REPAIR].threads});
     list_init(&r->attempts);
-    damage_listen(b->replicas, &r->listener);
+    damage_listen(&b->env, &r->listener);
     return r;
 }
 

@@ -14,9 +14,8 @@
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/partition_wake.h"
-#include "core/server/partition/replica_internal.h"
 #include "storage/log/log_patch.h"
 #include "storage/log/log_visit.h"
 #include "storage/layout.h"
@@ -58,14 +57,9 @@ struct repair_attempt {
     struct errmsg why;              // the last reason for not patching
 };
 
-static struct broker *broker_of(const struct repair_attempt *a)
-{
-    return a->partition->manager->broker;
-}
-
 static mono_us now_of(const struct repair_attempt *a)
 {
-    return node_clock(broker_of(a)->node);
+    return node_clock(a->partition->env->node);
 }
 
 static bool follows_locked(const struct repair_attempt *a)
@@ -85,11 +79,10 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
     struct plog_damage d;
     char dir[LAYOUT_PATH_BYTES];
     if (!partition_next_damage_locked(p, 0, &d) ||
-        !log_limit_allow(&a->history->errors, now_of(a), ERROR_PERIOD_US, 1, NULL) ||
-        !damage_may_log(p->manager))
+        !log_limit_allow(&a->history->errors, now_of(a), ERROR_PERIOD_US, 1, NULL) || !damage_may_log(p->env))
         return;
     plog_path(p->log, dir, sizeof dir);
-    log_error(broker_of(a)->log, "repair",
+    log_error(a->partition->env->log, "repair",
               "cannot repair the log, retrying; the damaged offsets stay unreadable until a replica with a "
               "good copy returns or you give them up with kraft-admin topics trim --before next_offset",
               "log=%s-%d file=%s/%020lld.log first_offset=%lld next_offset=%lld ranges=%u reason=%s",
@@ -104,8 +97,8 @@ static void log_failure_locked(struct repair_attempt *a)
     mono_us *until = &a->history->wait_until;
     if (a->awaits_source && *until == 0) {
         *until = now_of(a) + SOURCE_WAIT_US;
-        if (damage_may_log(p->manager))
-            log_warn(broker_of(a)->log, "repair", "waiting for another replica to repair the log",
+        if (damage_may_log(p->env))
+            log_warn(a->partition->env->log, "repair", "waiting for another replica to repair the log",
                      "log=%s-%d reason=%s", plog_topic(p->log), p->index, a->why.text);
     }
     if (!a->awaits_source || now_of(a) >= *until)
@@ -230,8 +223,8 @@ static void log_patch_locked(struct repair_attempt *a, log_offset end)
 {
     MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
-    if (p->log != NULL && damage_may_log(p->manager))
-        log_info(broker_of(a)->log, "repair", "repaired a damaged range from another replica",
+    if (p->log != NULL && damage_may_log(p->env))
+        log_info(a->partition->env->log, "repair", "repaired a damaged range from another replica",
                  "log=%s-%d first_offset=%lld last_offset=%lld bytes=%llu", plog_topic(p->log), p->index,
                  (long long)a->range.from, (long long)end - 1, (unsigned long long)a->bytes);
 }
@@ -254,7 +247,7 @@ static bool close_patch(struct repair_attempt *a)
     if (err != 0)
         return false;
     a->patched = true;
-    damage_count_repair(p->manager);
+    damage_count_repair(p->env);
     mutex_lock(&p->lock);
     log_patch_locked(a, end);
     partition_note_damage_locked(p);
@@ -311,7 +304,7 @@ static bool open_range(struct repair_attempt *a)
         a->postponed = true;
         return a->history->failures >= UNCOMMITTED_FAILURES;
     }
-    int err = plog_patch_begin(&owner, a->range.from, node_wall(broker_of(a)->node), &a->patch, &a->why);
+    int err = plog_patch_begin(&owner, a->range.from, node_wall(a->partition->env->node), &a->patch, &a->why);
     if (err != 0) {
         a->patch = NULL;
         a->postponed |= err == ERR_BUSY;
@@ -389,8 +382,8 @@ static void hand_over(struct repair_attempt *a, broker_id successor)
     if (partition_hand_over_locked(p, successor)) {
         a->history->hand_over_after = now_of(a) + HAND_OVER_PAUSE_US;
         a->postponed = true;
-        if (damage_may_log(p->manager))
-            log_warn(broker_of(a)->log, "repair", "handing over the leadership of a damaged log",
+        if (damage_may_log(p->env))
+            log_warn(a->partition->env->log, "repair", "handing over the leadership of a damaged log",
                      "log=%s-%d successor=%d", plog_topic(p->log), p->index, successor);
     }
     mutex_unlock(&p->lock);
@@ -525,7 +518,7 @@ struct repair_command repair_attempt_step(struct repair_attempt *a, const struct
         return proceed(a);
     }
     if (response != NULL)
-        damage_count_copied(a->partition->manager, response->records.len);
+        damage_count_copied(a->partition->env, response->records.len);
     return a->surveying ? survey(a, response) : take_response(a, response);
 }
 

@@ -7,6 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/replication/fetcher.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_observer.h"

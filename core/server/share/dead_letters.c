@@ -23,6 +23,7 @@
 #include "core/server/link/broker_calls.h"
 #include "core/server/partition/commit.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "core/server/share/letter_batch.h"
 #include "core/server/share/state_service.h"
@@ -272,9 +273,10 @@ static void produce_to_leader(struct attempt *a)
 static int16_t fit_to_local_topic(struct attempt *a)
 {
     (void)partition_load(a->local); // the append reports a failure
-    mutex_lock(&a->local->lock);
-    struct validate_rules rules = a->local->rules->batches;
-    mutex_unlock(&a->local->lock);
+    log_offset log_start;
+    struct topic_rules *topic = partition_rules(a->local, &log_start);
+    struct validate_rules rules = topic->batches;
+    topic_rules_unref(topic);
     rules.zstd_allowed = true;
     rules.now = a->batch.now;
     uint8_t *batch = (uint8_t *)(uintptr_t)a->bytes.data;
@@ -397,7 +399,7 @@ static void create_topic(struct attempt *a)
                                                              .configs_count =
                                                                  sizeof configs / sizeof *configs};
     a->asked_for_topic = true;
-    b->ops->create_own_topic(b, loop_of(a->queue), &topic, a, topic_created);
+    b->env.ops->create_own_topic(b, loop_of(a->queue), &topic, a, topic_created);
 }
 
 static bool has_prefix(struct slice name, struct slice prefix)

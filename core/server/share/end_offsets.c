@@ -10,6 +10,7 @@
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_query.h"
 
 #define AS_CONSUMER (-1) // replica id
 #define TIME_LATEST (-1)
@@ -112,12 +113,8 @@ static log_offset local_end(struct broker_loop *loop, const struct end_offset *i
         partition_cache_find(&loop->partitions, loop->broker->replicas, item->topic_id, item->partition);
     if (!p)
         return -1;
-    mutex_lock(&p->lock);
-    bool known =
-        partition_check_locked(p, EPOCH_UNCHECKED, true) == KE_NONE && partition_state_knows_end(&p->state);
-    log_offset end = known ? p->state.high_watermark : -1;
-    mutex_unlock(&p->lock);
-    return end;
+    struct partition_snapshot s = partition_snapshot(p);
+    return s.error == KE_NONE && s.knows_end ? s.high_watermark : -1;
 }
 
 // A call can grow after it is queued, because requests are built in a later turn.

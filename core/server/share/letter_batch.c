@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_query.h"
 
 #define HEADERS 6
 #define NUMBER_BYTES 24
@@ -138,14 +139,6 @@ static void copy_range(struct walk *w, const struct plog_range *range)
     mem_free(bytes);
 }
 
-static log_offset log_start_of(struct partition *p)
-{
-    mutex_lock(&p->lock);
-    log_offset start = p->state.log_start;
-    mutex_unlock(&p->lock);
-    return start;
-}
-
 static void read_source(struct walk *w)
 {
     struct partition *p = w->batch->source;
@@ -161,8 +154,8 @@ static void read_source(struct walk *w)
     struct wake_list wakes = {.count = 0};
     partition_read(p, &args, w->batch->now, &found, &wakes);
     wake_list_send(&wakes);
-    if (found.error == KE_OFFSET_OUT_OF_RANGE && w->offset < log_start_of(p))
-        add_bare_letters(w, log_start_of(p));
+    if (found.error == KE_OFFSET_OUT_OF_RANGE && w->offset < partition_snapshot(p).log_start)
+        add_bare_letters(w, partition_snapshot(p).log_start);
     else if (found.error != KE_NONE)
         fail(w, found.error);
     else if (found.cold)

@@ -4,6 +4,7 @@
 #include "core/base/bytes.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/share/share_partition_priv.h"
 
 #define KEY_PREFIX_BYTES (sizeof(struct uuid) + sizeof(partition_id))
@@ -275,48 +276,29 @@ void share_partition__set_rules(struct share_partition *sp, const struct share_s
     sp->committed = settings->read_committed;
 }
 
-static void ignore_change(void *data, struct partition_watch *w) {}
-
-static void follow_log_locked(struct share_partition *sp, bool watch)
-{
-    MUST_HOLD(&sp->partition->lock);
-    struct partition *p = sp->partition;
-    log_offset end =
-        sp->committed ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
-    sp->changes += end != sp->readable_end;
-    sp->readable_end = end;
-    sp->epoch = p->state.epoch;
-    sp->log_start = p->state.log_start;
-    sp->high_watermark = p->state.high_watermark;
-    sp->knows_end = partition_state_knows_end(&p->state);
-    if (watch && !list_is_linked(&sp->watch.link)) {
-        watch_set_collect(&sp->watches, ignore_change, NULL);
-        (void)watch_set_park(&sp->watches, &sp->waiter, 1);
-        list_add_tail(&p->watches, &sp->watch.link);
-    }
-}
-
 // If the epoch has risen by one, as in a reassignment, no other broker can have led, and the locks stay.
 void share_partition__look(struct share_partition *sp, bool watch, struct wake_list *wl)
 {
     struct partition *p = sp->partition;
     if (sp->retired || (sp->epoch < 0 && !sp->load_tried && partition_needs_load(p)))
         return;
-    mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, true);
-    if (error == KE_NONE)
-        error = partition_know_end_locked(p);
-    bool new_epoch = sp->epoch >= 0 && p->state.epoch != sp->epoch;
-    bool leads_on = error == KE_NONE && (!new_epoch || p->state.epoch - 1 == sp->epoch);
-    if (leads_on)
-        follow_log_locked(sp, watch);
-    mutex_unlock(&p->lock);
+    struct partition_snapshot s;
+    log_offset stable;
+    bool leads_on = partition_watch_end(p, sp->epoch, watch ? &sp->watch : NULL, &sp->waiter, &s, &stable);
     if (!leads_on) {
-        sp->superseded = new_epoch;
-        share_partition__retire(sp, error, NULL, wl);
-    } else if (sp->phase == SHARE_RUNNING) {
-        window_trim(&sp->window, sp->log_start);
+        sp->superseded = sp->epoch >= 0 && s.epoch != sp->epoch;
+        share_partition__retire(sp, s.error, NULL, wl);
+        return;
     }
+    log_offset end = sp->committed ? stable : s.high_watermark;
+    sp->changes += end != sp->readable_end;
+    sp->readable_end = end;
+    sp->epoch = s.epoch;
+    sp->log_start = s.log_start;
+    sp->high_watermark = s.high_watermark;
+    sp->knows_end = s.knows_end;
+    if (sp->phase == SHARE_RUNNING)
+        window_trim(&sp->window, sp->log_start);
 }
 
 // ---- giving back

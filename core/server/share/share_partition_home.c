@@ -22,6 +22,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/security/audit.h"
+#include "core/server/partition/data_plane.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
 
@@ -357,6 +358,6 @@ void share_partition__init_home(struct share_partition *sp)
     sp->kick.run = kick_cb;
     sp->timer.fire = timer_cb;
     sp->timer_due = WINDOW_NO_DEADLINE;
-    sp->waiter = (struct waiter){.home = sp->home->data->data, .wake = partition_changed};
+    sp->waiter = (struct waiter){.home = &sp->home->data->data->woken, .wake = partition_changed};
     list_add_tail(&sp->home->partitions, &sp->link);
 }

@@ -4,8 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "core/server/partition/partition_damage.h"
-#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "storage/log/log_visit.h"
 
@@ -104,25 +103,13 @@ static bool has_gap(const struct share_reader *r)
 // agree. Remote records have been checked against a CRC.
 static bool may_archive_gaps(struct partition *p, const struct share_reader *r)
 {
-    mutex_lock(&p->lock);
-    bool trusted =
-        partition_check_locked(p, -1, true) == KE_NONE &&
-        (r->from < partition_local_start_locked(p) || (r->count > 1 && plog_may_be_compacted(p->log)) ||
-         partition_confirm_locked(p, r->from, r->to));
-    mutex_unlock(&p->lock);
-    return trusted;
+    return partition_trusts_gaps(p, r->from, r->to, r->count > 1);
 }
 
 static int16_t report_damage(struct partition *p, const struct share_reader *r)
 {
-    mutex_lock(&p->lock);
-    int16_t error = partition_check_locked(p, -1, true);
-    if (error == KE_NONE) {
-        partition_suspect_locked(p, r->from, r->range.next_offset > r->to ? r->range.next_offset : r->to + 1);
-        error = partition_damage_error_locked(p);
-    }
-    mutex_unlock(&p->lock);
-    return error;
+    return partition_report_unreadable(p, r->from,
+                                       r->range.next_offset > r->to ? r->range.next_offset : r->to + 1);
 }
 
 struct share_reader *share_reader_open(struct partition *p, log_offset offset, struct partition_read *read,

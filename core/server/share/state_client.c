@@ -258,7 +258,7 @@ static void create_topic(struct share_client *c)
     struct kp_create_topics_request_creatable_topic topic = {.name = SLICE_LIT(TOPIC_SHARE_GROUP_STATE)};
     arena_init(&arena);
     internal_topic_configure(&topic, b->settings.config, c->loop->image, &arena);
-    b->ops->create_own_topic(b, loop_of(c), &topic, c, topic_created);
+    b->env.ops->create_own_topic(b, loop_of(c), &topic, c, topic_created);
     arena_fini(&arena);
 }
 

@@ -15,7 +15,7 @@
 #include "core/metadata/tier_heads.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/partition.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/scheduler/scheduler.h"
 #include "core/server/tier/tier.h"
 #include "storage/log/log_export.h"

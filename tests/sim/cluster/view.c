@@ -62,8 +62,7 @@ static unsigned segments_of(const struct partition_log *log)
 // Chunks and tables of remote reads, which go after minutes without a reader. A chunk holds a file.
 static unsigned cached_spans(const struct sim_node *n)
 {
-    const struct remote_cache *c =
-        n->server && n->server->broker_ready ? n->server->broker.replicas->remote : NULL;
+    const struct remote_cache *c = n->server && n->server->broker_ready ? n->server->broker.env.remote : NULL;
     return c ? (unsigned)hmap_count(&c->entries) : 0;
 }
 
@@ -82,7 +81,10 @@ unsigned sim_node_segments(const struct sim_node *n)
         const struct topic_replicas *t = topics->slots[i].value;
         for (int32_t k = 0; t && k < t->slots_count; k++) {
             const struct partition *p = t->slots[k];
-            count += p ? segments_of(p->log) + (p->move ? segments_of(p->move->future) : 0) : 0;
+            count +=
+                p ? segments_of(p->log) +
+                        (p->move ? segments_of(LIST_ENTRY(p->move, struct log_move, progress)->future) : 0)
+                  : 0;
         }
     }
     return count;

@@ -30,12 +30,12 @@ static int16_t move_replica(struct request *rq, struct slice name, partition_id 
     const struct image_topic *topic = image_topic_named(request_image(rq), name);
     bool exists = topic && index >= 0 && topic_partition(topic, index);
     struct partition *p = exists ? request_partition(rq, topic_id(topic), index) : NULL;
-    bool stays = p && atomic_load(&p->dir) == replica_manager_dir(m, dir);
+    bool stays = p && partition_log_dir(p) == replica_manager_dir(m, dir);
     if (replica_manager_dir_is_cordoned(m, dir) && !stays)
         return KE_INVALID_REPLICA_ASSIGNMENT;
     if (p)
-        return log_mover_move(replica_manager_mover(m), p, dir);
-    log_mover_prefer(replica_manager_mover(m), name, index, dir);
+        return log_mover_move(p, dir);
+    replica_prefer_dir(m, name, index, dir);
     return exists ? KE_REPLICA_NOT_AVAILABLE : KE_UNKNOWN_TOPIC_OR_PARTITION;
 }
 

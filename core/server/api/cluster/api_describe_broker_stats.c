@@ -13,6 +13,7 @@
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/replica_sample.h"
 #include "core/server/partition/scrubber.h"
+#include "core/server/partition/upkeep.h"
 #include "core/server/share/share_figures.h"
 #include "core/shard/printable.h"
 #include "core/share/state_shard.h"
@@ -131,8 +132,8 @@ static void list_share_windows(struct collection *c)
 
 static void describe_damage(struct collection *c)
 {
-    struct damage_stats damage = damage_stats(c->broker->replicas);
-    struct scrubber_stats scrub = scrubber_stats(scrubber_of(c->broker->replicas));
+    struct damage_stats damage = damage_stats(&c->broker->env);
+    struct scrubber_stats scrub = scrubber_stats(c->broker->upkeep->scrubber);
     c->out.damaged_replicas = (int32_t)damage.damaged_replicas;
     c->out.unrepairable_replicas = (int32_t)damage.unrepairable;
     c->out.repairs = (int64_t)damage.repairs;
@@ -157,7 +158,7 @@ static void describe_tier(struct collection *c)
 static void read_replicas(struct node_job *j)
 {
     struct collection *c = LIST_ENTRY(j, struct collection, job);
-    struct traffic_counts total = traffic_total(replica_manager_traffic(c->broker->replicas));
+    struct traffic_counts total = traffic_total(c->broker->env.traffic);
     struct broker_sample sample = {0};
     c->out.broker_id = c->broker->settings.id;
     c->out.bytes_in = total.of[TRAFFIC_BYTES_IN];

@@ -5,6 +5,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/partition_query.h"
 
 static int64_t age_ms(time_ms now, time_ms then)
 {
@@ -13,16 +14,21 @@ static int64_t age_ms(time_ms now, time_ms then)
     return now > then ? now - then : 0;
 }
 
-static void describe(struct request *rq, const struct partition_state *s,
-                     struct kp_describe_followers_response *out)
+static void describe(struct request *rq, struct partition *p, struct kp_describe_followers_response *out)
 {
     time_ms now = node_wall(node_loop_node(rq->loop->loop));
-    out->log_end_offset = s->log_end;
-    out->high_watermark = s->high_watermark;
-    out->followers = arena_alloc(&rq->arena, (size_t)s->others_count * sizeof *out->followers + 1);
-    for (int32_t i = 0; i < s->others_count; i++) {
-        const struct replica_progress *f = &s->others[i];
-        bool removed = f->removal_reason != ISR_REMOVAL_NONE && !partition_state_in_isr(s, f->id);
+    struct follower_snapshot *all;
+    int32_t count;
+    struct partition_snapshot s = partition_followers(p, &rq->arena, &all, &count);
+    out->error_code = s.error;
+    if (s.error != KE_NONE)
+        return;
+    out->log_end_offset = s.log_end;
+    out->high_watermark = s.high_watermark;
+    out->followers = arena_alloc(&rq->arena, (size_t)count * sizeof *out->followers + 1);
+    for (int32_t i = 0; i < count; i++) {
+        const struct replica_progress *f = &all[i].progress;
+        bool removed = f->removal_reason != ISR_REMOVAL_NONE && !all[i].in_isr;
         out->followers[out->followers_count++] = (struct kp_describe_followers_response_follower){
             .broker_id = f->id,
             .log_end_offset = f->log_end,
@@ -42,14 +48,9 @@ static void handle(struct request *rq)
     struct kp_describe_followers_response out;
     kp_describe_followers_response_init(&out);
     struct partition *p = partition_lookup(rq, in->topic, in->partition_index, ACL_DESCRIBE, &out.error_code);
-    if (p) {
-        mutex_lock(&p->lock);
-        out.error_code = partition_check_locked(p, -1, true);
-        if (out.error_code == KE_NONE)
-            describe(rq, &p->state, &out);
-        mutex_unlock(&p->lock);
-        partition_unref(p);
-    }
+    if (p)
+        describe(rq, p, &out);
+    partition_unref(p);
     REQUEST_REPLY(rq, describe_followers_response, &out);
 }
 

@@ -7,9 +7,8 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/log_move.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/partition/replica_manager.h"
-#include "storage/compaction/compaction.h"
 #include "storage/vfs.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
@@ -80,39 +79,33 @@ static bool is_wanted(const struct finding *f, struct slice topic, partition_id 
 static void look_at(void *data, struct partition *p)
 {
     struct finding *f = data;
-    mutex_lock(&p->lock);
-    struct slice topic = p->log != NULL ? slice_str(plog_topic(p->log)) : SLICE_NULL;
-    if (p->log != NULL && is_wanted(f, topic, p->index)) {
-        if (f->count + 2 > f->cap) {
-            size_t cap = f->cap == 0 ? 64 : f->cap * 2;
-            struct found *more = arena_alloc(&f->rq->arena, cap * sizeof *more);
-            if (f->count > 0) {
-                memcpy(more, f->found, f->count * sizeof *more);
-            }
-            f->found = more;
-            f->cap = cap;
-        }
-        f->found[f->count++] = (struct found){.dir = plog_dir(p->log),
-                                              .topic = arena_dup_slice(&f->rq->arena, topic),
-                                              .index = p->index,
-                                              .size = (int64_t)plog_size(p->log)};
-        if (p->move != NULL && p->move->target != plog_dir(p->log)) {
-            int64_t lag = p->state.log_end - p->move->copied_end;
-            f->found[f->count] = (struct found){.dir = p->move->target,
-                                                .topic = f->found[f->count - 1].topic,
-                                                .index = p->index,
-                                                .size = (int64_t)p->move->copied_bytes,
-                                                .future = true,
-                                                .lag = lag > 0 ? lag : 0};
-            f->count++;
-        }
-        const char *uncleanable = compaction_failure(p->log);
-        if (uncleanable != NULL) {
-            kp_tag_add(&f->found[f->count - 1].tags, KP_TAG_UNCLEANABLE_REASON, slice_str(uncleanable),
-                       &f->rq->arena);
-        }
+    struct partition_storage s;
+    partition_id index = partition_index(p);
+    if (!partition_storage(p, &f->rq->arena, &s) || !is_wanted(f, slice_str(s.topic), index)) {
+        return;
     }
-    mutex_unlock(&p->lock);
+    if (f->count + 2 > f->cap) {
+        size_t cap = f->cap == 0 ? 64 : f->cap * 2;
+        struct found *more = arena_alloc(&f->rq->arena, cap * sizeof *more);
+        if (f->count > 0) {
+            memcpy(more, f->found, f->count * sizeof *more);
+        }
+        f->found = more;
+        f->cap = cap;
+    }
+    struct slice topic = arena_dup_slice(&f->rq->arena, slice_str(s.topic));
+    f->found[f->count++] = (struct found){.dir = s.dir, .topic = topic, .index = index, .size = s.size};
+    if (s.moving_to != NULL) {
+        f->found[f->count++] = (struct found){.dir = s.moving_to,
+                                              .topic = topic,
+                                              .index = index,
+                                              .size = s.moved_bytes,
+                                              .future = true,
+                                              .lag = s.move_lag};
+    }
+    if (!slice_is_null(s.uncleanable)) {
+        kp_tag_add(&f->found[f->count - 1].tags, KP_TAG_UNCLEANABLE_REASON, s.uncleanable, &f->rq->arena);
+    }
 }
 
 static int by_topic(const void *a, const void *b)

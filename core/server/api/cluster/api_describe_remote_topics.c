@@ -120,7 +120,7 @@ static void finish(void *data)
         tell_list(d, &out);
     else
         tell_one(d, &out);
-    remote_cache_return_pool(d->broker->replicas);
+    remote_cache_return_pool(d->broker->env.remote);
     REQUEST_REPLY(d->rq, describe_remote_topics_response, &out);
     for (size_t i = 0; i < d->count; i++)
         arena_fini(&d->items[i].arena);
@@ -199,7 +199,7 @@ static void handle(struct request *rq)
         refuse(rq, KE_INVALID_REQUEST, "The cluster name or the partition is not valid.");
         return;
     }
-    struct node_pool *pool = remote_cache_borrow_pool(b->replicas);
+    struct node_pool *pool = remote_cache_borrow_pool(b->env.remote);
     if (!pool) {
         refuse(rq, KE_THROTTLING_QUOTA_EXCEEDED,
                "The broker is busy with other listings of its store. Try again.");

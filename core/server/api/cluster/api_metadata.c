@@ -149,8 +149,9 @@ static void answer_named(struct request *rq, struct metadata_op *op, const struc
 {
     const struct kp_metadata_request *in = op->in;
     bool may_create = (rq->version < AUTO_CREATE_FROM || in->allow_auto_topic_creation) &&
-                      request_broker(rq)->settings.auto_create_topics && request_broker(rq)->ops != NULL &&
-                      request_broker(rq)->ops->auto_create_topics != NULL;
+                      request_broker(rq)->settings.auto_create_topics &&
+                      request_broker(rq)->env.ops != NULL &&
+                      request_broker(rq)->env.ops->auto_create_topics != NULL;
     size_t n = (size_t)in->topics_count;
     op->out.topics = arena_alloc(&rq->arena, n * sizeof *op->out.topics);
     op->missing = arena_alloc(&rq->arena, n * sizeof *op->missing);
@@ -306,7 +307,7 @@ static void answer(struct metadata_op *op)
     if (op->missing_count > 0) {
         op->image = image_ref(image); // this loop may have a newer one by then
         struct broker *b = request_broker(rq);
-        b->ops->auto_create_topics(b, rq, op->missing, op->missing_count, created);
+        b->env.ops->auto_create_topics(b, rq, op->missing, op->missing_count, created);
         return;
     }
     REQUEST_REPLY(rq, metadata_response, &op->out);

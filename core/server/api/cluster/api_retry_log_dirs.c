@@ -79,7 +79,7 @@ static void probe_done(struct node_job *j)
         return;
     }
     if (r->repaired && !r->blocked && !r->validate_only)
-        r->out.restarting = r->broker->ops->restart(r->broker);
+        r->out.restarting = r->broker->env.ops->restart(r->broker);
     if (r->out.restarting)
         audit_change(r->broker->log, r->rq->ctx, "log directories retried", "broker=%d",
                      r->broker->settings.id);

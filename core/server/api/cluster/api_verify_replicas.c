@@ -7,9 +7,11 @@
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/partition/replica_check.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/scrubber.h"
+#include "core/server/partition/upkeep.h"
 
 #define RANGES_MAX 1000
 #define REQUEST_BYTES_MAX (64 << 20)
@@ -52,27 +54,22 @@ static void add_damage(struct verification *v, verify_result *r, const struct pl
 
 static void describe(struct verification *v, verify_result *r)
 {
-    struct partition *p = v->check.partition;
-    struct plog_damage damage[PLOG_DAMAGE_MAX];
-    unsigned count = 0;
-    mutex_lock(&p->lock);
-    if (p->deleted) {
-        r->error_code = KE_UNKNOWN_TOPIC_OR_PARTITION;
-    } else if (p->log == NULL || log_dir_is_offline(plog_dir(p->log))) {
-        r->error_code = KE_KAFKA_STORAGE_ERROR;
+    struct partition_health h;
+    int16_t error = partition_health(v->check.partition, &h);
+    if (error == KE_KAFKA_STORAGE_ERROR)
         r->error_message = SLICE_LIT("its log directory is offline");
-    } else {
-        r->log_start_offset = plog_start_offset(p->log);
-        r->high_watermark = p->state.high_watermark;
-        r->log_end_offset = plog_end_offset(p->log);
-        r->size = (int64_t)plog_size(p->log);
-        r->compacted = plog_may_be_compacted(p->log);
-        count = plog_damage_list(p->log, damage, PLOG_DAMAGE_MAX);
+    if (error != KE_NONE) {
+        r->error_code = error;
+        return;
     }
-    mutex_unlock(&p->lock);
-    for (unsigned i = 0; i < count && i < PLOG_DAMAGE_MAX; i++)
-        if (damage[i].to > r->log_start_offset)
-            add_damage(v, r, &damage[i]);
+    r->log_start_offset = h.local_start;
+    r->high_watermark = h.high_watermark;
+    r->log_end_offset = h.log_end;
+    r->size = h.size;
+    r->compacted = h.compacted;
+    for (unsigned i = 0; i < h.damage_count && i < PLOG_DAMAGE_MAX; i++)
+        if (h.damage[i].to > h.local_start)
+            add_damage(v, r, &h.damage[i]);
 }
 
 static void check_step(struct verification *v, const verify_range *range, verify_result *r)
@@ -133,7 +130,7 @@ static void verify_work(struct node_job *j)
 static void verify_done(struct node_job *j)
 {
     struct verification *v = LIST_ENTRY(j, struct verification, job);
-    scrubber_release(scrubber_of(v->broker->replicas));
+    scrubber_release(v->broker->upkeep->scrubber);
     REQUEST_REPLY(v->rq, verify_replicas_response, &v->out);
 }
 
@@ -160,7 +157,7 @@ static void handle(struct request *rq)
                                .budget = in->max_bytes < REQUEST_BYTES_MAX ? (uint64_t)in->max_bytes
                                                                            : REQUEST_BYTES_MAX};
     int16_t error = refusal(rq, in);
-    if (error == KE_NONE && !scrubber_submit(scrubber_of(v->broker->replicas), &v->job))
+    if (error == KE_NONE && !scrubber_submit(v->broker->upkeep->scrubber, &v->job))
         error = KE_THROTTLING_QUOTA_EXCEEDED;
     if (error != KE_NONE)
         REQUEST_REPLY(rq, verify_replicas_response,

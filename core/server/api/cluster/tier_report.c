@@ -12,6 +12,7 @@
 #include "core/server/partition/replica_sample.h"
 #include "core/server/partition/store_identity.h"
 #include "core/server/partition/topic_needs.h"
+#include "core/server/partition/upkeep.h"
 #include "core/server/tier/tier_figures.h"
 #include "storage/remote/store_stats.h"
 
@@ -106,10 +107,10 @@ static void describe_store(struct broker *b, struct arena *arena, tier_report *o
     out->failing = stats.failing || tier_removal_error_of(b, &stats.last_error, &stats.last_error_age_ms);
     out->last_error = stats.last_error_age_ms >= 0 ? keep_text(arena, stats.last_error.text) : SLICE_NULL;
     out->last_error_age_ms = stats.last_error_age_ms;
-    out->cache_bytes = remote_cache_figures(b->replicas).bytes;
+    out->cache_bytes = remote_cache_figures(b->env.remote).bytes;
     struct errmsg problem;
     out->store_id = b->store_identity ? (int64_t)store_identity_found(b->store_identity) : 0;
-    out->blocked_replicas = realigner_failures(b->replicas, &problem);
+    out->blocked_replicas = realigner_failures(b->upkeep->realigner, &problem);
     if ((b->store_identity && store_identity_is_wrong(b->store_identity, &problem)) ||
         out->blocked_replicas > 0) {
         out->failing = true;
@@ -135,7 +136,7 @@ static void describe_cleanup(struct broker *b, const struct image *image, struct
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));) {
         bool counts =
             (slice_is_null(topic) || slice_equal(topic, topic_name(t))) && has_replica_of(t, b->settings.id);
-        const char *need = counts ? topic_unmet_need(b, image, t) : NULL;
+        const char *need = counts ? topic_unmet_need(&b->env, image, t) : NULL;
         if (need && out->unmet_topics++ == 0)
             out->unmet_need =
                 slice_str(arena_printf(arena, SLICE_FMT ": %s", SLICE_ARG(topic_name(t)), need));

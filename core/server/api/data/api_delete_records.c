@@ -13,8 +13,8 @@
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/broker.h"
-#include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/preload.h"
 
@@ -47,13 +47,10 @@ static bool all_followed(struct delete_op *op)
         if (part->partition == NULL) {
             continue;
         }
-        mutex_lock(&part->partition->lock);
-        int16_t error = part->disk_error != KE_NONE ? part->disk_error
-                                                    : partition_check_locked(part->partition, -1, true);
-        bool too_few = partition_state_under_min_isr(&part->partition->state);
-        log_offset low = error == KE_NONE ? partition_state_low_watermark(&part->partition->state) : -1;
-        mutex_unlock(&part->partition->lock);
-        if (error == KE_NONE && (low < part->target || too_few)) {
+        struct partition_snapshot s = partition_snapshot(part->partition);
+        int16_t error = part->disk_error != KE_NONE ? part->disk_error : s.error;
+        log_offset low = error == KE_NONE ? s.low_watermark : -1;
+        if (error == KE_NONE && (low < part->target || s.under_min_isr)) {
             all = false;
             part->answer->error_code = KE_REQUEST_TIMED_OUT; // unless it comes to pass
             continue;
@@ -99,7 +96,7 @@ static void persist(struct node_job *j)
     for (int32_t i = 0; i < op->parts_count; i++) {
         struct delete_part *part = &op->parts[i];
         const struct delete_part *earlier =
-            hmap_put_u64(&by_dir, (uintptr_t)atomic_load(&part->partition->dir), part);
+            hmap_put_u64(&by_dir, (uintptr_t)partition_log_dir(part->partition), part);
         if (part->disk_error == KE_NONE)
             part->disk_error =
                 earlier != NULL ? earlier->disk_error : partition_persist_log_start(part->partition);
@@ -119,9 +116,7 @@ static bool ends_lost_range(struct request *rq, struct slice topic, partition_id
     if (p == NULL) {
         return false;
     }
-    mutex_lock(&p->lock);
-    bool ends = partition_ends_lost_range_locked(p, offset);
-    mutex_unlock(&p->lock);
+    bool ends = partition_ends_lost_range(p, offset);
     partition_unref(p);
     return ends;
 }

@@ -21,6 +21,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
+#include "core/server/partition/data_plane.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/replica_retention.h"
 #include "core/server/api/api.h"
@@ -419,8 +420,8 @@ static void handle(struct request *rq)
         return;
     }
     op->deadline = now + (mono_us)(in->max_wait_ms > 0 ? in->max_wait_ms : 0) * 1000;
-    op->download_deadline = now + (mono_us)remote_cache_fetch_wait_ms(b->replicas) * 1000;
-    op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
+    op->download_deadline = now + (mono_us)remote_cache_fetch_wait_ms(b->env.remote) * 1000;
+    op->waiter = (struct waiter){.home = &rq->loop->data->data->woken, .wake = wake};
     fetch_session_set_reader(session, op->replica, op->replica_epoch, op->committed);
     fetch_slots_begin(op);
     rq->state = op;

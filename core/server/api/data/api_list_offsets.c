@@ -13,19 +13,9 @@
 #include "core/server/partition/broker.h"
 #include "core/server/partition/partition_lookup.h"
 #include "core/server/partition/partition_search.h"
-#include "core/server/partition/partition_tier.h"
 #include "core/server/partition/preload.h"
 #include "core/server/partition/remote_cache.h"
 
-// Times that stand for something else, with the first version that knows them.
-enum special_time {
-    TIME_LATEST = -1,           // high watermark, or last stable offset
-    TIME_EARLIEST = -2,         // log start
-    TIME_MAX_TIMESTAMP = -3,    // record with the largest timestamp; version 7
-    TIME_EARLIEST_LOCAL = -4,   // log start on this broker's disk; version 8
-    TIME_LATEST_TIERED = -5,    // last offset in the object store; version 9
-    TIME_EARLIEST_PENDING = -6, // next offset to upload; version 11
-};
 #define NOT_AVAILABLE_FROM 5 // version that knows OFFSET_NOT_AVAILABLE
 #define PAUSE_MS_MAX 100     // between two runs of searches that wait for the object store
 
@@ -78,72 +68,23 @@ static bool version_knows(int16_t version, int64_t time)
     }
 }
 
-static int16_t check(const struct list_op *op, const struct partition *p, leader_epoch current_epoch)
-{
-    return partition_check_locked(p, current_epoch, op->leader_only);
-}
-
 static int16_t not_available(const struct list_op *op)
 {
     return op->rq->version >= NOT_AVAILABLE_FROM ? KE_OFFSET_NOT_AVAILABLE : KE_LEADER_NOT_AVAILABLE;
 }
 
-// Where this reader's view of the log ends.
-static int16_t view_end(const struct list_op *op, struct partition *p, log_offset *end)
-{
-    if (!op->consumer) {
-        *end = p->state.log_end;
-        return KE_NONE;
-    }
-    *end = op->isolation == 1 ? plog_last_stable(p->log, p->state.high_watermark) : p->state.high_watermark;
-    return partition_state_knows_end(&p->state) ? KE_NONE : not_available(op);
-}
-
-static void answer_start(struct partition *p, log_offset start, partition_answer *a)
-{
-    a->offset = start;
-    a->leader_epoch = plog_epoch_of(p->log, start);
-}
-
-// KIP-1005 and KIP-1023. A topic without tiering has neither offset.
-static void answer_tiered(struct partition *p, int64_t time, partition_answer *a)
-{
-    const struct remote_head *head = partition_head_locked(p);
-    bool uploaded = head != NULL && head->objects > 0;
-    if (!p->rules->tier.enabled) {
-        return;
-    }
-    if (time == TIME_EARLIEST_PENDING) {
-        answer_start(p, uploaded && head->end > p->state.log_start ? head->end : p->state.log_start, a);
-    } else if (uploaded) {
-        a->offset = head->end - 1;
-        a->leader_epoch = head->last_epoch;
-    }
-}
-
 static void answer_end(const struct list_op *op, struct partition *p, int64_t time,
                        leader_epoch current_epoch, partition_answer *a)
 {
-    mutex_lock(&p->lock);
-    a->error_code = check(op, p, current_epoch);
-    if (a->error_code == KE_NONE) {
-        a->error_code = partition_know_end_locked(p);
-    }
-    if (a->error_code == KE_NONE && time == TIME_LATEST) {
-        a->error_code = view_end(op, p, &a->offset);
-        a->leader_epoch = p->state.epoch;
-    } else if (a->error_code == KE_NONE && time == TIME_EARLIEST) {
-        answer_start(p, p->state.log_start, a);
-    } else if (a->error_code == KE_NONE && time == TIME_EARLIEST_LOCAL) {
-        answer_start(p, partition_local_start_locked(p), a);
-    } else if (a->error_code == KE_NONE) {
-        answer_tiered(p, time, a);
-    }
-    if (a->error_code != KE_NONE) {
-        a->offset = -1;
-        a->leader_epoch = -1;
-    }
-    mutex_unlock(&p->lock);
+    struct partition_search s = {.timestamp = time,
+                                 .current_epoch = current_epoch,
+                                 .leader_only = op->leader_only,
+                                 .consumer = op->consumer,
+                                 .committed = op->isolation == 1};
+    partition_search_end(p, &s);
+    a->error_code = s.error == KE_OFFSET_NOT_AVAILABLE ? not_available(op) : s.error;
+    a->offset = s.found.offset;
+    a->leader_epoch = s.found.epoch;
 }
 
 // Leaves those in op->searches that wait for a download.
@@ -318,7 +259,7 @@ static void handle(struct request *rq)
         return;
     }
     int64_t wait_ms =
-        in->timeout_ms > 0 ? in->timeout_ms : remote_cache_search_wait_ms(request_broker(rq)->replicas);
+        in->timeout_ms > 0 ? in->timeout_ms : remote_cache_search_wait_ms(request_broker(rq)->env.remote);
     op->deadline = node_now(rq->loop->loop) + (mono_us)(wait_ms < INT32_MAX ? wait_ms : INT32_MAX) * 1000;
     op->job = (struct node_job){.work = search_all, .done = searched, .loop = rq->loop->loop};
     node_pool_run(request_broker(rq)->pool_read, &op->job);

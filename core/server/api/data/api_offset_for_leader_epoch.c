@@ -4,6 +4,7 @@
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/api/api.h"
 #include "core/server/partition/partition_lookup.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/partition/preload.h"
 
 typedef struct kp_offset_for_leader_epoch_response_epoch_end_offset partition_answer;
@@ -20,17 +21,8 @@ static void answer(struct request *rq, struct slice topic,
     if (p == NULL) {
         return;
     }
-    mutex_lock(&p->lock);
-    a->error_code = partition_check_locked(p, in->current_leader_epoch, leader_only);
-    if (a->error_code == KE_NONE && !plog_is_loaded(p->log) && plog_end_offset(p->log) > 0) {
-        a->error_code = partition_load_locked(p); // "unknown" would say that records are lost
-    }
-    if (a->error_code == KE_NONE &&
-        !partition_end_of_epoch_locked(p, in->leader_epoch, &a->leader_epoch, &a->end_offset)) {
-        a->leader_epoch = -1;
-        a->end_offset = -1;
-    }
-    mutex_unlock(&p->lock);
+    a->error_code = partition_end_of_epoch(p, in->current_leader_epoch, leader_only, in->leader_epoch,
+                                           &a->leader_epoch, &a->end_offset);
     partition_unref(p);
 }
 

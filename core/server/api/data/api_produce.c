@@ -17,6 +17,7 @@
 #include "core/server/api/cluster_view.h"
 #include "core/server/coordinator/txn_verify.h"
 #include "core/server/partition/commit.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "core/server/api/data/leader_hints.h"
 #include "core/server/api/data/produce_hold.h"
@@ -24,6 +25,7 @@
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
 #include "core/server/partition/traffic.h"
+#include "core/server/request/request_stats.h"
 
 #define TOPIC_IDS_FROM 13  // version with topic ids instead of names
 #define EPOCH_BUMP_FROM 12 // version that implies transaction version 2
@@ -110,6 +112,30 @@ static bool has_error(const struct kp_produce_response *out)
     return false;
 }
 
+__attribute__((cold)) static void count_failure(struct request *rq,
+                                                const struct kp_produce_response_topic_produce_response *of,
+                                                partition_id index)
+{
+    const struct image *image = request_image(rq);
+    const struct image_topic *t =
+        uuid_is_zero(of->topic_id) ? image_topic_named(image, of->name) : image_topic(image, of->topic_id);
+    if (t)
+        traffic_add(request_partition(rq, topic_id(t), index), TRAFFIC_FAILED_APPENDS, 1);
+}
+
+// Counts the error codes of the response, also with acks=0. Needs rq->loop->stats.
+static void count_errors(struct request *rq, const struct kp_produce_response *out)
+{
+    for (int32_t i = 0; i < out->responses_count; i++) {
+        const struct kp_produce_response_topic_produce_response *t = &out->responses[i];
+        for (int32_t k = 0; k < t->partition_responses_count; k++) {
+            request_stats_error(rq, t->partition_responses[k].error_code);
+            if (t->partition_responses[k].error_code != KE_NONE)
+                count_failure(rq, t, t->partition_responses[k].index);
+        }
+    }
+}
+
 static void answer(struct produce_op *op)
 {
     struct request *rq = op->rq;
@@ -139,7 +165,7 @@ static void answer(struct produce_op *op)
     }
     op->parts_count = 0;
     if (rq->loop->stats != NULL) {
-        traffic_count_produce(rq, &op->out);
+        count_errors(rq, &op->out);
     }
     if (op->acks == 0) {
         if (has_error(&op->out)) {
@@ -269,10 +295,8 @@ static bool take_part(struct produce_op *op, struct produce_part *part)
     struct slice records = without_stray_bytes(part->records);
     struct request *rq = op->rq;
     struct data_plane *plane = rq->loop->data->data;
-    mutex_lock(&p->lock);
-    struct topic_rules *topic = topic_rules_ref(p->rules);
-    log_offset log_start = p->state.log_start;
-    mutex_unlock(&p->lock);
+    log_offset log_start;
+    struct topic_rules *topic = partition_rules(p, &log_start);
     struct validate_rules rules = topic->batches;
     rules.zstd_allowed = rq->version >= ZSTD_FROM;
     rules.now = data_plane_wall(plane);
@@ -415,7 +439,7 @@ static void refuse_unverified(struct produce_op *op, const struct produce_part *
     partition_answer *a = part->answer;
     int16_t version = op->rq->version;
     if (error == KE_NOT_LEADER_OR_FOLLOWER) {
-        refuse_missing(op, a, image_topic(request_image(op->rq), part->partition->topic_id), false);
+        refuse_missing(op, a, image_topic(request_image(op->rq), partition_topic_id(part->partition)), false);
     } else if (error == KE_COORDINATOR_NOT_AVAILABLE ||
                (error == KE_CONCURRENT_TRANSACTIONS && version < EPOCH_BUMP_FROM)) {
         refuse(a, KE_NOT_ENOUGH_REPLICAS); // which every client retries

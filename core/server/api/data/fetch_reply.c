@@ -8,7 +8,7 @@
 #include "core/server/api/cluster_view.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"
-#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/partition/traffic.h"
 #include "core/server/request/request_stats.h"
@@ -70,9 +70,7 @@ static void list_aborted(struct request *rq, const struct partition_read *r, par
 static void tell_source_state(struct request *rq, struct partition *p, partition_answer *a)
 {
     uint8_t value[REPAIR_SOURCE_STATE_BYTES];
-    mutex_lock(&p->lock);
-    struct repair_source_state state = partition_source_state_locked(p);
-    mutex_unlock(&p->lock);
+    struct repair_source_state state = partition_source_state(p);
     repair_source_state_encode(&state, value);
     kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
 }

@@ -182,7 +182,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .replica_log_start = item->log_start,
                                        .watch = &item->watch,
                                        .wakes_on = wakes_on(op, item)};
-    partition_read(item->partition, &args, data_plane_wall(op->waiter.home), &s->read, wl);
+    partition_read(item->partition, &args, data_plane_wall(data_plane_of(&op->waiter)), &s->read, wl);
     s->current = true;
     count_read(t, &s->read, limit);
 }
@@ -224,8 +224,7 @@ void fetch_slots_release(struct fetch_op *op)
     for (int32_t i = 0; i < op->slots_count; i++) {
         struct partition_read *r = &op->slots[i].read;
         if (r->charged) { // it will be read and charged again
-            throttle_charge(replica_manager_throttle(op->broker->replicas, THROTTLE_LEADER),
-                            -(int64_t)r->range.len);
+            throttle_charge(&op->broker->env.throttles[THROTTLE_LEADER], -(int64_t)r->range.len);
             r->charged = false;
         }
         if (!is_settled(&op->slots[i])) {

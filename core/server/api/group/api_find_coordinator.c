@@ -166,7 +166,7 @@ static void handle(struct request *rq)
         (in->key_type == KEY_SHARE && rq->version >= SHARE_KEYS_FROM))
         l->kind = &kinds[in->key_type];
     if (l->kind && !state_topic(l) && may_look_up_any(l))
-        b->ops->auto_create_topics(b, rq, (struct slice[]){slice_str(l->kind->topic)}, 1, created);
+        b->env.ops->auto_create_topics(b, rq, (struct slice[]){slice_str(l->kind->topic)}, 1, created);
     else
         reply(l);
 }

@@ -14,6 +14,8 @@
 #include "core/metadata/image.h"
 #include "core/security/authorize.h"
 #include "core/server/api/cluster_view.h"
+#include "core/server/partition/data_plane.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/request_stats.h"
 
 #define QUEUE_POLL_MS 2       // only a client that overlaps the requests of a session is ever queued
@@ -88,10 +90,9 @@ static void find_leader(const struct request *rq, struct share_answer *a)
         a->epoch = known->epoch;
     }
     if (p && !partition_needs_load(p)) {
-        mutex_lock(&p->lock);
-        a->leader = p->state.epoch > a->epoch ? p->state.leader : a->leader;
-        a->epoch = p->state.epoch > a->epoch ? p->state.epoch : a->epoch;
-        mutex_unlock(&p->lock);
+        struct partition_snapshot s = partition_snapshot(p);
+        a->leader = s.epoch > a->epoch ? s.leader : a->leader;
+        a->epoch = s.epoch > a->epoch ? s.epoch : a->epoch;
     }
     if (a->leader < 0 || !cluster_view_alive(request_image(rq), a->leader, rq->ctx->listener_name))
         a->leader = a->epoch = -1;
@@ -272,11 +273,8 @@ static struct window_verdict check(struct share_op *op, const struct share_named
 // The replica may have lost its leadership before the loop's image says so.
 static void explain_absence(struct partition *p, struct share_receipt *receipt)
 {
-    if (!partition_needs_load(p)) {
-        mutex_lock(&p->lock);
-        receipt->error = partition_check_locked(p, -1, true);
-        mutex_unlock(&p->lock);
-    }
+    if (!partition_needs_load(p))
+        receipt->error = partition_snapshot(p).error;
     if (receipt->error == KE_NONE) {
         receipt->error = KE_UNKNOWN_TOPIC_OR_PARTITION;
         receipt->message = "The group has acquired no records of the partition from this leader.";
@@ -443,7 +441,7 @@ void share_op_start(struct share_op *op)
 {
     struct request *rq = op->rq;
     const struct share_leader_loop *l = share_leader_loop(rq->loop->data);
-    op->waiter = (struct waiter){.home = rq->loop->data->data, .wake = wake};
+    op->waiter = (struct waiter){.home = &rq->loop->data->data->woken, .wake = wake};
     op->writes.waiter = &op->waiter;
     op->timer.fire = timer_fired;
     op->arrived = now_of(op);

@@ -113,7 +113,7 @@ static enum share_outcome visit_once(struct share_op *op, struct session_item *i
                             .out_of_turn = pass->out_of_turn,
                             .first_batch_whole = op->bytes == 0,
                             .bytes_max = pass->peek ? op->min_bytes : op->bytes_max - op->bytes,
-                            .wall = data_plane_wall(op->waiter.home),
+                            .wall = data_plane_wall(data_plane_of(&op->waiter)),
                             .claim = {.arena = &op->rq->arena,
                                       .holder = op->session->holder,
                                       .now = now_of(op),

@@ -3,11 +3,38 @@
 #include "core/protocol/gen/describe_producers_request.h"
 #include "core/protocol/gen/describe_producers_response.h"
 #include "core/server/api/api.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_lookup.h"
 #include "core/server/partition/preload.h"
 
 typedef struct kp_describe_producers_response_partition_response partition_answer;
+
+struct listing {
+    struct request *rq;
+    partition_answer *answer;
+};
+
+static int16_t list_producers(const struct producer_states *states, void *data)
+{
+    const struct listing *l = data;
+    partition_answer *a = l->answer;
+    unsigned n = producer_states_count(states);
+    a->active_producers = arena_alloc(&l->rq->arena, n * sizeof *a->active_producers);
+    for (unsigned i = 0; i < n; i++) {
+        const struct producer_entry *e = producer_states_at(states, i);
+        struct kp_describe_producers_response_producer_state *to =
+            &a->active_producers[a->active_producers_count++];
+        kp_describe_producers_response_producer_state_init(to);
+        to->producer_id = e->producer_id;
+        to->producer_epoch = e->producer_epoch;
+        to->last_sequence = e->batches_count > 0 ? e->batches[e->batches_count - 1].last_sequence : -1;
+        to->last_timestamp = e->last_timestamp;
+        to->coordinator_epoch = e->coordinator_epoch;
+        to->current_txn_start_offset = e->txn_first_offset;
+    }
+    return KE_NONE;
+}
 
 static void answer(struct request *rq, struct slice topic, partition_id index, partition_answer *a)
 {
@@ -17,29 +44,7 @@ static void answer(struct request *rq, struct slice topic, partition_id index, p
     if (p == NULL) {
         return;
     }
-    mutex_lock(&p->lock);
-    a->error_code = partition_check_locked(p, -1, false);
-    if (a->error_code == KE_NONE) {
-        a->error_code = partition_load_locked(p);
-    }
-    if (a->error_code == KE_NONE) {
-        struct producer_states *states = plog_producers(p->log);
-        unsigned n = producer_states_count(states);
-        a->active_producers = arena_alloc(&rq->arena, n * sizeof *a->active_producers);
-        for (unsigned i = 0; i < n; i++) {
-            const struct producer_entry *e = producer_states_at(states, i);
-            struct kp_describe_producers_response_producer_state *to =
-                &a->active_producers[a->active_producers_count++];
-            kp_describe_producers_response_producer_state_init(to);
-            to->producer_id = e->producer_id;
-            to->producer_epoch = e->producer_epoch;
-            to->last_sequence = e->batches_count > 0 ? e->batches[e->batches_count - 1].last_sequence : -1;
-            to->last_timestamp = e->last_timestamp;
-            to->coordinator_epoch = e->coordinator_epoch;
-            to->current_txn_start_offset = e->txn_first_offset;
-        }
-    }
-    mutex_unlock(&p->lock);
+    (void)partition_read_producers(p, false, list_producers, &(struct listing){rq, a}, &a->error_code);
     partition_unref(p);
 }
 

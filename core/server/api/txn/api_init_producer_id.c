@@ -79,11 +79,11 @@ static void handle(struct request *rq)
                             in->transaction_timeout_ms};
         rq->state = arena_dup(&rq->arena, &init, sizeof init);
         txn_api_submit(rq, &op, txn_api_item(rq, in->transactional_id));
-    } else if (b->ops == NULL || b->ops->next_producer_id == NULL) {
+    } else if (b->env.ops == NULL || b->env.ops->next_producer_id == NULL) {
         reply(rq, KE_COORDINATOR_NOT_AVAILABLE, -1, -1);
     } else {
         // An idempotent producer that gives its old id gets a new one: there is nothing to resume.
-        b->ops->next_producer_id(b, rq->loop->loop, rq, got_id);
+        b->env.ops->next_producer_id(b, rq->loop->loop, rq, got_id);
     }
 }
 

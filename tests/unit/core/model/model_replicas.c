@@ -14,7 +14,6 @@
 #include <cmocka.h>
 
 #include "core/record/builder.h"
-#include "core/server/partition/data_plane.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/model/replicas.h"
 
@@ -61,7 +60,7 @@ struct trial {
 };
 
 static struct lm_run *run;      // the seed of this process
-static struct data_plane plane; // whoever is woken needs one
+static struct wake_queue queue; // whoever is woken needs one
 
 static uint64_t pick(uint64_t below)
 {
@@ -217,7 +216,7 @@ static void produce(struct trial *t, struct replica *n)
             (long long)e.last_offset, e.epoch);
     if (e.error != KE_NONE || e.acks != -1)
         return;
-    *s = (struct sent){.at = n, .asked = e.acked, .sum = batch_crc(e.batch), .waiter = {.home = &plane}};
+    *s = (struct sent){.at = n, .asked = e.acked, .sum = batch_crc(e.batch), .waiter = {.home = &queue}};
     s->ack = (struct partition_ack){
         .waiter = &s->waiter, .partition = n->p, .last_offset = e.last_offset, .epoch = e.epoch};
 }
@@ -245,7 +244,7 @@ static void consume(struct trial *t, const struct replica *n)
                                                .max_bytes = 1000,
                                                .replica = -1};
         watch_set_init(&c->set);
-        c->waiter = (struct waiter){.home = &plane};
+        c->waiter = (struct waiter){.home = &queue};
         c->watch = (struct partition_watch){.set = &c->set};
         struct partition_read_args watching = c->asks;
         watching.watch = &c->watch;

@@ -9,7 +9,7 @@
 
 #include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_isr.h"
-#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/controller/cluster.h"

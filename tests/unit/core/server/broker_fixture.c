@@ -21,6 +21,7 @@
 #include "core/server/coordinator/txn_service.h"
 #include "core/server/partition/data_plane.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
@@ -163,7 +164,7 @@ static void start_broker(void *data)
                                                   .flush_scheduler_ms = INT64_MAX,
                                                   .file_delete_delay_ms = 60000};
     f->ops = (struct broker_ops){.auto_create_topics = auto_create, .next_producer_id = next_producer_id};
-    f->broker.ops = &f->ops;
+    f->broker.env.ops = &f->ops;
     f->broker.pool_short = node_pool_create(n, "short", 2);
     f->broker.pool_read = node_pool_create(n, "read", 4);
     f->broker.pool_failover = node_pool_create(n, "failover", 2);
@@ -174,6 +175,7 @@ static void start_broker(void *data)
     if (broker_init(&f->broker, &loop, 1, &msg) != 0) {
         fail_msg("broker_init: %s", msg.text);
     }
+    upkeep_create(&f->broker);
     struct image *empty = image_empty();
     f->image = make_image(f, empty, f->topics_again ? 100 : 0);
     struct arena arena;
@@ -184,7 +186,7 @@ static void start_broker(void *data)
     arena_fini(&arena);
     image_unref(empty);
     txn_service_create(&f->broker);
-    broker_start(&f->broker);
+    upkeep_start(&f->broker);
     f->loops[0] = &f->broker.loops[0].requests;
     f->listener = (struct request_listener){.name = "PLAINTEXT",
                                             .broker = &f->broker,
@@ -210,6 +212,7 @@ static void finish_broker(void *data)
     struct fixture *f = data;
     struct errmsg msg = {""};
     // The rest of the broker is dropped with its node's memory: in the world a loop's hooks run to the end.
+    upkeep_destroy(&f->broker);
     if (replica_manager_close(f->broker.replicas, 1, &msg) != 0 && !f->disk_failed) {
         fail_msg("close: %s", msg.text);
     }
@@ -219,7 +222,7 @@ static void stop_upkeep(void *data)
 {
     struct fixture *f = data;
     txn_service_stop(&f->broker);
-    broker_stop(&f->broker);
+    upkeep_stop(&f->broker);
 }
 
 static void stop_broker(struct fixture *f, bool clean)

@@ -603,7 +603,7 @@ static void api_versions_wants_cluster_and_node_together(void **unused)
 
 // ---- loops ----------------------------------------------------------------------------------------------
 
-#define LOOPS (WAKE_PLANES_MAX + 4)
+#define LOOPS (WAKE_QUEUES_MAX + 4)
 
 static struct {
     struct broker_loop loops[LOOPS]; // of a larger broker
@@ -624,7 +624,7 @@ static void make_loops(void *data)
         many.loops[i].broker = &f.broker;
         many.loops[i].requests.loop = node_loop_create(f.broker.node, "data");
         many.loops[i].data = data_plane_create(&many.loops[i]);
-        many.waiters[i] = (struct waiter){.home = many.loops[i].data, .wake = count_woken};
+        many.waiters[i] = (struct waiter){.home = &many.loops[i].data->woken, .wake = count_woken};
     }
 }
 

@@ -165,7 +165,7 @@ static void damage(log_offset offset)
 
 static struct damage_stats stats(void)
 {
-    return damage_stats(f.broker.replicas);
+    return damage_stats(&f.broker.env);
 }
 
 static struct repair_command begin_attempt(void)
@@ -234,7 +234,7 @@ static int setup(void **state)
 {
     static struct log_sink sink = {.write = note_line, .level = LOG_LEVEL_INFO};
     fixture_start_with(&f, 1, 2);
-    f.broker.log = &sink;
+    f.broker.log = f.broker.env.log = &sink;
     f.ops.propose_isr = count_proposal;
     fixture_change(&f, add_topic);
     client = fixture_connect(&f, 0);

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/record/batch.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
@@ -201,9 +202,9 @@ static void a_log_whose_directory_is_gone_is_told_of(void **unused)
     static struct log_sink sink = {.write = count_loss};
     atomic_store(&sink.level, LOG_LEVEL_INFO);
     lines_of_loss = 0;
-    f.broker.log = &sink;
+    f.broker.log = f.broker.env.log = &sink;
     fixture_change(&f, two_topics_of_directories);
-    f.broker.log = NULL;
+    f.broker.log = f.broker.env.log = NULL;
     assert_int_equal(lines_of_loss, 1); // of "moved"; "new" was nowhere yet
 }
 
@@ -227,9 +228,9 @@ static void start_without_the_second_directory(bool unread)
     vfs_faulty_fail_path(disk, "/more");
     vfs_faulty_fail(disk, VFS_CALL_OPEN, 1, ERR_BUSY, true, false);
     fixture_restart(&f, false);
-    f.broker.log = &sink;
+    f.broker.log = f.broker.env.log = &sink;
     fixture_change(&f, a_topic_of_the_second_directory);
-    f.broker.log = NULL;
+    f.broker.log = f.broker.env.log = NULL;
     vfs_faulty_heal(disk);
     struct client *c = fixture_connect(&f, 0);
     assert_int_equal(lines_of_loss, 0);

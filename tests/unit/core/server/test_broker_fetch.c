@@ -24,6 +24,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/record/batch.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 

@@ -16,6 +16,7 @@
 #include "core/server/partition/partition.h"
 #include "core/server/partition/replica_internal.h"
 #include "core/server/partition/replica_manager.h"
+#include "core/server/partition/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define BATCHES 20

@@ -219,17 +219,17 @@ static void uncommitted_batches_are_served_from_memory_and_equal_the_log(void **
 {
     produce(0, 1);
     produce(0, 1);
-    assert_int_equal(f.broker.replicas->tails.of[0].value, 1);
+    assert_int_equal(f.broker.env.tails.of[0].value, 1);
     struct slice sent = fetch_from(&follower, 1)->records.bytes;
     (void)fetch_from(&follower, 2);
-    assert_int_equal(f.broker.replicas->tails.of[0].value, 0);
+    assert_int_equal(f.broker.env.tails.of[0].value, 0);
     assert_true(sent.len > 0 && slice_equal(sent, fetch_from(&consumer, 1)->records.bytes));
     produce(0, 1);
     produce(0, 2000); // too large to keep, so the batch before it must not be served alone
     assert_true(fetch_from(&follower, 2)->records.bytes.len > LOG_TAIL_BYTES_MAX);
     produce(0, 1);
     fixture_change(&f, hand_over);
-    assert_int_equal(f.broker.replicas->tails.of[0].value, 0);
+    assert_int_equal(f.broker.env.tails.of[0].value, 0);
 }
 
 static void a_fetch_does_not_read_idle_partitions(void **state)

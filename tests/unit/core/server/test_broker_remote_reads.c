@@ -17,6 +17,7 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/record/builder.h"
 #include "core/server/partition/remote_cache.h"
+#include "core/server/partition/remote_cache_priv.h"
 #include "storage/remote/catalog.h"
 #include "storage/remote/directory_store.h"
 #include "tests/unit/core/server/broker_fixture.h"
@@ -37,7 +38,7 @@ static const char *setting[2]; // key and value
 
 static struct remote_cache_figures figures(void)
 {
-    return remote_cache_figures(f.broker.replicas);
+    return remote_cache_figures(f.broker.env.remote);
 }
 
 static void add_tiering(struct record_list *l)
@@ -368,7 +369,7 @@ static void an_outage_does_not_flood_the_log(void **state)
     static struct log_sink sink = {.write = count_line, .level = LOG_LEVEL_WARN};
     fill(0, 1, KIB);
     struct client *c = serve();
-    f.broker.log = &sink;
+    f.broker.env.remote->opts.log = &sink;
     break_store();
     for (int i = 0; i < 60; i++)
         (void)fetch_one(c, 0, 0);

@@ -72,7 +72,7 @@ static struct partition *partition(const char *topic, partition_id index)
 
 static uint64_t backlog(const struct partition *p)
 {
-    return write_behind_backlog(replica_dir_of(f.broker.replicas, p->dir)->write_behind);
+    return write_behind_backlog(replica_dir_of(&f.broker.env, p->dir)->write_behind);
 }
 
 static uint64_t calls(enum vfs_call kind)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/builder.h"
-#include "core/server/partition/partition_wake.h"
+#include "core/server/partition/partition_priv.h"
 #include "storage/file_cache.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_prepare.h"

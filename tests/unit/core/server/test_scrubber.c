@@ -10,8 +10,10 @@
 #include "core/protocol/gen/verify_replicas_request.h"
 #include "core/protocol/gen/verify_replicas_response.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 #include "core/server/partition/scrubber.h"
+#include "core/server/partition/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define BATCHES 40
@@ -69,7 +71,7 @@ static struct client *start(const char *first_rate)
 
 static struct scrubber_stats stats(void)
 {
-    return scrubber_stats(scrubber_of(f.broker.replicas));
+    return scrubber_stats(f.broker.upkeep->scrubber);
 }
 
 // The table keeps it alive.
@@ -124,8 +126,8 @@ static void it_reports_damage_and_goes_on_behind_it(void **state)
     struct client *c = start(NULL);
     flip_a_bit(0);
     world_run(f.world, FIRST_PASS_MS);
-    assert_int_equal(damage_stats(f.broker.replicas).found, 1);
-    assert_int_equal(damage_stats(f.broker.replicas).damaged_replicas, 1);
+    assert_int_equal(damage_stats(&f.broker.env).found, 1);
+    assert_int_equal(damage_stats(&f.broker.env).damaged_replicas, 1);
     assert_int_equal(stats().passes, 1);
     assert_true(stats().bytes >= closed_bytes() - log_bytes / BATCHES);
     assert_int_equal(client_fetch_of(c, "t", 0, 0)->error_code, KE_CORRUPT_MESSAGE);
@@ -331,7 +333,7 @@ static void fill_the_queue(void *data)
     struct node_job *jobs = data;
     for (int i = 0; i < SCRUBBER_REQUESTS_MAX; i++) {
         jobs[i] = (struct node_job){.work = do_nothing};
-        assert_true(scrubber_submit(scrubber_of(f.broker.replicas), &jobs[i]));
+        assert_true(scrubber_submit(f.broker.upkeep->scrubber, &jobs[i]));
     }
 }
 
@@ -341,7 +343,7 @@ static void requests_beyond_the_limit_are_refused(void **state)
     struct node_job jobs[SCRUBBER_REQUESTS_MAX];
     (void)world_call(world_host_node(f.host), fill_the_queue, jobs);
     assert_int_equal(verify_many(c, 1, 0, 1, 1)->error_code, KE_THROTTLING_QUOTA_EXCEEDED);
-    scrubber_release(scrubber_of(f.broker.replicas));
+    scrubber_release(f.broker.upkeep->scrubber);
     for (int i = 0; i < 2; i++)
         assert_int_equal(verify(c, 0, 1, 1).next_offset, RECORDS);
     fixture_stop(&f);

@@ -502,7 +502,7 @@ static void followers_copy_what_only_the_leader_has_and_stay_in_sync(void **stat
     assert_int_equal(replica(s)->state.partition_epoch, partition_epoch);
     check_whole(s, 0);
     check_whole(nodes_get(&nodes, 13), 0);
-    assert_int_equal(damage_stats(s->server->broker.replicas).found, 0);
+    assert_int_equal(damage_stats(&s->server->broker.env).found, 0);
     crash(tier_leader(), false);
     check_readable(0, 13);
 }
@@ -673,7 +673,7 @@ static void the_copy_can_begin_inside_a_batch_and_keeps_aborted_records_hidden(v
     assert_int_equal(tier_configure(TURN_ON), KE_NONE);
     tier_run(TIER_SETTLE_MS);
     assert_true(tier_head().start == 4 && tier_head().end > 10 &&
-                damage_stats(s->server->broker.replicas).found == 0);
+                damage_stats(&s->server->broker.env).found == 0);
     check_readable(6, 15);
 }
 

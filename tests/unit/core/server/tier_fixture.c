@@ -23,6 +23,7 @@
 #include "core/protocol/gen/write_txn_markers_request.h"
 #include "core/protocol/gen/write_txn_markers_response.h"
 #include "core/record/builder.h"
+#include "core/server/partition/partition_priv.h"
 #include "core/server/partition/replica_manager.h"
 #include "storage/remote/marker.h"
 #include "tests/unit/core/locked.h"

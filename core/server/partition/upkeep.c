@@ -2,11 +2,14 @@
 // What is done from time to time: checkpoints, retention, rolling, flush.ms, removal of files.
 //
 // Each kind is a task that pauses for its interval after every run.
-#include "core/base/assert.h"
+#include "core/server/partition/upkeep.h"
+
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
+#include "core/server/partition/broker.h"
+#include "core/server/partition/log_mover.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/request/error_map.h"
+#include "core/server/partition/realigner.h"
 #include "core/server/partition/cleaner.h"
 #include "core/server/partition/remote_cache.h"
 #include "core/server/partition/replica_aside.h"
@@ -19,89 +22,14 @@
 #include "storage/log/log_prepare.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
-#define REMOVAL_EVERY_MS 1000  // how precisely file.delete.delay.ms is kept
-#define SPACE_EVERY_MS 1000    // while a directory is full
-#define REMOVAL_AGAIN_MS 10000 // after one that failed
-
-// ---- removal --------------------------------------------------------------------------------------------
-
-static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
-{
-    d->due = node_clock(m->broker->node) + (mono_us)(delay_ms > 0 ? delay_ms : 0) * 1000;
-    mutex_lock(&m->lock);
-    d->next = m->doomed;
-    m->doomed = d;
-    mutex_unlock(&m->lock);
-}
-
-void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files)
-{
-    struct doomed *d = mem_zalloc(sizeof *d);
-    d->files = *files;
-    *files = (struct plog_doomed){0};
-    doom(m, d, d->files.delay_ms);
-}
-
-void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
-                            partition_id partition, const char uuid_text[33], int64_t delay_ms)
-{
-    struct doomed *d = mem_zalloc(sizeof *d);
-    d->dir = dir;
-    d->topic = mem_strdup(topic);
-    d->partition = partition;
-    memcpy(d->uuid_text, uuid_text, sizeof d->uuid_text);
-    doom(m, d, delay_ms);
-}
-
-// False: it has to be tried again.
-static bool remove_doomed(struct doomed *d)
-{
-    if (d->dir == NULL) {
-        plog_doomed_remove(&d->files);
-        return true;
-    }
-    int err = log_dir_remove_deleted(d->dir, d->topic, d->partition, d->uuid_text, NULL);
-    return err == 0 || err == ERR_NOTFOUND || log_dir_is_offline(d->dir);
-}
-
-void replica_doomed_free(struct doomed *d)
-{
-    mem_free(d->topic);
-    mem_free(d);
-}
-
-static void remove_due(struct replica_manager *m)
-{
-    mono_us now = node_clock(m->broker->node);
-    struct doomed *due = NULL;
-    mutex_lock(&m->lock);
-    for (struct doomed **at = &m->doomed; *at != NULL;) {
-        struct doomed *d = *at;
-        if (d->due > now) {
-            at = &d->next;
-        } else {
-            *at = d->next;
-            d->next = due;
-            due = d;
-        }
-    }
-    mutex_unlock(&m->lock);
-    while (due != NULL) {
-        struct doomed *d = due;
-        due = d->next;
-        if (remove_doomed(d)) {
-            replica_doomed_free(d);
-        } else {
-            doom(m, d, REMOVAL_AGAIN_MS);
-        }
-    }
-}
+#define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
+#define SPACE_EVERY_MS 1000   // while a directory is full
 
 // ---- retention ------------------------------------------------------------------------------------------
 
 void replica_retain(struct replica_manager *m, struct partition *p)
 {
-    time_ms now = node_wall(m->broker->node);
+    time_ms now = node_wall(m->env->node);
     struct wake_list wl = {.count = 0};
     struct plog_doomed files = {0};
     local_retention_run(p, &wl);
@@ -150,13 +78,23 @@ static void expire_producers(void *data, struct partition *p)
 
 static void work_producers(struct replica_manager *m)
 {
-    time_ms now = node_wall(m->broker->node);
+    time_ms now = node_wall(m->env->node);
     replica_manager_each(m, expire_producers, &now);
+}
+
+static bool remote_cache_due(struct replica_manager *m)
+{
+    return remote_cache_review_due(m->env->remote);
+}
+
+static void work_remote_cache(struct replica_manager *m)
+{
+    remote_cache_review(m->env->remote);
 }
 
 static void work_sessions(struct replica_manager *m)
 {
-    fetch_sessions_drop_idle(m->broker->sessions, node_clock(m->broker->node));
+    fetch_sessions_drop_idle(m->env->broker->sessions, node_clock(m->env->node));
 }
 
 // ---- checkpoints and flush ------------------------------------------------------------------------------
@@ -177,14 +115,6 @@ static void work_checkpoints(struct replica_manager *m)
             (void)log_dir_checkpoint(m->dirs[i].dir, NULL);
         }
     }
-}
-
-static bool removal_due(struct replica_manager *m)
-{
-    mutex_lock(&m->lock);
-    bool any = m->doomed != NULL;
-    mutex_unlock(&m->lock);
-    return any;
 }
 
 static bool is_full(struct replica_manager *m, unsigned dir)
@@ -213,7 +143,8 @@ static void work_space(struct replica_manager *m)
 static void work_flush(struct replica_manager *m)
 {
     // Without flush.ms only rolled segments are still to be synced, which is in no hurry.
-    bool sweep = atomic_exchange(&m->timed_flush, false) || ++m->flush_looks % IDLE_FLUSH_LOOKS == 0;
+    bool sweep = atomic_exchange(&m->timed_flush, false) ||
+                 ++m->env->broker->upkeep->flush_looks % IDLE_FLUSH_LOOKS == 0;
     for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
         if (d->dir == NULL) {
             continue;
@@ -227,86 +158,138 @@ static void work_flush(struct replica_manager *m)
 
 // ---- tasks ----------------------------------------------------------------------------------------------
 
-struct upkeep_kind {
+struct chore_kind {
     int64_t every_ms;       // pause between two runs
     struct node_pool *pool; // NULL: on the loop
     void (*work)(struct replica_manager *m);
     bool (*due)(struct replica_manager *m); // is there anything to do? NULL: always. On the loop
 };
 
-struct upkeep {
+struct chore {
     struct task_class class;
     struct task task;
     struct replica_manager *manager;
-    struct upkeep_kind kind;
+    struct chore_kind kind;
 };
 
-static struct task_next upkeep_step(struct task *t)
+static struct task_next chore_step(struct task *t)
 {
-    struct upkeep *u = LIST_ENTRY(t, struct upkeep, task);
+    struct chore *u = LIST_ENTRY(t, struct chore, task);
     u->kind.work(u->manager);
     return task_later((uint64_t)u->kind.every_ms);
 }
 
-static struct task_next upkeep_prepare(struct task *t)
+static struct task_next chore_prepare(struct task *t)
 {
-    struct upkeep *u = LIST_ENTRY(t, struct upkeep, task);
+    struct chore *u = LIST_ENTRY(t, struct chore, task);
     if (u->kind.due != NULL && !u->kind.due(u->manager)) {
         return task_later((uint64_t)u->kind.every_ms);
     }
-    return u->kind.pool != NULL ? task_next(TASK_AGAIN) : upkeep_step(t);
+    return u->kind.pool != NULL ? task_next(TASK_AGAIN) : chore_step(t);
 }
 
-static void upkeep_release(struct task *t)
+static void chore_release(struct task *t)
 {
-    mem_free(LIST_ENTRY(t, struct upkeep, task));
+    mem_free(LIST_ENTRY(t, struct chore, task));
 }
 
-static void upkeep_start(struct replica_manager *m, struct upkeep_kind kind)
+static void chore_start(struct replica_manager *m, struct chore_kind kind)
 {
-    struct upkeep *u = mem_alloc(sizeof *u);
+    struct chore *u = mem_alloc(sizeof *u);
     kind.every_ms = kind.every_ms > 0 ? kind.every_ms : 1;
-    *u = (struct upkeep){.manager = m, .kind = kind};
+    *u = (struct chore){.manager = m, .kind = kind};
     task_class_init(
-        &u->class, &m->scheduler,
+        &u->class, m->env->scheduler,
         (struct task_class){
-            .prepare = upkeep_prepare, .step = upkeep_step, .release = upkeep_release, .pool = kind.pool});
+            .prepare = chore_prepare, .step = chore_step, .release = chore_release, .pool = kind.pool});
     task_wake_after(&u->class, &u->task, (uint64_t)kind.every_ms);
 }
 
-void replica_manager_start_upkeep(struct replica_manager *m)
+static void start_cb(struct node_task *t)
 {
-    const struct broker_settings *s = &m->broker->settings;
-    m->cleaner = cleaner_start(m);
-    scrubber_start(m->scrubber);
+    struct upkeep *u = LIST_ENTRY(t, struct upkeep, start_task);
+    const struct broker *b = u->broker;
+    const struct broker_settings *s = &b->settings;
+    struct replica_manager *m = b->replicas;
+    u->cleaner = cleaner_start(m);
+    scrubber_start(u->scrubber);
     // Recovery points and log starts are written together, as often as the more frequent of the two asks.
     int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
                                 ? s->log_start_checkpoint_ms
                                 : s->recovery_point_checkpoint_ms;
     int64_t producers_ms = config_resolve_long(&(struct config_chain){.file = s->config}, CONFIG_KIND_BROKER,
                                                "producer.id.expiration.check.interval.ms");
-    const struct upkeep_kind kinds[] = {
-        {s->high_watermark_checkpoint_ms, m->broker->pool_short, work_high_watermarks, NULL},
-        {checkpoint_ms, m->broker->pool_short, work_checkpoints, NULL},
-        {s->log_retention_check_ms, m->broker->pool_long, work_retention, NULL},
-        {producers_ms, m->broker->pool_long, work_producers, NULL},
-        {FETCH_SESSION_IDLE_US / 2000, m->broker->pool_long, work_sessions, NULL},
+    const struct chore_kind kinds[] = {
+        {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
+        {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
+        {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
+        {producers_ms, b->pool_long, work_producers, NULL},
+        {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},
         {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms : 1000, NULL,
          work_flush, NULL},
-        {REMOVAL_EVERY_MS, m->broker->pool_long, remove_due, removal_due},
-        {REPLICA_ASIDE_REVIEW_MS, m->broker->pool_long, replica_aside_review, replica_aside_review_due},
-        {SPACE_EVERY_MS, m->broker->pool_short, work_space, space_due},
+        {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
+        {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
+        {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
-        upkeep_start(m, kinds[i]);
+        chore_start(m, kinds[i]);
     }
-    if (m->remote != NULL) {
-        upkeep_start(m, (struct upkeep_kind){REMOTE_CACHE_REVIEW_MS, m->broker->pool_short,
-                                             remote_cache_review, remote_cache_review_due});
+    if (m->env->remote != NULL) {
+        chore_start(m, (struct chore_kind){REMOTE_CACHE_REVIEW_MS, b->pool_short, work_remote_cache,
+                                           remote_cache_due});
     }
 }
 
-void replica_manager_stop_upkeep(struct replica_manager *m)
+// ---- life -----------------------------------------------------------------------------------------------
+
+static void stop_cb(struct node_task *t)
 {
-    scheduler_stop(&m->scheduler);
+    scheduler_stop(&LIST_ENTRY(t, struct upkeep, stop_task)->scheduler);
+}
+
+static void applied_cb(struct replica_observer *o, const struct image *image, const struct image_delta *delta)
+{
+    struct upkeep *u = LIST_ENTRY(o, struct upkeep, observer);
+    if (!u->resumed) {
+        u->resumed = true;
+        replica_resume_moves(u->broker->replicas, log_mover_move);
+    }
+}
+
+void upkeep_create(struct broker *b)
+{
+    struct upkeep *u = b->upkeep = mem_alloc(sizeof *u);
+    *u = (struct upkeep){
+        .broker = b, .start_task.run = start_cb, .stop_task.run = stop_cb, .observer.applied = applied_cb};
+    scheduler_init(&u->scheduler, b->loops[0].requests.loop);
+    b->env.scheduler = &u->scheduler;
+    b->env.verify = verifier_add_locked;
+    b->env.realign = realigner_add_locked;
+    u->mover = log_mover_create(b->replicas);
+    verifier_init(&u->verifier, &b->env);
+    u->realigner = realigner_create(b->replicas);
+    u->scrubber = scrubber_create(b->replicas);
+    replica_manager_observe(b->replicas, &u->observer);
+}
+
+void upkeep_start(struct broker *b)
+{
+    node_loop_post(b->upkeep->scheduler.loop, &b->upkeep->start_task);
+}
+
+void upkeep_stop(struct broker *b)
+{
+    node_loop_post(b->upkeep->scheduler.loop, &b->upkeep->stop_task);
+}
+
+void upkeep_destroy(struct broker *b)
+{
+    struct upkeep *u = b->upkeep;
+    scheduler_fini(&u->scheduler);
+    cleaner_destroy(u->cleaner);
+    scrubber_destroy(u->scrubber);
+    log_mover_destroy(u->mover);
+    realigner_destroy(u->realigner);
+    mem_free(u);
+    b->upkeep = NULL;
 }

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+// The inside of a partition. Only the layers up to upkeep, replication and tiering may include it.
+//
+// Functions whose name ends in _locked are called with the partition's lock held.
+#ifndef KRAFT_SERVER_PARTITION_PRIV_H
+#define KRAFT_SERVER_PARTITION_PRIV_H
+
+#include "core/server/partition/broker_env.h"
+#include "core/server/partition/partition.h"
+#include "storage/log/log_dir.h"
+
+// Committed records that a replica has lost (partition_loss.h).
+struct partition_loss {
+    log_offset former_end; // where the log ended before the last loss; 0 none
+    uint32_t count;        // of reports so far
+    int32_t taken_epoch;   // partition epoch of the last report that the controller took
+    bool pending;          // the controller may not know yet
+    bool was_short;        // the log was cut already when the loss was reported
+    bool unrefilled;       // no fetch has reached the high watermark since the loss
+};
+
+// What a partition knows of its move to another log directory. Guarded by its lock.
+struct move_progress {
+    struct log_dir *target;  // where it goes; the log's own directory cancels the move
+    log_offset truncated_to; // lowest end of the source since the last step; INT64_MAX if it was not cut
+    log_offset copied_end;   // end offset of the future log
+    uint64_t copied_bytes;   // size of the future log
+};
+
+struct partition {
+    struct partition_hot hot; // first: see partition_hot()
+    uint32_t magic;           // PARTITION_MAGIC
+    atomic_uint refs;         // owners: the manager's table and those who use it now
+    struct mutex io_lock;     // held by pool threads over a flush and by whoever takes the log away; before
+                              // `lock`, one at a time
+    struct mutex lock;        // guards all that follows but what never changes
+    struct broker_env *env;   // constant; NULL in tests of one replica
+    struct uuid topic_id;     // constant
+    partition_id index;       // constant
+    int16_t load_error;       // why the last attempt to load it failed; KE_NONE
+    struct log_dir *_Atomic dir; // directory of `log`, NULL without one; read without the lock
+    bool moved;                  // `deleted` here but living on elsewhere: NOT_LEADER_OR_FOLLOWER instead
+    bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
+    bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
+    bool realigning;             // it leads, but serves nobody until its log fits the remote tier
+    bool others_in_elr;          // as of the assignment in `state`; the published image may be older
+    log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
+    struct partition_loss loss;  // the report of that
+    struct partition_log
+        *log; // NULL when deleted, or when its directory is offline since before it was opened
+    struct topic_rules *rules;    // one reference
+    struct partition_state state; // role, ISR, offsets
+    struct log_tail tail;         // as leader: uncommitted batches
+    struct list watches;          // partition_watch: parked fetches
+    struct list acks;             // partition_ack: appends that wait for the high watermark, by offset
+    struct list held;             // partition_ack: acks=1 appends that wait for the followers (ack_lease.h)
+    struct list flushes;          // partition_ack: appends that wait for the disk, by offset
+    struct list_node flush_link;  // in the flusher's list of partitions
+    atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
+    struct write_behind_state behind; // what the disk has not been given yet
+    struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover
+    int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
+    struct damage_state damage;       // see partition_damage.h
+    struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
+};
+#define PARTITION_MAGIC 0x50415254u
+
+// One reference, the caller's. Takes over `log` (may be NULL); takes a reference of `rules`.
+struct partition *partition_new(struct broker_env *env, struct uuid topic_id, partition_id index,
+                                broker_id self, struct partition_log *log, struct topic_rules *rules);
+// `bytes` were appended, which wakes followers. With `all` every fetch reads the partition again instead.
+void partition_wake_watches_locked(struct partition *p, size_t bytes, bool all, struct wake_list *wl);
+void partition_wake_acks_locked(struct partition *p, struct wake_list *wl);
+// Tells log, appends and fetches of the new high watermark; bytes 0: unknown how many became visible.
+void partition_high_watermark_moved_locked(struct partition *p, size_t bytes, struct wake_list *wl);
+
+// Checks the leader and its epoch: KE_NONE, FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
+// NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION, KAFKA_STORAGE_ERROR.
+int16_t partition_check_locked(const struct partition *p, leader_epoch current_epoch, bool leader_only);
+// Makes the log usable: returns the error of a failed partition_load, or sets up a log without records.
+int16_t partition_load_locked(struct partition *p);
+// The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
+// that never had anything stays as it is.
+int16_t partition_know_end_locked(struct partition *p);
+// End offset of the largest epoch at or below `epoch` (KIP-101). False: undefined (the epoch is above all we
+// know, or none is known).
+bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,
+                                   log_offset *end);
+void partition_release_held_locked(struct partition *p, log_offset below, struct wake_list *wl);
+// Wakes everybody with an error: deleted, or the directory went offline.
+void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl);
+
+// Counts appended bytes for write-behind.
+static inline void partition_appended_locked(struct partition *p, size_t bytes)
+{
+    MUST_HOLD(&p->lock);
+    p->behind.unwritten += bytes;
+    if (p->behind.unwritten >=
+        atomic_load_explicit(&p->behind.counted, memory_order_relaxed) + WRITE_BEHIND_STEP_BYTES)
+        write_behind_count_locked(p);
+}
+
+#endif
