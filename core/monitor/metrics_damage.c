@@ -2,8 +2,8 @@
 // Metrics about damaged replicas, their repair and the scrubber.
 #include "core/monitor/exposition.h"
 #include "core/server/partition/partition_damage.h"
-#include "core/server/partition/scrubber.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/upkeep/scrubber.h"
+#include "core/server/upkeep/upkeep.h"
 
 void metrics_damage(struct exposition *e)
 {

@@ -2,7 +2,7 @@
 // Metrics about fencings, ISR removals and stalls, by reason.
 #include "core/monitor/exposition.h"
 #include "core/replica/isr_removal.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 #include "core/server/partition/traffic.h"
 
 static void write_fencings(struct exposition *e)

@@ -4,8 +4,8 @@
 #include "core/monitor/exposition.h"
 #include "core/monitor/restart_check.h"
 #include "core/security/tls_provider.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/server_sasl.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/server_priv.h"
 
 static void write_process(struct exposition *e)
 {

@@ -5,10 +5,10 @@
 // the active controller if there is none.
 #include "core/group/pattern.h"
 #include "core/monitor/exposition.h"
-#include "core/server/partition/replica_aside.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/replica_retention.h"
-#include "core/server/partition/replica_sample.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_retention.h"
+#include "core/server/broker/replica_sample.h"
 
 #define TOPIC_METRICS "kafka_server_brokertopicmetrics_"
 #define MANAGER "kafka_server_replicamanager_"

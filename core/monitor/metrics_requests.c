@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Metrics about requests, connections and loops, summed over the loops.
 #include "core/monitor/exposition.h"
-#include "core/server/partition/fetch_session.h"
+#include "core/server/broker/fetch_session.h"
 
 #define REQUEST_METRICS "kafka_network_requestmetrics_"
 

@@ -3,7 +3,7 @@
 // has only the latter.
 #include "core/monitor/exposition.h"
 #include "core/server/api/cluster/tier_report.h"
-#include "core/server/partition/remote_cache.h"
+#include "core/server/remote/remote_cache.h"
 #include "core/server/tier/tier_figures.h"
 #include "storage/remote/store_stats.h"
 

@@ -6,7 +6,7 @@
 #include "core/monitor/loop_watch.h"
 #include "core/monitor/monitor.h"
 #include "core/monitor/survey.h"
-#include "core/server/partition/disk_stats.h"
+#include "core/server/replicas/disk_stats.h"
 #include "core/server/server_priv.h"
 
 #define SECOND_US 1000000ull

@@ -2,7 +2,7 @@
 // Liveness, startup and readiness. Each is about this node only, so one failure never spreads to the others.
 #include "core/monitor/monitor_priv.h"
 #include "core/monitor/reply.h"
-#include "core/server/server_sasl.h"
+#include "core/server/server_priv.h"
 
 #define STUCK_US (10 * SECOND_US)  // a loop that takes no task for this long is not live
 #define BEHIND_US (10 * SECOND_US) // a broker that lacks metadata committed this long ago is not ready

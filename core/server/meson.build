@@ -7,19 +7,20 @@ server_sources = files(
   'server_controller.c',
   'server_copies.c',
   'server_failover.c',
-  'server_history.c',
   'server_isolation.c',
   'server_metadata.c',
   'server_observer.c',
-  'server_quotas.c',
   'server_sasl.c',
   'server_voters.c',
-  'stall_rules.c',
   'watchdog.c',
 )
 subdir('request')
 subdir('scheduler')
+subdir('remote')
 subdir('partition')
+subdir('replicas')
+subdir('broker')
+subdir('upkeep')
 subdir('link')
 subdir('controller_client')
 subdir('replication')

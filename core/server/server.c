@@ -7,7 +7,7 @@
 // and marked clean.
 #include "core/base/lock_rank.h"
 #include "core/config/pools.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/upkeep/upkeep.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
 
@@ -20,12 +20,11 @@
 #include "core/server/api/config/config_view.h"
 #include "core/server/partition/write_behind.h"
 #include "core/server/request/limits.h"
-#include "core/server/server_copies.h"
-#include "core/server/server_history.h"
+#include "core/server/controller_client/metadata_history.h"
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
-#include "core/server/partition/store_identity.h"
+#include "core/server/broker/store_identity.h"
 #include "core/server/tier/tier.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
@@ -70,7 +69,7 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                         .data = s};
     struct controller_channel *channel = controller_channel_open(&o);
     if (loop == s->broker_loop)
-        server_history_guard(s->history, channel);
+        metadata_history_guard(s->history, channel);
     return channel;
 }
 
@@ -457,12 +456,27 @@ static void stop_controller_task(struct node_task *t)
     server_controller_stop(FROM(t, stop_controller));
 }
 
+static struct metadata_history *create_history(struct server *s)
+{
+    return metadata_history_create(&(struct metadata_history_opts){.config = s->config,
+                                                                   .node = s->node,
+                                                                   .loop = s->broker_loop,
+                                                                   .pool = s->pool_short,
+                                                                   .fs = s->opts.fs,
+                                                                   .log = s->log,
+                                                                   .replicas = s->broker.replicas,
+                                                                   .heartbeats = &s->heartbeats,
+                                                                   .forwards = &s->forwards,
+                                                                   .isr_changes = &s->isr_changes,
+                                                                   .metadata = &s->metadata});
+}
+
 int server_start(struct server *s, struct errmsg *msg)
 {
     secure_outgoing(s);
     s->copies = server_copies_create(s);
     if (s->broker_loop)
-        s->history = server_history_create(s);
+        s->history = create_history(s);
     s->listeners_count = s->config->listeners_count;
     s->listeners = mem_calloc(s->listeners_count + 1, sizeof *s->listeners);
     for (uint32_t i = 0; i < s->listeners_count; i++) {
@@ -552,7 +566,7 @@ void server_free(struct server *s)
     mem_free(s->lifecycle_dirs);
     mem_free(s->lifecycle_epochs);
     server_copies_free(s->copies);
-    server_history_free(s->history);
+    metadata_history_free(s->history);
     image_applier_free(s->applier);
     image_unref(s->published);
     image_unref(s->tls_image);

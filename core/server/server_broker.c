@@ -5,7 +5,7 @@
 // The first image that reaches the data path is one that holds this process's own registration: whatever was
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
-#include "core/server/partition/upkeep.h"
+#include "core/server/upkeep/upkeep.h"
 #include "core/server/server_priv.h"
 
 #include <stdlib.h>
@@ -15,10 +15,9 @@
 #include "core/base/path.h"
 #include "core/metadata/delta.h"
 #include "core/server/controller_client/auto_topics.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/replica_retention.h"
-#include "core/server/server_copies.h"
-#include "core/server/server_history.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_retention.h"
+#include "core/server/controller_client/metadata_history.h"
 #include "core/server/tier/tier.h"
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
@@ -312,7 +311,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
         server_failover_image(s, image);
     image_unref(s->published);
     s->published = image_ref(image);
-    server_history_applied(s->history, delta);
+    metadata_history_applied(s->history, delta);
     broker_lifecycle_replayed(s->lifecycle, image_offset(image));
     if (delta->partitions_count > 0 || delta->brokers_count > 0)
         log_reports_wake(s->log_reports);
@@ -323,12 +322,12 @@ static void on_applied(void *data, struct image *image, const struct image_delta
 void server_broker_image(struct server *s, struct image *newest)
 {
     struct image *image = (struct image *)(uintptr_t)image_visible(newest);
-    if (!server_history_admits(s->history, image))
+    if (!metadata_history_admits(s->history, image))
         return;
     roll_call_client_update(s->roll_call, image);
     if (s->lifecycle &&
         (s->published ? !holds_later_registration(s, image) : holds_own_registration(s, image))) {
-        server_history_check_start(s->history, image);
+        metadata_history_check_start(s->history, image);
         image_applier_submit(s->applier, image);
     }
 }
@@ -342,12 +341,12 @@ static void follower_image(void *data, struct image *image, log_offset offset)
 
 static bool follower_admits(void *data, const struct image *image)
 {
-    return server_history_admits(((struct server *)data)->history, image);
+    return metadata_history_admits(((struct server *)data)->history, image);
 }
 
 static void follower_compared(void *data, const char *difference)
 {
-    server_history_compared(((struct server *)data)->history, difference);
+    metadata_history_compared(((struct server *)data)->history, difference);
 }
 
 static void follower_clock(void *data, time_ms wall)
@@ -432,7 +431,7 @@ static void start_follower(struct server *s)
         log_dir_loaded(s->metadata_dir);
     struct metadata_follower_opts o = server_follower_opts(s);
     if (!m.found && !m.set_aside)
-        server_history_note_no_copy(s->history);
+        metadata_history_note_no_copy(s->history);
     o.dir = s->metadata_dir;
     o.existing = m.found;
     o.clean = m.clean;
@@ -509,7 +508,7 @@ static void close_lines(struct server *s)
                       msg.text);
         s->metadata_dir = NULL;
     }
-    server_history_stop(s->history);
+    metadata_history_stop(s->history);
     server_failover_stop(s);
     if (!s->controller_loop)
         roll_call_client_stop(s->roll_call);

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
+// Answers CopyMetadata with what the node's broker and controller know, also on a broker that cannot start.
+//
+// A broker accepts no client before a controller has unfenced it. If that takes long, the quorum may be lost
+// and the broker's copy needed, so its listeners then admit kraft-format, for this one request. Logins and
+// ACLs are checked against the metadata that the broker has on disk.
+//
 // One CopyMetadata at a time makes its way through the node:
 //
 //   request's loop -> broker loop -> controller loop -> pool -> request's loop
 //                     fence, image   term, image        logs, bytes
 //
 // A node without one of the roles skips that loop, and an error skips to the reply.
-#include "core/server/server_copies.h"
-
 #include "core/base/mem.h"
 #include "core/config/key.h"
 #include "core/protocol/gen/copy_metadata_request.h"
@@ -17,7 +21,7 @@
 #include "core/security/authorize.h"
 #include "core/server/api/security/access.h"
 #include "core/server/request/copy_source.h"
-#include "core/server/server_history.h"
+#include "core/server/controller_client/metadata_history.h"
 #include "core/server/server_priv.h"
 #include "raft/quorum_tail.h"
 
@@ -167,7 +171,7 @@ static void leave_broker(void *data, int fence_error)
         call->error = err_set(&call->why, KE_KAFKA_STORAGE_ERROR, "the fence cannot be stored: %s",
                               err_text(fence_error));
     if (s->history) {
-        server_history_describe(s->history, &call->copy);
+        metadata_history_describe(s->history, &call->copy);
         call->copy.header.dynamic = s->follower && metadata_follower_voters(s->follower);
     }
     call->hop.run = ask_controller;
@@ -186,7 +190,7 @@ static void ask_broker(struct node_task *task)
     if (call->in.fence_below > 0 && active >= 0)
         call->error = err_set(&call->why, KE_INVALID_REQUEST, "it follows the active controller %d", active);
     if (call->in.fence_below > 0 && call->error == KE_NONE)
-        server_history_fence(s->history, call->in.fence_below, call, leave_broker);
+        metadata_history_fence(s->history, call->in.fence_below, call, leave_broker);
     else
         leave_broker(call, 0);
 }
@@ -284,7 +288,7 @@ static void open_to_recovery(struct node_timer *timer)
         c->loops[i].task.run = take_image;
         c->loops[i].loop = s->data_loops[i];
     }
-    const struct image *image = server_history_image(s->history);
+    const struct image *image = metadata_history_image(s->history);
     hand_out_image(c, image && image_metadata_version(image) > 0 ? image : NULL);
     atomic_store(&c->waiting, true);
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Collects the evidence that this broker is isolated, and closes its connections.
-#include "core/server/server_isolation.h"
-
+// Sends the clients away when this broker is cut off from the cluster. core/replica/isolation.h has the
+// rules.
+//
+// Such a broker never learns that it was replaced and keeps naming itself as the leader, so its clients would
+// stay. A closed connection makes them ask another broker. All calls are made on the broker loop.
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
 #include "core/replica/isolation.h"

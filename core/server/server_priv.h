@@ -12,12 +12,14 @@
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
+#include "core/replica/liveness.h"
 #include "core/security/authorizer.h"
+#include "core/security/oauth_source.h"
 #include "core/server/api/config/tls_config.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/coordinator/txn_service.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/image_applier.h"
+#include "core/server/broker/broker.h"
+#include "core/server/broker/image_applier.h"
 #include "core/server/controller_client/broker_lifecycle.h"
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/controller_membership.h"
@@ -34,13 +36,19 @@
 #include "core/server/replication/replica_fetchers.h"
 #include "core/server/link/reach.h"
 #include "core/server/link/suspects.h"
+#include "core/server/request/admission.h"
 #include "core/server/server.h"
-#include "core/server/server_quotas.h"
 #include "core/server/watchdog.h"
 #include "storage/file_cache.h"
 #include "storage/vfs.h"
 
 #define SERVER_ENDPOINTS_MAX 40 // places to look for controllers: voters, bootstrap servers, this node
+
+// Of the broker or of the controller.
+struct server_quotas {
+    struct quota_ledger *ledger;
+    struct admission *admission;
+};
 
 // A listener and what its connections are handed.
 struct server_listener {
@@ -86,7 +94,7 @@ struct server {
     struct broker broker;                                        // the data path
     bool broker_ready;                                           // broker_init has succeeded
     struct controller_channel *heartbeats, *forwards, *metadata; // lines to the active controller
-    struct server_history *history;                              // which controllers it may follow
+    struct metadata_history *history;                            // which controllers it may follow
     struct forwarder *forwarder;                                 // admin requests
     struct producer_ids *producer_ids;                           // blocks
     struct dir_assignments *dirs;                                // which replica is where
@@ -164,6 +172,13 @@ void server_guard_listener(struct server *s, struct request_listener *listener);
 bool server_admits_peer(struct server *s, const struct request_context *peer);
 // Makes peers connect again if the ACLs that admitted them have changed.
 void server_recheck_peers(struct server *s, const struct image *image);
+// Call before the listener is opened. It starts with the limits in the node's file.
+void server_quotas_add_listener(struct server *s, struct server_listener *l);
+uint32_t server_quotas_accept_delay(void *listener, unsigned pending); // for node_listen_opts
+// Applies dynamic limits to the broker. The controller keeps those of the file, so that a wrong value can
+// neither break the quorum nor block its own correction.
+void server_quotas_update(struct server *s, const struct image *image);
+void server_quotas_fini(struct server_quotas *q);
 
 // server_failover.c; on the broker loop, except for the last two
 void server_failover_start(struct server *s);
@@ -172,6 +187,25 @@ uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max); // 
 void server_failover_stop(struct server *s);
 struct follower_standing server_failover_standing(struct broker *b, broker_id id); // for broker_ops
 void server_failover_free(struct server *s);
+
+// server_copies.c
+struct server_copies *server_copies_create(struct server *s); // before the listeners are prepared
+struct copy_source *server_copies_source(struct server_copies *c);
+void server_copies_free(struct server_copies *c); // after the loops have ended; NULL is allowed
+
+// On the broker loop: the broker begins to wait for a controller, and it serves or stops.
+void server_copies_begin_waiting(struct server_copies *c);
+void server_copies_end_waiting(struct server_copies *c);
+// Takes a connection to a broker that does not serve, or refuses it with ERR_STATE. On a data loop.
+int server_copies_accept(struct server_copies *c, const struct server_listener *listener,
+                         struct node_conn *conn);
+
+// server_isolation.c; on the broker loop
+struct server_isolation *server_isolation_start(struct server *s);
+void server_isolation_note(struct server_isolation *w,
+                           enum peer_state state);      // a peer has entered this state
+void server_isolation_stop(struct server_isolation *w); // before the controller channels are closed
+void server_isolation_free(struct server_isolation *w); // after the loops have ended; NULL is allowed
 
 // server_metadata.c
 struct reach *server_create_reach(const struct server *s);
@@ -200,6 +234,8 @@ void server_observer_free(struct server *s); // after the loops have ended
 int server_sasl_create(struct server *s, struct errmsg *msg); // checks the settings; blocks
 struct login_listener *server_sasl_listener(struct server *s,
                                             const struct config_endpoint *listener); // or NULL
+// The key set of config->listeners[listener]; NULL if it has none. Any thread.
+struct oauth_source *server_key_set(const struct server *s, uint32_t listener);
 void server_sasl_start(struct server *s);            // before the first outgoing connection
 void server_sasl_load_credentials(struct server *s); // on the controller loop, before it accepts connections
 bool server_sasl_is_own_user(const struct server *s, struct slice name); // it logs in to brokers as that

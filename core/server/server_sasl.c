@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents.
-#include "core/server/server_sasl.h"
-
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/link/peer_login.h"

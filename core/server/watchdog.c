@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "core/config/pools.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 #include "core/server/server_priv.h"
 #include "storage/log/log_dir.h"
 

@@ -9,7 +9,7 @@
 #ifndef KRAFT_SERVER_WATCHDOG_H
 #define KRAFT_SERVER_WATCHDOG_H
 
-#include "core/server/stall_rules.h"
+#include "core/server/scheduler/stall_rules.h"
 
 struct server;
 

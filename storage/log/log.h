@@ -2,14 +2,19 @@
 // One partition's log in Kafka's on-disk layout: append, read, truncate, retain, flush, recover.
 //
 // Locking. A log has no lock of its own: the owner (the partition, or the Raft log) holds one mutex around
-// every plog_* call on it, except the ones marked "no lock". Calls that wait for the disk's platter or scan
-// much are cut in three: `begin` under the lock takes counted handles, `run` without it does the slow part,
-// `end` under the lock notes the result. Calls marked "slow" read or write much and belong on a pool thread
-// or a thread of the owner's.
+// every plog_* call on it, except the ones marked "no lock". Calls marked "slow" read or write much and
+// belong on a pool thread or a thread of the owner's. There are four ways to use the disk without the lock:
+//  - `begin` under the lock takes counted handles, `run` without it does the slow part, and `end` under the
+//    lock notes the result.
+//  - A call with a `lock` parameter is made with that mutex held, and releases it while it waits.
+//  - A call with a struct plog_owner (log_damage.h) is made with no lock held, and takes the owner's locks
+//    itself. Use this one in new code.
+//  - A loan (log_loan.h) loads an idle log while the lock is released.
 //
 // Memory. A log that was not used since the start is a struct of a few hundred bytes: no descriptor, no
 // directory on disk (until its first append), no index. The first append, read or truncation loads it
-// ("loaded").
+// ("loaded"). Such a call reads the disk by itself, with the owner's lock held. A data loop must therefore
+// have an idle log loaded on a pool first (core/server/broker/preload.h).
 //
 // Errors. ERR_NOSPACE: nothing was changed, the log stays usable for reads and for a later try. Any other
 // failed write, sync or rename: the whole log directory goes offline with its reason (log_dir_offline), and

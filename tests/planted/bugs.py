@@ -64,8 +64,8 @@ BUGS = [
     Bug('checkpoint-not-synced', 'storage/log/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('meta-properties-not-synced', 'storage/format/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('format-skips-names', 'storage/format/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
-    Bug('group-flush-not-synced', 'core/server/partition/replica_flush.c', 'log_dir_sync_all(f->dir, NULL)', '0', FLUSHES),
-    Bug('single-flush-not-synced', 'core/server/partition/replica_flush.c', 'plog_flush_run(&x->f, NULL)', '0', FLUSHES),
+    Bug('group-flush-not-synced', 'core/server/replicas/replica_flush.c', 'log_dir_sync_all(f->dir, NULL)', '0', FLUSHES),
+    Bug('single-flush-not-synced', 'core/server/replicas/replica_flush.c', 'plog_flush_run(&x->f, NULL)', '0', FLUSHES),
 
     # Syncs of the metadata log
     Bug('raft-log-not-synced', 'raft/metadata_log_disk.c', 'if (!err && dirty) err', 'if (false) err', RAFT_WILD),
@@ -118,7 +118,7 @@ BUGS = [
     Bug('truncation-keeps-epochs', 'storage/log/log_truncate.c', 'epoch_cache_truncate_end(&l->epochs, end);', '', LOG),
     Bug('old-producer-epoch-accepted', 'storage/format/producer_state.c', '} if (b->producer_epoch < e->producer_epoch)', '} if (false)', LOG),
     Bug('duplicate-across-producer-epochs', 'storage/format/producer_state.c', 'if (e->producer_epoch != b->producer_epoch) return NULL;', '', LOG),
-    Bug('session-epoch-unchecked', 'core/server/partition/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
+    Bug('session-epoch-unchecked', 'core/server/broker/fetch_session.c', 's->epoch != in->session_epoch', 'false', FETCH_SESSION),
 
     # Replication
     Bug('diverging-epoch-not-compared', 'core/server/partition/partition_read.c', 'found < args->last_epoch ||', '', REPLICAS),
@@ -153,7 +153,7 @@ BUGS = [
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Tiered logs
-    Bug('local-retention-before-commit', 'core/server/partition/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
+    Bug('local-retention-before-commit', 'core/server/upkeep/local_retention.c', 'head->objects > 0 ? head->end : 0;', 'INT64_MAX;', TIERED),
     Bug('lost-object-goes-unnoticed', 'core/server/partition/remote_objects.c', 'if (err != ERR_NOTFOUND && err != ERR_CORRUPT)',
         'err = err == ERR_NOTFOUND ? 0 : err; if (err != ERR_CORRUPT)',
         'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault store-loss --seeds 30'),

@@ -45,13 +45,18 @@ ROOMS = {
 ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for i, room in enumerate(STORAGE))
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
-SERVER = core('server/request', 'server/scheduler', 'server/partition', 'server/link', 'server/controller_client', 'server/replication',
-              'server/active', 'server/coordinator', 'server/share', 'server/tier', 'server/api')
+REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
+SERVER = core('server/request') + REPLICA_LAYERS + core('server/link', 'server/controller_client', 'server/replication', 'server/active',
+                                                        'server/coordinator', 'server/share', 'server/tier', 'server/api')
 APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'share', 'config', 'security', 'cluster')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
 ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server'), ['jansson.h'])
+# Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
+PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
+PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/partition_tier.h', 'server/replicas/replica_internal.h',
+                         'server/upkeep/log_move.h', 'server/tier/tier_priv.h')
 # one file's further right, with its reason
 EXTRA = {}
 
@@ -76,7 +81,6 @@ ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/
                         'core/base/lock_check.c'}
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
-
 def strip(text):
     """The text with comments and string contents blanked, line structure kept."""
     def blank(m):
@@ -86,14 +90,12 @@ def strip(text):
         return s[0] + re.sub(r'[^\n]', ' ', s[1:-1]) + s[-1]
     return re.sub(r'/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|\'(?:\\.|[^\'\\\n])*\'', blank, text, flags=re.S)
 
-
 def room_of(path):
     best = None
     for room in ROOMS:
         if path.startswith(room + '/') and (best is None or len(room) > len(best)):
             best = room
     return best
-
 
 class Lint:
     def __init__(self):
@@ -117,6 +119,8 @@ class Lint:
                     self.fail(path, number, f'{room} may not include {name}')
                 elif target != room and target not in ours and name not in EXTRA.get(path, ()):
                     self.fail(path, number, f'{room} may not include {target} ({name}); see docs/architecture.md')
+                elif name in PARTITION_PRIVATE and (room not in PARTITION_ROOMS or (path.endswith('.h') and path not in PARTITION_PRIVATE)):
+                    self.fail(path, number, f'{name} shows the inside of a partition; use core/server/partition/partition_query.h')
                 continue
             if name in STDLIB or any(name == t or (t.endswith('/') and name.startswith(t)) for t in third):
                 continue
@@ -177,7 +181,6 @@ class Lint:
         if room:
             self.locks(path, code)
 
-
 def tracked():
     """Files of the tree: what git tracks or would add; without git, all of it."""
     try:
@@ -190,12 +193,10 @@ def tracked():
             found += [os.path.relpath(os.path.join(base, f), TOP) for f in files]
         return found
 
-
 def last_pass(stamp: str | None) -> float:
     """When these rules last passed, so that only files changed since then are read; 0 if they never did."""
     passed = os.path.getmtime(stamp) if stamp and os.path.exists(stamp) else 0
     return passed if os.path.getctime(__file__) < passed else 0
-
 
 def main():
     args = argparse.ArgumentParser(description=__doc__.splitlines()[0])
@@ -229,7 +230,6 @@ def main():
             f.write('ok\n')
         os.utime(opts.stamp, (began, began))
     return 0
-
 
 if __name__ == '__main__':
     sys.exit(main())

@@ -2,7 +2,7 @@
 // What clients of one listener may see of brokers and topics.
 #include "core/server/api/cluster_view.h"
 
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 const struct image_endpoint *cluster_view_endpoint(const struct image_broker *b, struct slice listener)
 {

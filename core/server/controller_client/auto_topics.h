@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_AUTO_TOPICS_H
 #define KRAFT_SERVER_AUTO_TOPICS_H
 
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 struct forwarder;
 struct server_config;

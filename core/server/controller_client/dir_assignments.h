@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_DIR_ASSIGNMENTS_H
 #define KRAFT_SERVER_DIR_ASSIGNMENTS_H
 
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 struct controller_channel;
 struct dir_assignments;

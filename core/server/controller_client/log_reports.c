@@ -23,8 +23,8 @@
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_loss.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/stall_guard.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/scheduler/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
 
 #define PAUSE_MS_MIN 10    // after a round without progress; it doubles

@@ -12,6 +12,7 @@ server_sources += files(
   'log_reports.c',
   'metadata_follower.c',
   'metadata_follower_snapshot.c',
+  'metadata_history.c',
   'producer_ids.c',
   'roll_call_client.c',
   'term_probe.c',

@@ -3,7 +3,7 @@
 #ifndef KRAFT_SERVER_PRODUCER_IDS_H
 #define KRAFT_SERVER_PRODUCER_IDS_H
 
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 struct controller_channel;
 struct producer_ids;

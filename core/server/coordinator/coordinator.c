@@ -4,7 +4,7 @@
 #include "core/config/resolve.h"
 #include "core/server/coordinator/host.h"
 #include "core/server/coordinator/shared_deltas.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 
 static void resign_lost(struct coordinator_loop *l)
 {

@@ -8,7 +8,7 @@
 
 #include "core/config/pools.h"
 #include "core/protocol/gen/errors.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/shard/shard.h"
 
 struct coordinator;

@@ -12,7 +12,7 @@
 #include "core/base/hmap.h"
 #include "core/record/batch.h"
 #include "core/server/coordinator/coordinator.h"
-#include "core/server/partition/commit_wait.h"
+#include "core/server/broker/commit_wait.h"
 #include "core/server/partition/partition.h"
 
 struct coordinator_loop {

@@ -5,7 +5,7 @@
 // them too, and with them state that is much older than the failure. A failed attempt is left to the next
 // one.
 #include "core/server/coordinator/host.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 
 static void end_wait(struct host *h)
 {

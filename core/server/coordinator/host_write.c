@@ -5,7 +5,7 @@
 // wait began, and that wait has no timeout: an answer that gives up does not make the write go away.
 #include "core/server/coordinator/host.h"
 
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 

@@ -3,8 +3,8 @@
 #ifndef KRAFT_SERVER_TXN_MARKERS_H
 #define KRAFT_SERVER_TXN_MARKERS_H
 
-#include "core/server/partition/broker.h"
-#include "core/server/partition/commit.h"
+#include "core/server/broker/broker.h"
+#include "core/server/broker/commit.h"
 #include "core/txn/txn.h"
 
 // The caller zeroes it and sets the first three fields.

@@ -8,7 +8,7 @@
 #include "core/protocol/gen/add_partitions_to_txn_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/server/coordinator/txn_service.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"

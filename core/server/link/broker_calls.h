@@ -7,7 +7,7 @@
 #define KRAFT_SERVER_BROKER_CALLS_H
 
 #include "core/base/list.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 struct broker_call {
     struct list_node link;

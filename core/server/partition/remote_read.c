@@ -4,7 +4,7 @@
 
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/remote_cache.h"
+#include "core/server/remote/remote_cache.h"
 
 // The prefetch window grows with what a reader has taken, so a look at a few records downloads one chunk.
 #define WINDOW_PER_BYTE_READ 4

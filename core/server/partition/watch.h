@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include "core/base/list.h"
 #include "core/base/mutex.h"
-#include "core/server/partition/waiter.h"
+#include "core/server/scheduler/waiter.h"
 
 enum watch_event {
     WATCH_LOG_END = 1,        // records were appended

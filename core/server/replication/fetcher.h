@@ -18,7 +18,7 @@
 #include "core/base/hmap.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/link/peer_line.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_follow.h"
 
 enum followed_state {

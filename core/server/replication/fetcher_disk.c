@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // A fetcher's work that waits for the disk: loading, new files, truncation, checkpoints and flushes.
 // A restart at the remote end also waits for the store.
-#include "core/server/partition/data_plane.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/broker/data_plane.h"
+#include "core/server/upkeep/upkeep.h"
 #include "core/server/replication/fetcher.h"
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_realign.h"
-#include "core/server/partition/realigner.h"
+#include "core/server/upkeep/realigner.h"
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task

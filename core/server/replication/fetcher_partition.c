@@ -6,8 +6,8 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
-#include "core/server/partition/data_plane.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/data_plane.h"
+#include "core/server/replicas/replica_manager.h"
 #include "storage/log/log_dir.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon

@@ -20,7 +20,7 @@
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 
 #define GATHER_MS 1                 // one fetch may let thousands of replicas join
 #define RETRY_MS 100                // after any failure or refusal

@@ -4,7 +4,7 @@
 #ifndef KRAFT_SERVER_ISR_PROPOSALS_H
 #define KRAFT_SERVER_ISR_PROPOSALS_H
 
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 struct controller_channel;
 struct isr_proposals;

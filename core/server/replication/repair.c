@@ -25,7 +25,7 @@
 #include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replication/repair_attempt.h"

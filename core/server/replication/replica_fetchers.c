@@ -9,8 +9,8 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replication/fetcher.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/replica_observer.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_observer.h"
 #include "core/server/replication/repair.h"
 
 struct change {

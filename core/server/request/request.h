@@ -35,8 +35,8 @@
 #include "core/server/request/limits.h"
 
 struct budget_share;    // core/base/budget.h
-struct broker;          // core/server/partition/broker.h: the broker half of a node
-struct broker_loop;     // core/server/partition/broker.h: a data loop of it
+struct broker;          // core/server/broker/broker.h: the broker half of a node
+struct broker_loop;     // core/server/broker/broker.h: a data loop of it
 struct controller_node; // the controller half of a node
 struct copy_source;     // core/server/request/copy_source.h
 struct image;           // core/metadata/image.h

@@ -21,7 +21,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/security/audit.h"
 #include "core/server/link/broker_calls.h"
-#include "core/server/partition/commit.h"
+#include "core/server/broker/commit.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"

@@ -4,7 +4,7 @@
 #define KRAFT_SERVER_SHARE_LEADER_H
 
 #include "core/base/hmap.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/share/counters.h"
 #include "core/share/settings.h"
 

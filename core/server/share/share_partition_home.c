@@ -22,7 +22,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
 #include "core/security/audit.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 #include "core/server/share/dead_letters.h"
 #include "core/server/share/share_partition_priv.h"
 

@@ -14,7 +14,7 @@
 #include "core/base/list.h"
 #include "core/metadata/tier_heads.h"
 #include "core/server/controller_client/controller_channel.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/scheduler/scheduler.h"
 #include "core/server/tier/tier.h"

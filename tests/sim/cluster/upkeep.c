@@ -2,7 +2,7 @@
 // What a node should have done by itself by now, and has not.
 #include <stdlib.h>
 #include <string.h>
-#include "core/server/partition/replica_internal.h"
+#include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "storage/log/log_impl.h"
 #include "tests/sim/cluster/cluster_priv.h"

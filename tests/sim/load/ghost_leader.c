@@ -11,8 +11,8 @@
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/partition/partition.h"
-#include "core/server/partition/replica_internal.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_manager.h"
 #include "tests/sim/load/ghost.h"
 
 #define NEVER_WAS 1000000 // no leader epoch comes so far

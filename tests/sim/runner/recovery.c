@@ -13,7 +13,7 @@
 #include "core/metadata/snapshot.h"
 #include "core/record/builder.h"
 #include "core/recovery/founding.h"
-#include "core/server/server_history.h"
+#include "core/server/controller_client/metadata_history.h"
 #include "raft/found.h"
 #include "raft/inspect.h"
 #include "tests/sim/check/reference.h"
@@ -127,7 +127,7 @@ static void fenced_cb(void *data, int err)
     struct metadata_copy copy;
     metadata_copy_init(&copy);
     copy.header.is_broker = true;
-    server_history_describe(p->node->server->history, &copy);
+    metadata_history_describe(p->node->server->history, &copy);
     keep(&copy, &p->bytes, &p->len);
     metadata_copy_fini(&copy);
 }
@@ -135,7 +135,7 @@ static void fenced_cb(void *data, int err)
 static void fence_task(struct node_task *task)
 {
     struct participant *p = (struct participant *)task;
-    server_history_fence(p->node->server->history, p->recovery->generation, p, fenced_cb);
+    metadata_history_fence(p->node->server->history, p->recovery->generation, p, fenced_cb);
 }
 
 static void post_fence(void *data)

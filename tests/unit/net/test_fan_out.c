@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <semaphore.h>
 
-#include "core/server/partition/fan_out.h"
+#include "core/server/scheduler/fan_out.h"
 
 #define STEPS ((size_t)3 * FAN_OUT_JOBS_MAX)
 

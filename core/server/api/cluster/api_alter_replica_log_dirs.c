@@ -7,9 +7,9 @@
 #include "core/protocol/gen/alter_replica_log_dirs_response.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/log_mover.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/broker.h"
+#include "core/server/upkeep/log_mover.h"
+#include "core/server/replicas/replica_manager.h"
 
 typedef struct kp_alter_replica_log_dirs_request_alter_replica_log_dir_topic topic_request;
 typedef struct kp_alter_replica_log_dirs_response_alter_replica_log_dir_topic_result topic_result;

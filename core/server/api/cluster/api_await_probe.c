@@ -5,7 +5,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
 #include "core/server/link/failure_detector.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/request/quota_meter.h"
 
 static int16_t park(struct request *rq, const struct kp_await_probe_request *in)

@@ -4,7 +4,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/link/reach.h"

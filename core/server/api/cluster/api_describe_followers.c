@@ -4,7 +4,7 @@
 #include "core/protocol/gen/describe_followers_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/partition_lookup.h"
+#include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_query.h"
 
 static int64_t age_ms(time_ms now, time_ms then)

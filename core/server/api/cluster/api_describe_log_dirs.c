@@ -6,9 +6,9 @@
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 #include "storage/vfs.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;

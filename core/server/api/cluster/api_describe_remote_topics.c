@@ -10,9 +10,9 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/fan_out.h"
-#include "core/server/partition/remote_cache.h"
+#include "core/server/broker/broker.h"
+#include "core/server/scheduler/fan_out.h"
+#include "core/server/remote/remote_cache.h"
 #include "storage/remote/catalog.h"
 
 #define PAGE_PARTITIONS 32

@@ -6,7 +6,7 @@
 #include "core/controller/controller_moves.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 CONTROLLER_API_DECIDE(describe_replicas, controller_describe_replicas)
 CONTROLLER_API_FAIL(describe_replicas)

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/describe_topic_partitions_response.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 
 typedef struct kp_describe_topic_partitions_response_describe_topic_partitions_response_topic topic_answer;

@@ -8,9 +8,9 @@
 #include "core/security/audit.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/replica_aside.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/broker.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_manager.h"
 #include "storage/log/log_aside.h"
 
 #define ITEMS_MAX 5000 // of one directory in a response, and of the names in a request

@@ -9,7 +9,7 @@
 #include "core/base/broker_list.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/link/suspects.h"
 #include "core/server/api/cluster/loopback_warning.h"

@@ -7,8 +7,8 @@
 #include "core/protocol/gen/retry_log_dirs_response.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/broker.h"
+#include "core/server/replicas/replica_manager.h"
 #include "storage/format/meta_properties.h"
 #include "storage/small_file.h"
 

@@ -6,12 +6,12 @@
 #include "core/protocol/gen/verify_replicas_response.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/partition/replica_check.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/scrubber.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/upkeep/replica_check.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/upkeep/scrubber.h"
+#include "core/server/upkeep/upkeep.h"
 
 #define RANGES_MAX 1000
 #define REQUEST_BYTES_MAX (64 << 20)

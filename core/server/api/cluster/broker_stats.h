@@ -5,7 +5,7 @@
 
 #include "core/protocol/gen/describe_broker_stats_request.h"
 #include "core/protocol/gen/describe_broker_stats_response.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 enum disk_state { DISK_FINE, DISK_LOW, DISK_FULL, DISK_OFFLINE };
 

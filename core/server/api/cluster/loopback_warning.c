@@ -3,7 +3,7 @@
 #include "core/server/api/cluster/loopback_warning.h"
 
 #include "core/config/server_config.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/base/address.h"
 
 static bool is_loopback(struct slice host)

@@ -4,7 +4,7 @@
 #define KRAFT_SERVER_TIER_REPORT_H
 
 #include "core/protocol/gen/describe_tier_response.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 typedef struct kp_describe_tier_response tier_report;
 typedef struct kp_describe_tier_response_topic tier_topic_report;

@@ -11,7 +11,7 @@
 #include "core/server/api/controller_api.h"
 #include "core/server/api/config/cordon_check.h"
 #include "core/server/api/config/tls_config.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 
 #define OPERATION_DELETE 1
 #define WARNINGS_MAX 10 // about keys without effect, per request

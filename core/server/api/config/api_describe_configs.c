@@ -16,7 +16,7 @@
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/api/config/config_resource.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/image_configs.h"
 #include "core/server/active/controller_node.h"
 

@@ -6,8 +6,8 @@
 #include "core/config/check.h"
 #include "core/metadata/image.h"
 #include "core/metadata/metadata_version.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/broker.h"
+#include "core/server/replicas/replica_manager.h"
 
 #define KEY "cordoned.log.dirs"
 #define OPERATION_SET 0

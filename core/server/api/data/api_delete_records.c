@@ -12,11 +12,10 @@
 #include "core/protocol/gen/delete_records_response.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/partition_lookup.h"
+#include "core/server/broker/broker.h"
+#include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/partition/partition_tier.h"
-#include "core/server/partition/preload.h"
+#include "core/server/broker/preload.h"
 
 #define LOOK_AGAIN_MS 20 // a follower's fetch returns within its wait or at once when data comes
 

@@ -10,11 +10,11 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/partition_lookup.h"
+#include "core/server/broker/broker.h"
+#include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_search.h"
-#include "core/server/partition/preload.h"
-#include "core/server/partition/remote_cache.h"
+#include "core/server/broker/preload.h"
+#include "core/server/remote/remote_cache.h"
 
 #define NOT_AVAILABLE_FROM 5 // version that knows OFFSET_NOT_AVAILABLE
 #define PAUSE_MS_MAX 100     // between two runs of searches that wait for the object store

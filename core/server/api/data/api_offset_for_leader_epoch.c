@@ -3,9 +3,9 @@
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/api/api.h"
-#include "core/server/partition/partition_lookup.h"
+#include "core/server/broker/partition_lookup.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/partition/preload.h"
+#include "core/server/broker/preload.h"
 
 typedef struct kp_offset_for_leader_epoch_response_epoch_end_offset partition_answer;
 

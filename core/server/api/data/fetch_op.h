@@ -4,10 +4,10 @@
 #define KRAFT_SERVER_FETCH_OP_H
 
 #include "core/protocol/gen/fetch_request.h"
-#include "core/server/partition/fetch_session.h"
+#include "core/server/broker/fetch_session.h"
 #include "core/server/partition/partition.h"
 #include "core/server/request/request.h"
-#include "core/server/partition/waiter.h"
+#include "core/server/scheduler/waiter.h"
 
 // A partition of this fetch.
 struct fetch_slot {

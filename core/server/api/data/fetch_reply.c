@@ -4,7 +4,7 @@
 #include "core/base/bytes.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"

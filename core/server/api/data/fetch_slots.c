@@ -5,9 +5,9 @@
 #include "core/server/api/data/fetch_op.h"
 #include "core/server/api/data/leader_hints.h"
 #include "core/server/api/data/nearest_replica.h"
-#include "core/server/partition/broker.h"
-#include "core/server/partition/data_plane.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/broker.h"
+#include "core/server/broker/data_plane.h"
+#include "core/server/replicas/replica_manager.h"
 
 #define SLOTS_AT_FIRST 16 // most fetches of a session touch few partitions
 

@@ -3,7 +3,7 @@
 #include "core/server/api/data/nearest_replica.h"
 
 #include "core/server/api/cluster_view.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
 
 bool nearest_replica_applies(const struct broker *b, struct slice rack)

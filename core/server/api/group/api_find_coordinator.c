@@ -10,7 +10,7 @@
 #include "core/server/api/api.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/controller_client/internal_topics.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "core/share/state_key.h"
 
 #define BATCHED_FROM 4

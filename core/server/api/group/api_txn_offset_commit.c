@@ -9,7 +9,7 @@
 #include "core/protocol/gen/txn_offset_commit_response.h"
 #include "core/server/api/group/group_api.h"
 #include "core/server/coordinator/txn_verify.h"
-#include "core/server/partition/preload.h"
+#include "core/server/broker/preload.h"
 
 #define LOADING_FROM 2 // older clients do not retry COORDINATOR_LOAD_IN_PROGRESS
 #define ABORTABLE_FROM 4

@@ -14,7 +14,7 @@
 #include "core/metadata/image.h"
 #include "core/security/authorize.h"
 #include "core/server/api/cluster_view.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/request_stats.h"
 

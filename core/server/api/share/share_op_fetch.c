@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The fetching part of a ShareFetch: which partitions it visits, when it has enough, and the quota.
 #include "core/server/api/share/share_op.h"
-#include "core/server/partition/data_plane.h"
+#include "core/server/broker/data_plane.h"
 #include "core/server/request/quota_meter.h"
 
 #define PRESSED_BYTES_MAX (1 << 20) // of a response while memory is short, as in Fetch

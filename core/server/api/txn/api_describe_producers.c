@@ -5,8 +5,8 @@
 #include "core/server/api/api.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
-#include "core/server/partition/partition_lookup.h"
-#include "core/server/partition/preload.h"
+#include "core/server/broker/partition_lookup.h"
+#include "core/server/broker/preload.h"
 
 typedef struct kp_describe_producers_response_partition_response partition_answer;
 

@@ -19,9 +19,9 @@
 #include "core/protocol/header.h"
 #include "core/record/builder.h"
 #include "core/server/coordinator/txn_service.h"
-#include "core/server/partition/data_plane.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/broker/data_plane.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/upkeep/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"

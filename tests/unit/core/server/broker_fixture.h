@@ -11,7 +11,7 @@
 #include "core/metadata/image.h"
 #include "core/protocol/codec.h"
 #include "core/metadata/record_list.h"
-#include "core/server/partition/broker.h"
+#include "core/server/broker/broker.h"
 #include "tests/sim/world/world.h"
 
 #define FIXTURE_PORT 9092

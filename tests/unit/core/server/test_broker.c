@@ -20,8 +20,8 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/protocol/gen/apis.h"
 #include "core/record/batch.h"
-#include "core/server/partition/data_plane.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/broker/data_plane.h"
+#include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 static struct fixture f; // one at a time

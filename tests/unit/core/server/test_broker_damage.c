@@ -17,7 +17,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_follow.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/replicas/replica_internal.h"
 #include "core/server/replication/repair_attempt.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"

@@ -14,9 +14,9 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition.h"
-#include "core/server/partition/replica_internal.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/upkeep/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define BATCHES 20

@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/image_priv.h"
 #include "core/server/coordinator/shared_deltas.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/replicas/replica_internal.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 static const struct uuid t_id = {.b[3] = 1};

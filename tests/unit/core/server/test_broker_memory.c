@@ -11,7 +11,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
-#include "core/server/partition/fetch_session.h"
+#include "core/server/broker/fetch_session.h"
 #include "core/server/request/limits.h"
 #include "tests/unit/core/server/broker_fixture.h"
 

@@ -9,7 +9,7 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/replicas/replica_internal.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define KIB ((size_t)1024)

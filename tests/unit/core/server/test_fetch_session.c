@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/protocol/gen/errors.h"
-#include "core/server/partition/fetch_session.h"
+#include "core/server/broker/fetch_session.h"
 
 #define VERSION 13
 #define SECOND_US 1000000ull

@@ -12,7 +12,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition.h"
-#include "core/server/partition/replica_manager.h"
+#include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/node_fixture.h"
 
 #define LONG_MS 30000

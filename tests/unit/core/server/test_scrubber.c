@@ -11,9 +11,9 @@
 #include "core/protocol/gen/verify_replicas_response.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/replica_manager.h"
-#include "core/server/partition/scrubber.h"
-#include "core/server/partition/upkeep.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/upkeep/scrubber.h"
+#include "core/server/upkeep/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define BATCHES 40

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
-#include "core/server/stall_rules.h"
+#include "core/server/scheduler/stall_rules.h"
 
 static void assert_limits(int64_t timeout_ms, uint32_t silence_ms, uint32_t quick_ms)
 {

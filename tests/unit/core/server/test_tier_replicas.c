@@ -17,7 +17,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
-#include "core/server/partition/replica_internal.h"
+#include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_purge.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"

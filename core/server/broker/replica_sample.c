@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads sizes, offsets and record ages from the local replicas.
+#include "core/server/broker/replica_sample.h"
+
+#include "core/record/batch.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/replicas/replica_manager.h"
+
+#define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
+#define READS_MAX 16     // to get past cold pages and transaction markers
+
+static bool lock_soon(struct broker *b, struct partition *p)
+{
+    return mutex_try_lock(&p->lock) || mutex_lock_until(&p->lock, node_wall(b->node) + LOCK_WAIT_MS);
+}
+
+static void measure(struct broker *b, struct partition *p, struct replica_sample *out)
+{
+    const struct log_dir *dir = p->dir;
+    out->dir = dir && !log_dir_is_offline(dir) ? dir : NULL;
+    if (!out->dir || !lock_soon(b, p))
+        return;
+    if (p->log) {
+        out->measured = true;
+        out->segments = plog_is_loaded(p->log) ? plog_segments(p->log) : 0;
+        out->size = (int64_t)plog_size(p->log);
+        out->moved_bytes = p->move ? (int64_t)p->move->copied_bytes : -1;
+        if (plog_is_loaded(p->log))
+            out->unstable = p->state.high_watermark - plog_last_stable(p->log, p->state.high_watermark);
+        out->lag = p->state.role == REPLICA_FOLLOWER ? p->follower_lag : 0;
+        out->log_start = p->state.log_start;
+        out->local_start = partition_local_start_locked(p);
+        out->high_watermark = p->state.high_watermark;
+        out->log_end = p->state.log_end;
+    }
+    mutex_unlock(&p->lock);
+}
+
+struct replica_sample replica_sample_one(struct broker *b, struct partition *p)
+{
+    struct replica_sample sample = {0};
+    measure(b, p, &sample);
+    return sample;
+}
+
+static void sample_topic(struct broker *b, struct topic_sample *t)
+{
+    struct uuid id = topic_id(t->topic);
+    for (partition_id i = 0; i < topic_partition_count(t->topic); i++) {
+        const struct image_partition *assigned = topic_partition(t->topic, i);
+        bool ours = assigned && partition_has_replica(assigned, b->settings.id);
+        struct partition *p = ours ? replica_manager_find(b->replicas, &id, i) : NULL;
+        if (!p)
+            continue;
+        if (t->count == 0)
+            t->traffic = traffic_of_topic(p->hot.traffic);
+        t->replicas[t->count].index = i;
+        measure(b, p, &t->replicas[t->count++]);
+        partition_unref(p);
+    }
+}
+
+struct broker_sample replica_sample_all(struct broker *b, const struct image *image, struct arena *arena)
+{
+    size_t count = (size_t)image_set_count(image, IMAGE_SET_REPLICA, b->settings.id);
+    struct replica_sample *next = arena_zalloc(arena, count * sizeof *next);
+    struct broker_sample all = {arena_alloc(arena, (size_t)image_topic_count(image) * sizeof *all.topics), 0};
+    for (const struct image_topic *topic = NULL; (topic = image_topic_next(image, topic));) {
+        struct topic_sample *t = &all.topics[all.count];
+        *t = (struct topic_sample){.topic = topic, .replicas = next};
+        sample_topic(b, t);
+        next += t->count;
+        all.count += t->count > 0;
+    }
+    return all;
+}
+
+int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_dir *dir)
+{
+    int64_t bytes = 0;
+    for (int32_t t = 0; t < sample.count; t++)
+        for (int32_t i = 0; i < sample.topics[t].count; i++)
+            bytes += sample.topics[t].replicas[i].dir == dir ? sample.topics[t].replicas[i].size : 0;
+    return bytes;
+}
+
+// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range`, an index or the whole log must be read from
+// disk first.
+static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
+                  struct plog_range *range, struct plog_lack *lack)
+{
+    if (!lock_soon(b, p))
+        return ERR_BUSY;
+    int err = ERR_NOTLEADER;
+    if (partition_check_locked(p, -1, true) == KE_NONE) {
+        struct errmsg ignored;
+        log_offset start = partition_local_start_locked(p); // a remote record is at least as old
+        struct plog_read_args args = {.offset = offset > start ? offset : start,
+                                      .bound = p->state.high_watermark,
+                                      .max_bytes = 1,
+                                      .min_one = true,
+                                      .nowait = !wait,
+                                      .lack = lack};
+        *end = args.bound;
+        err = 0;
+        if (args.offset < args.bound)
+            err = plog_is_loaded(p->log) ? plog_read(p->log, &args, range, &ignored) : ERR_AGAIN;
+    }
+    mutex_unlock(&p->lock);
+    return err;
+}
+
+static int64_t age_of(const uint8_t *batch, time_ms now)
+{
+    bool base_is_first = !(batch_attributes(batch) & (BATCH_APPEND_TIME | BATCH_DELETE_HORIZON));
+    time_ms written = base_is_first ? batch_base_timestamp(batch) : batch_max_timestamp(batch);
+    if (written < 0)
+        return -1;
+    return written < now ? now - written : 0;
+}
+
+log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_offset offset, int64_t *age_ms)
+{
+    log_offset end = -1;
+    *age_ms = -1;
+    bool again = true;
+    bool read_ahead = false; // some file systems, such as overlayfs, never report pages as cached
+    for (int i = 0; again && i < READS_MAX; i++) {
+        struct plog_range range = {0};
+        uint8_t header[BATCH_HEADER_BYTES];
+        struct plog_lack lack = {0};
+        int err = locate(b, p, offset, read_ahead, &end, &range, &lack);
+        read_ahead = err == ERR_AGAIN && range.file;
+        again = false;
+        if (lack.kind != PLOG_LACKS_NOTHING) {
+            struct plog_owner owner = partition_log_owner(p);
+            again = plog_load_index(&owner, lack);
+        } else if (err == ERR_AGAIN) {
+            again = range.file ? plog_range_readahead(&range) == 0 : partition_load(p) == KE_NONE;
+        } else if (err == 0 && range.len < sizeof header) {
+            *age_ms = 0;
+        } else if (err == 0 &&
+                   range.file->rope.read(&range.file->rope, header, sizeof header, range.pos) == 0) {
+            again = batch_is_control(header);
+            offset = range.next_offset;
+            *age_ms = again ? -1 : age_of(header, node_wall(b->node));
+        }
+        plog_range_release(&range);
+    }
+    return end;
+}

@@ -1,0 +1,680 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a new image means for this broker's partitions: deletions, then leaders, then followers, then
+// configuration.
+#include <stdio.h>
+#include "core/base/assert.h"
+#include "core/base/mem.h"
+#include "core/metadata/tier_heads.h"
+#include "core/recovery/generation.h"
+#include "core/server/replicas/partition_cache.h"
+#include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/topic_needs.h"
+#include "core/server/scheduler/stall_guard.h"
+#include "storage/log/log_dir_losses.h"
+#include "storage/log/log_tiered.h"
+
+#define NEEDS_NAMED_MAX 10 // warnings for one image
+
+// One walk over a delta.
+struct applying {
+    struct replica_manager *m;       // whose
+    const struct image *image;       // the new one
+    const struct image_delta *delta; // what changed
+    struct stall_guard *guard;       // NULL: not watched
+    bool abandoned;                  // another thread has taken over: change nothing more
+    bool cleared;                    // the high watermark of a deleted log was cleared
+    struct wake_list wl;             // loops to wake
+    const struct image_topic *topic; // topic that `rules` belong to
+    struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
+    unsigned needs_named;            // warnings so far
+};
+
+// Every use of a disk or of a partition's lock is one step.
+static void step_begin(struct applying *a, struct log_dir *dir)
+{
+    stall_guard_enter(a->guard, dir);
+}
+
+static bool step_end(struct applying *a)
+{
+    a->abandoned = !stall_guard_leave(a->guard);
+    return !a->abandoned;
+}
+
+void replica_random_hex(struct replica_manager *m, char out[33])
+{
+    static const char digits[] = "0123456789abcdef";
+    uint8_t bytes[16];
+    node_random(m->env->node, bytes, sizeof bytes);
+    for (unsigned i = 0; i < sizeof bytes; i++) {
+        out[2 * i] = digits[bytes[i] >> 4];
+        out[2 * i + 1] = digits[bytes[i] & 15];
+    }
+    out[32] = 0;
+}
+
+static unsigned find_dir(const struct replica_manager *m, struct uuid id)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (uuid_equal(m->dirs[i].id, id)) {
+            return i;
+        }
+    }
+    return m->dirs_count;
+}
+
+// A directory that could not even be read at the start is offline and has no id that we know: what the image
+// has in none of the others may be there, and must not begin anew elsewhere.
+static unsigned find_unread_dir(const struct replica_manager *m)
+{
+    unsigned i = find_dir(m, UUID_ZERO);
+    return i < m->dirs_count && replica_manager_dir_is_online(m, i) ? m->dirs_count : i;
+}
+
+static unsigned find_offline_dir(const struct replica_manager *m)
+{
+    unsigned i = 0;
+    while (i < m->dirs_count && replica_manager_dir_is_online(m, i)) {
+        i++;
+    }
+    return i;
+}
+
+static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b)
+{
+    return a->cordoned != b->cordoned ? b->cordoned : a->partitions < b->partitions;
+}
+
+// The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
+// one with the fewest partitions. A cordoned one is the last resort.
+static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted)
+{
+    unsigned best = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
+    if (best == m->dirs_count && !uuid_is_reserved(wanted)) {
+        best = find_unread_dir(m);
+    } else if (best == m->dirs_count && !m->seen_image) {
+        // The replica may have been written before this start without the controller learning where.
+        best = find_offline_dir(m);
+    }
+    if (best < m->dirs_count) {
+        return best;
+    }
+    int asked = replica_take_preferred_dir(m, topic_name(d->topic), d->index);
+    if (asked >= 0 && replica_manager_dir_is_online(m, (unsigned)asked) && !m->dirs[asked].cordoned) {
+        return (unsigned)asked;
+    }
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i) &&
+            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best]))) {
+            best = i;
+        }
+    }
+    return best;
+}
+
+static struct partition_log *new_log(struct replica_manager *m, unsigned dir, const struct delta_partition *d,
+                                     const char *name, struct topic_rules *rules)
+{
+    if (dir >= m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
+        return NULL;
+    }
+    struct plog_open_args args = {.topic = name,
+                                  .partition = d->index,
+                                  .topic_id = topic_id(d->topic),
+                                  .config = rules->log,
+                                  .intact_below = -1};
+    struct partition_log *log = NULL;
+    struct errmsg why = {""};
+    if (plog_open(m->dirs[dir].dir, &args, &log, &why) != 0) {
+        log_error(m->env->log, "log", "log cannot be opened", "topic=%s partition=%d reason=%s", name,
+                  d->index, why.text);
+        return NULL;
+    }
+    (void)atomic_fetch_add(&m->dirs[dir].partitions, 1);
+    return log;
+}
+
+// Puts a log that nobody claims aside.
+static void keep_aside(struct replica_manager *m, struct stored_log *s)
+{
+    char hex[33];
+    replica_random_hex(m, hex);
+    (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
+    (void)plog_set_stray(s->log, hex, NULL);
+    replica_aside_changed(m);
+    mem_free(s->name);
+    mem_free(s);
+}
+
+// Of logs of one name in several directories the one in the directory that the image names comes first.
+static struct stored_log *wanted_first(struct replica_manager *m, struct stored_log *list, struct uuid wanted)
+{
+    for (struct stored_log **at = &list; *at != NULL; at = &(*at)->twin) {
+        struct stored_log *s = *at;
+        if (uuid_equal(m->dirs[s->dir].id, wanted)) {
+            *at = s->twin;
+            s->twin = list;
+            return s;
+        }
+    }
+    return list;
+}
+
+static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct uuid topic)
+{
+    struct errmsg why = {""};
+    // What a crash left without partition.metadata was never flushed, and may be of a topic that is no more.
+    bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0;
+    if (unknown)
+        (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
+    if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
+        return true;
+    log_warn(m->env->log, "log", "log belongs to an older topic of this name and was set aside",
+             "log=%s reason=%s", s->name, why.text);
+    return false;
+}
+
+// The log of this name that was on disk at the start. One of an older topic of the same name is put aside,
+// and so is a second one in another directory than `wanted`.
+static struct partition_log *claim_stored(struct replica_manager *m, const struct delta_partition *d,
+                                          const char *name, struct uuid wanted, struct topic_rules *rules)
+{
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
+    struct stored_log *s = hmap_remove(&m->stored, slice_str(key));
+    struct partition_log *log = NULL;
+    for (struct stored_log *next = s = wanted_first(m, s, wanted); s != NULL; s = next) {
+        next = s->twin;
+        if (log != NULL) {
+            log_warn(m->env->log, "log", "log also exists in another directory; this copy was set aside",
+                     "log=%s dir=%s", key, log_dir_path(m->dirs[s->dir].dir));
+            keep_aside(m, s);
+        } else if (is_of_topic(m, s, topic_id(d->topic))) {
+            log = s->log;
+            plog_set_config(log, rules->log);
+            mem_free(s->name);
+            mem_free(s);
+        } else {
+            keep_aside(m, s);
+        }
+    }
+    return log;
+}
+
+// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. The
+// controller notices a replaced directory by itself.
+static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
+                                struct uuid wanted)
+{
+    if (m->seen_image || d->after->replicas_count == 1) {
+        return 0;
+    }
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
+    unsigned dir = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
+    const struct stored_log *own = NULL;
+    bool unidentified = false, recreated = false;
+    for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
+        if (uuid_is_zero(plog_topic_id(s->log))) { // about to be set aside
+            unidentified = unidentified || plog_end_offset(s->log) > 0;
+        } else if (!uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
+            recreated = true; // the checkpoints describe an older topic of this name
+        } else if (own == NULL || s->dir == dir) {
+            own = s;
+        }
+    }
+    if (own != NULL && plog_end_offset(own->log) > 0) {
+        return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
+    }
+    if (recreated || dir == m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
+        return 0;
+    }
+    return unidentified || log_dir_is_blank(m->dirs[dir].dir)
+               ? LOG_LOST_WHOLE
+               : log_dir_loss(m->dirs[dir].dir, name, d->index);
+}
+
+static void report_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
+{
+    mutex_lock(&p->lock);
+    if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
+        log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
+                 plog_topic(p->log), p->index);
+    } else if (p->log != NULL) {
+        log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
+                 "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
+                 (long long)p->state.log_end, (long long)former_end);
+    }
+    partition_report_loss_locked(p, former_end);
+    mutex_unlock(&p->lock);
+}
+
+// Every replica has claimed its loss. What is left concerns logs that are no longer this broker's.
+static void settle_losses(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            log_dir_settle_losses(m->dirs[i].dir);
+            (void)log_dir_save_losses(m->dirs[i].dir, NULL); // else the next checkpoint does
+        }
+    }
+}
+
+// A held replica has no log, like one in a failed directory, and must not start empty in another.
+static bool is_held(const struct replica_manager *m, const char *topic, partition_id index)
+{
+    char key[300];
+    (void)snprintf(key, sizeof key, "%s-%d", topic, index);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (m->dirs[i].dir != NULL && log_tiered_is_held(m->dirs[i].dir, key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// NULL: the walk was abandoned.
+static struct partition *create(struct applying *a, const struct delta_partition *d,
+                                struct topic_rules *rules)
+{
+    struct replica_manager *m = a->m;
+    struct uuid id = topic_id(d->topic);
+    struct uuid wanted = partition_directory_of(d->after, m->env->settings->id);
+    char *name = slice_dup_str(topic_name(d->topic));
+    bool held = is_held(m, name, d->index);
+    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted);
+    struct partition_log *log = claim_stored(m, d, name, wanted, rules);
+    unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
+    if (log == NULL && !held) {
+        step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
+        log = new_log(m, dir, d, name, rules);
+        if (!step_end(a) && log != NULL) {
+            plog_drop(log);
+            log = NULL;
+        }
+        if (log != NULL && !uuid_is_reserved(wanted) && find_dir(m, wanted) == m->dirs_count) {
+            char text[UUID_TEXT_BYTES];
+            uuid_format(wanted, text);
+            log_error(m->env->log, "log",
+                      "the replica's log directory is missing; it starts empty, and its records are lost "
+                      "unless another replica has them",
+                      "log=%s-%d directory.id=%s", name, d->index, text);
+        }
+    }
+    mem_free(name);
+    if (a->abandoned) {
+        return NULL;
+    }
+    // The controller moves leadership away from a replica that it knows to be in an offline directory.
+    bool placed = log != NULL || (!held && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
+                                  !replica_manager_dir_is_online(m, dir));
+    if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->env->ops != NULL &&
+        m->env->ops->assign_replica_dir != NULL) {
+        m->env->ops->assign_replica_dir(m->env->broker, &id, d->index, &m->dirs[dir].id);
+    }
+    struct partition *p = partition_new(m->env, id, d->index, m->env->settings->id, log, rules);
+    struct remote_head head;
+    mutex_lock(&p->lock);
+    partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
+    mutex_unlock(&p->lock);
+    mutex_lock(&m->lock);
+    struct partition *old = replica_table_put(&m->topics, partition_ref(p));
+    MUST(old == NULL);
+    mutex_unlock(&m->lock);
+    if (former_end > 0) {
+        report_loss(m, p, former_end);
+    }
+    return p;
+}
+
+void replica_manager_observe(struct replica_manager *m, struct replica_observer *o)
+{
+    o->next = m->observers;
+    m->observers = o;
+}
+
+void replica_notify(struct replica_manager *m, const struct role_change *change)
+{
+    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
+        if (o->role_changed != NULL) {
+            o->role_changed(o, change);
+        }
+    }
+}
+
+static void notify_role(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
+                        enum replica_role role)
+{
+    struct role_change change = {.partition = p,
+                                 .topic = topic_name(d->topic),
+                                 .role = role,
+                                 .leader = role == REPLICA_NONE ? -1 : d->after->leader,
+                                 .epoch = role == REPLICA_NONE ? d->before->epoch : d->after->epoch};
+    replica_notify(m, &change);
+}
+
+static void remove_from_table(struct replica_manager *m, struct partition *p)
+{
+    mutex_lock(&m->lock);
+    struct topic_replicas *t = hmap_get_uuid(&m->topics, p->topic_id);
+    t->slots[p->index] = NULL;
+    if (--t->used == 0) {
+        (void)hmap_remove_uuid(&m->topics, p->topic_id);
+        mem_free(t->slots);
+        mem_free(t);
+    }
+    mutex_unlock(&m->lock);
+    partition_cache_note_removal(m, p);
+    partition_unref(p);
+}
+
+// Checkpoints know a log only by its name. A high watermark that outlived its log would make a later topic of
+// that name look lost after a crash, so it is cleared on disk before the log goes.
+static void mark_deleted(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p == NULL) {
+        return;
+    }
+    step_begin(a, p->dir);
+    mutex_lock(&p->lock);
+    p->deleted = true;
+    p->moved = d->after != NULL;
+    p->loss.pending = false;
+    partition_loss_unstore_locked(p);
+    if (p->log != NULL && plog_high_watermark(p->log) > 0) {
+        plog_set_high_watermark(p->log, 0);
+        a->cleared = true;
+    }
+    mutex_unlock(&p->lock);
+    (void)step_end(a);
+    partition_unref(p);
+}
+
+// A failure does not stop the deletion, which may be what frees a full disk.
+static void checkpoint_watermarks(struct applying *a)
+{
+    for (unsigned i = 0; i < a->m->dirs_count && a->cleared && !a->abandoned; i++) {
+        if (replica_manager_dir_is_online(a->m, i)) {
+            step_begin(a, a->m->dirs[i].dir);
+            (void)log_dir_checkpoint_hw(a->m->dirs[i].dir, NULL);
+            (void)step_end(a);
+        }
+    }
+}
+
+static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
+                       bool keep, struct wake_list *wl)
+{
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    struct partition_log *log = p->log;
+    p->log = NULL;
+    int64_t delay_ms = p->rules->log->file_delete_delay_ms;
+    partition_end_waits_locked(p, partition_check_locked(p, -1, false), wl);
+    mutex_unlock(&p->lock);
+    if (log != NULL) {
+        char hex[33], topic[250];
+        replica_random_hex(m, hex);
+        (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
+        struct log_dir *dir = plog_dir(log);
+        unsigned at = find_dir(m, log_dir_id(dir));
+        (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
+        struct errmsg why = {""};
+        if ((keep ? plog_set_stray(log, hex, &why) : plog_delete(log, hex, &why)) != 0) {
+            log_error(m->env->log, "log", "log could not be deleted", "reason=%s", why.text);
+        }
+        if (keep) {
+            log_warn(m->env->log, "log", "log is not in the recovered metadata, kept aside as stray",
+                     "log=%s-%d dir=%s", topic, d->index, log_dir_path(dir));
+            replica_aside_changed(m);
+        } else {
+            replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
+        }
+    }
+    mutex_unlock(&p->io_lock);
+}
+
+static void remove_partition(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p == NULL) {
+        return;
+    }
+    step_begin(a, p->dir);
+    // What a recovery of the quorum has dropped, nobody has asked to delete.
+    delete_log(a->m, p, d, generation_of(a->delta->from) != generation_of(a->image), &a->wl);
+    if (step_end(a)) {
+        remove_from_table(a->m, p);
+        notify_role(a->m, p, d, REPLICA_NONE);
+    }
+    partition_unref(p);
+}
+
+static void warn_of_unmet_need(struct applying *a, const struct image_topic *topic)
+{
+    const char *need = a->needs_named < NEEDS_NAMED_MAX ? topic_unmet_need(a->m->env, a->image, topic) : NULL;
+    if (need == NULL) {
+        return;
+    }
+    a->needs_named++;
+    log_warn(a->m->env->log, "log", "a topic needs something that this broker cannot do",
+             "topic=" SLICE_FMT " reason=%s", SLICE_ARG(topic_name(topic)), need);
+}
+
+static struct topic_rules *rules_for(struct applying *a, const struct image_topic *topic)
+{
+    if (a->topic != topic) {
+        topic_rules_unref(a->rules);
+        a->topic = topic;
+        a->rules = topic_rules_make(a->image, a->m->env->settings, topic_name(topic));
+        warn_of_unmet_need(a, topic);
+        if (a->rules->log->flush_ms != INT64_MAX) {
+            atomic_store(&a->m->timed_flush, true);
+        }
+    }
+    return a->rules;
+}
+
+// Tells a leader the eligibility and broker epochs of its followers.
+static void set_brokers(void *data, struct partition *p)
+{
+    struct applying *a = data;
+    if (a->abandoned) {
+        return;
+    }
+    step_begin(a, p->dir);
+    partition_set_brokers(p, a->image, node_wall(a->m->env->node), &a->wl);
+    (void)step_end(a);
+}
+
+// A replica that is removed and added again between two images keeps its log, but the controller forgets
+// where it is.
+static void report_if_unassigned(struct broker_env *env, struct partition *p, const struct delta_partition *d)
+{
+    struct log_dir *dir = p->dir;
+    if (dir != NULL && env->ops != NULL && env->ops->assign_replica_dir != NULL &&
+        uuid_equal(partition_directory_of(d->after, env->settings->id), UUID_DIR_UNASSIGNED)) {
+        struct uuid id = log_dir_id(dir);
+        env->ops->assign_replica_dir(env->broker, &p->topic_id, p->index, &id);
+    }
+}
+
+// When one image changes both min.insync.replicas and the assignment, the higher minimum must hold in
+// between. Otherwise the leader could commit records that an eligible leader replica lacks.
+static void raise_min_isr(struct applying *a, const struct delta_partition *d)
+{
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(a->m, &id, d->index);
+    if (p != NULL && rules_for(a, d->topic)->min_isr > p->rules->min_isr) { // only this thread sets the rules
+        step_begin(a, p->dir);
+        partition_set_rules(p, a->rules, node_wall(a->m->env->node), &a->wl);
+        (void)step_end(a);
+    }
+    partition_unref(p);
+}
+
+static bool has_others_in_elr(const struct image_partition *p, broker_id self)
+{
+    return p->elr_count > 1 || (p->elr_count == 1 && partition_elr(p)[0] != self);
+}
+
+static void follow(struct applying *a, const struct delta_partition *d)
+{
+    struct replica_manager *m = a->m;
+    struct uuid id = topic_id(d->topic);
+    struct partition *p = replica_manager_find(m, &id, d->index);
+    if (p != NULL) {
+        report_if_unassigned(m->env, p, d);
+    }
+    p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
+    if (p == NULL) {
+        return;
+    }
+    struct partition_assignment to = {.leader = d->after->leader,
+                                      .epoch = d->after->epoch,
+                                      .partition_epoch = d->after->partition_epoch,
+                                      .recovering = d->after->recovery == RECOVERY_RECOVERING,
+                                      .others_in_elr = has_others_in_elr(d->after, m->env->settings->id),
+                                      .replicas = partition_replicas(d->after),
+                                      .replicas_count = d->after->replicas_count,
+                                      .isr = partition_isr(d->after),
+                                      .isr_count = d->after->isr_count};
+    step_begin(a, p->dir);
+    enum partition_change change = partition_apply(p, &to, node_wall(m->env->node), &a->wl);
+    if (step_end(a) && to.leader == m->env->settings->id && (to.replicas_count > 1 || to.recovering)) {
+        set_brokers(a, p);
+    }
+    if (!a->abandoned && (change == PARTITION_CHANGE_LEADER || change == PARTITION_CHANGE_FOLLOWER)) {
+        notify_role(m, p, d, change == PARTITION_CHANGE_LEADER ? REPLICA_LEADER : REPLICA_FOLLOWER);
+    }
+    partition_unref(p);
+}
+
+static void set_topic_rules(struct applying *a, const struct image_topic *topic)
+{
+    struct uuid id = topic_id(topic);
+    for (int32_t i = 0; i < topic_partition_count(topic) && !a->abandoned; i++) {
+        struct partition *p = replica_manager_find(a->m, &id, i);
+        if (p != NULL) {
+            step_begin(a, p->dir);
+            partition_set_rules(p, rules_for(a, topic), node_wall(a->m->env->node), &a->wl);
+            (void)step_end(a);
+            partition_unref(p);
+        }
+    }
+}
+
+static void apply_configs(struct applying *a)
+{
+    bool all = false;
+    for (int64_t i = 0; i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        if (c->type == CONFIG_RESOURCE_BROKER) {
+            all = true; // the default of every topic may have changed
+        } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
+            const struct image_topic *t = image_topic_named(a->image, c->name);
+            if (t != NULL) {
+                set_topic_rules(a, t);
+            }
+        }
+    }
+    if (all) {
+        for (const struct image_topic *t = image_topic_next(a->image, NULL); t != NULL;
+             t = image_topic_next(a->image, t)) {
+            set_topic_rules(a, t);
+        }
+    }
+}
+
+// Before the roles: a new leader must know the last commit of its predecessor.
+static void apply_heads(struct applying *a)
+{
+    for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct uuid id;
+        partition_id index;
+        struct remote_head head;
+        if (!tier_section_parse(c->type, c->name, &id, &index) ||
+            tier_head_of(a->image, id, index, &head) != 0) {
+            continue;
+        }
+        struct partition *p = replica_manager_find(a->m, &id, index);
+        if (p != NULL) {
+            step_begin(a, p->dir);
+            partition_set_head(p, &head, &a->wl);
+            (void)step_end(a);
+            partition_unref(p);
+        }
+    }
+}
+
+void replica_retire_strays(struct replica_manager *m)
+{
+    size_t at = 0;
+    const struct hmap_slot *slot;
+    while ((slot = hmap_next(&m->stored, &at)) != NULL) {
+        for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
+            next = s->twin;
+            log_warn(m->env->log, "log", "log is not in the cluster's metadata and was set aside as stray",
+                     "log=%s dir=%s", s->name, log_dir_path(m->dirs[s->dir].dir));
+            keep_aside(m, s);
+        }
+    }
+    hmap_clear(&m->stored);
+}
+
+static void apply_role(struct applying *a, enum delta_role role,
+                       void (*apply)(struct applying *a, const struct delta_partition *d))
+{
+    for (int64_t i = 0; i < a->delta->partitions_count && !a->abandoned; i++) {
+        if (delta_partition_role(&a->delta->partitions[i], a->m->env->settings->id) == role) {
+            apply(a, &a->delta->partitions[i]);
+        }
+    }
+}
+
+bool replica_manager_apply(struct replica_manager *m, const struct image *image,
+                           const struct image_delta *delta, struct stall_guard *guard)
+{
+    // The first image claims the stored logs, which cannot be done twice. The broker is still fenced then.
+    struct applying a = {.m = m, .image = image, .delta = delta, .guard = m->seen_image ? guard : NULL};
+    if (!m->seen_image || delta->configs_count > 0 || delta->features_changed) {
+        replica_read_settings(m, image);
+    }
+    apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
+    checkpoint_watermarks(&a);
+    apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
+    if (delta->configs_count > 0) {
+        apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
+    }
+    apply_heads(&a);
+    apply_role(&a, DELTA_ROLE_LEADER, follow);
+    apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
+    apply_configs(&a);
+    if (delta->brokers_count > 0) {
+        replica_manager_each(m, set_brokers, &a);
+    }
+    topic_rules_unref(a.rules);
+    wake_list_send(&a.wl);
+    if (a.abandoned) {
+        return false;
+    }
+    if (!m->seen_image) {
+        m->seen_image = true;
+        replica_retire_strays(m);
+        settle_losses(m);
+    }
+    for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
+        if (o->applied != NULL) {
+            o->applied(o, image, delta);
+        }
+    }
+    return true;
+}

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// The replica manager's own struct, shared by its files and by upkeep.
+#ifndef KRAFT_SERVER_REPLICA_INTERNAL_H
+#define KRAFT_SERVER_REPLICA_INTERNAL_H
+
+#include "core/base/hmap.h"
+#include "core/base/node.h"
+#include "core/server/partition/partition_priv.h"
+#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_observer.h"
+
+// The partitions of one topic that this broker has.
+struct topic_replicas {
+    struct uuid id;           // topic id
+    struct partition **slots; // by partition index; NULL: no replica here
+    int32_t slots_count;      // room of `slots`
+    int32_t used;             // slots that are not NULL
+};
+
+// A log that was on disk at the start and no image has claimed yet.
+struct stored_log {
+    char *name;                // "TOPIC-N"; the key
+    struct partition_log *log; // opened and recovered
+    unsigned dir;              // directory it is in
+    struct stored_log *twin;   // of the same name in another directory; NULL: none
+};
+
+// Something that was taken out of a log and is removed from the disk once its delay is over.
+struct doomed {
+    struct doomed *next;      // list
+    mono_us due;              // when
+    struct plog_doomed files; // segments; count 0: a partition's directory instead
+    struct log_dir *dir;      // where that is; NULL for segments
+    char *topic;              // whose; own copy
+    partition_id partition;   // "
+    char uuid_text[33];       // as plog_delete was given it
+};
+
+// A partition of a stalled directory that is no longer in the table.
+struct stranded {
+    struct stranded *next;       // list
+    struct partition *partition; // one reference
+};
+
+struct replica_manager {
+    struct broker_env *env;             // which it completes
+    struct file_cache *files;           // descriptors of all logs
+    struct replica_dir *dirs;           // as in settings.log_dirs
+    unsigned dirs_count;                // number of them
+    struct mutex lock;                  // guards `topics` and `doomed`
+    struct hmap topics;                 // topic id -> topic_replicas
+    struct hmap stored;                 // name -> stored_log; used by the applying thread only
+    struct replica_observer *observers; // constant from the first image on
+    atomic_uint removals;               // partitions that left `topics` so far; written under `lock`
+    struct removed_replica *removed;    // the latest of them, for the loops' caches; under `lock`
+    struct stranded *stranded;          // closed with the manager
+    bool opened;                        // replica_manager_open has succeeded
+    bool seen_image;                    // the first image was applied
+    struct doomed *doomed;              // to be removed later
+    atomic_bool timed_flush;            // some topic has flush.ms: look every second
+
+    struct replica_aside *aside;         // sums of what is set aside
+    struct replica_retention *retention; // the clocks that retention goes by
+
+    // Directories for replicas that are not here yet (replica_placement.c).
+    struct list interrupted;         // moves; until the first image
+    struct list preferences;         // oldest first; under `lock`
+    struct hmap preferences_by_name; // the same
+};
+
+// replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
+struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
+struct partition *replica_table_put(struct hmap *topics, struct partition *p);
+// replica_flush.c
+struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
+void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
+void flusher_want(struct partition *p);  // broker_env.want_flush: joins the directory's group commit
+void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
+int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
+// replica_removal.c
+bool replica_removal_due(struct replica_manager *m);
+void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks
+void replica_doomed_free(struct doomed *d);          // not its segments
+void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files);
+// What plog_delete has left of a partition.
+void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
+                            partition_id partition, const char uuid_text[33], int64_t delay_ms);
+// replica_placement.c
+void replica_placements_init(struct replica_manager *m);
+void replica_placements_fini(struct replica_manager *m);
+int replica_take_preferred_dir(struct replica_manager *m, struct slice topic, partition_id index); // -1 none
+// At startup: `dir` holds the future log of a move that a stop or crash interrupted.
+void replica_note_interrupted_move(struct replica_manager *m, unsigned dir, const char *name,
+                                   struct uuid topic_id, partition_id index);
+// After the first image: calls `move` for those that are still wanted, and removes the others. Blocks.
+void replica_resume_moves(struct replica_manager *m, int16_t (*move)(struct partition *p, unsigned dir));
+// replica_open.c
+int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
+// replica_settings.c
+void replica_read_settings(struct replica_manager *m, const struct image *image);
+// replica_apply.c
+void replica_random_hex(struct replica_manager *m, char out[33]); // for the name of a retired directory
+void replica_notify(struct replica_manager *m, const struct role_change *change);
+void replica_retire_strays(struct replica_manager *m);
+
+#endif

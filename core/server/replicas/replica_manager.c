@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of this broker's partitions, its opening and its closing.
+#include "core/server/replicas/replica_manager.h"
+
+#include "core/base/assert.h"
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/server/remote/remote_cache.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_retention.h"
+#include "core/server/partition/traffic.h"
+
+#define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
+
+static void start_writers(struct replica_manager *m)
+{
+    for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
+        if (d->dir != NULL) {
+            d->flusher = flusher_create(m, d->dir);
+            d->write_behind = write_behind_create(m->env, d->dir);
+        }
+    }
+}
+
+static struct log_dir *usable_dir_cb(void *data, unsigned index)
+{
+    const struct replica_manager *m = data;
+    bool usable = replica_manager_dir_is_online(m, index) && !replica_manager_dir_is_cordoned(m, index);
+    return usable ? m->dirs[index].dir : NULL;
+}
+
+static void wake_reader_cb(struct partition *p, struct wake_list *wl)
+{
+    mutex_lock(&p->lock);
+    partition_wake_watches_locked(p, 0, true, wl);
+    mutex_unlock(&p->lock);
+    partition_unref(p);
+}
+
+static struct remote_cache *create_remote_cache(struct replica_manager *m)
+{
+    return remote_cache_create(&(struct remote_cache_opts){.node = m->env->node,
+                                                           .log = m->env->log,
+                                                           .store = m->env->store,
+                                                           .config = m->env->settings->config,
+                                                           .open_files_max = m->env->settings->open_files_max,
+                                                           .dirs_count = m->env->settings->log_dirs_count,
+                                                           .data = m,
+                                                           .usable_dir = usable_dir_cb,
+                                                           .hold = partition_ref,
+                                                           .wake = wake_reader_cb});
+}
+
+int replica_manager_open(struct broker_env *env, struct replica_manager **out, struct errmsg *msg)
+{
+    struct replica_manager *m = mem_zalloc(sizeof *m);
+    m->env = env;
+    env->want_flush = flusher_want;
+    m->env->traffic = traffic_create(env->loops_count);
+    log_tail_counts_init(&m->env->tails, env->loops_count);
+    m->aside = replica_aside_create(env->settings->log_dirs_count);
+    m->retention = replica_retention_create(m);
+    m->files =
+        file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
+    mutex_init(&m->lock, LOCK_REPLICAS);
+    hmap_init(&m->topics, HMAP_UUID);
+    hmap_init(&m->stored, HMAP_SLICE);
+    for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
+        throttle_init(&m->env->throttles[i]);
+    }
+    replica_placements_init(m);
+    env->remote = create_remote_cache(m);
+    int err = replica_dirs_open(m, msg);
+    if (err != 0) {
+        (void)replica_manager_close(m, -1, NULL);
+        return err;
+    }
+    start_writers(m);
+    m->opened = true;
+    *out = m;
+    return 0;
+}
+
+struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index)
+{
+    const struct topic_replicas *t = hmap_get_uuid(topics, topic_id);
+    return t != NULL && index >= 0 && index < t->slots_count ? t->slots[index] : NULL;
+}
+
+struct partition *replica_table_put(struct hmap *topics, struct partition *p)
+{
+    struct topic_replicas *t = hmap_get_uuid(topics, p->topic_id);
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t);
+        t->id = p->topic_id;
+        (void)hmap_put_uuid(topics, t->id, t);
+    }
+    if (p->index >= t->slots_count) {
+        int32_t want = p->index + 1 + t->slots_count / 4;
+        t->slots = mem_realloc(t->slots, (size_t)want * sizeof *t->slots);
+        memset(t->slots + t->slots_count, 0, (size_t)(want - t->slots_count) * sizeof *t->slots);
+        t->slots_count = want;
+    }
+    struct partition *old = t->slots[p->index];
+    t->slots[p->index] = p;
+    t->used += old == NULL;
+    return old;
+}
+
+struct partition *replica_manager_find(struct replica_manager *m, const struct uuid *topic_id,
+                                       partition_id index)
+{
+    mutex_lock(&m->lock);
+    struct partition *p = replica_table_get(&m->topics, *topic_id, index);
+    if (p != NULL) {
+        (void)partition_ref(p);
+    }
+    mutex_unlock(&m->lock);
+    return p;
+}
+
+void replica_manager_each(struct replica_manager *m, void (*each)(void *data, struct partition *p),
+                          void *data)
+{
+    mutex_lock(&m->lock);
+    size_t count = 0;
+    size_t at = 0;
+    const struct hmap_slot *slot;
+    while ((slot = hmap_next(&m->topics, &at)) != NULL) {
+        count += (size_t)((struct topic_replicas *)slot->value)->used;
+    }
+    struct partition **all = mem_alloc(count * sizeof *all);
+    size_t n = 0;
+    at = 0;
+    while ((slot = hmap_next(&m->topics, &at)) != NULL) {
+        struct topic_replicas *t = slot->value;
+        for (int32_t i = 0; i < t->slots_count; i++) {
+            if (t->slots[i] != NULL) {
+                all[n++] = partition_ref(t->slots[i]);
+            }
+        }
+    }
+    mutex_unlock(&m->lock);
+    MUST(n == count);
+    for (size_t i = 0; i < n; i++) {
+        each(data, all[i]);
+        partition_unref(all[i]);
+    }
+    mem_free(all);
+}
+
+unsigned replica_manager_dirs(const struct replica_manager *m)
+{
+    return m->dirs_count;
+}
+
+struct log_dir *replica_manager_dir(const struct replica_manager *m, unsigned index)
+{
+    return m->dirs[index].dir;
+}
+
+bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index)
+{
+    return m->dirs[index].dir != NULL && !log_dir_is_offline(m->dirs[index].dir);
+}
+
+uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned index)
+{
+    return m->dirs[index].write_behind != NULL ? write_behind_backlog(m->dirs[index].write_behind) : 0;
+}
+
+static void close_partition(struct partition *p, int *first_error, struct errmsg *msg)
+{
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->lock);
+    struct partition_log *log = p->log;
+    partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, &wl);
+    p->log = NULL;
+    p->deleted = true;
+    mutex_unlock(&p->lock);
+    if (log != NULL) {
+        int err = plog_close(log, *first_error == 0 ? msg : NULL);
+        *first_error = *first_error == 0 ? err : *first_error;
+    }
+    partition_unref(p);
+}
+
+int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
+{
+    replica_placements_fini(m);
+    remote_cache_destroy(m->env->remote);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        flusher_destroy(m->dirs[i].flusher);
+        write_behind_destroy(m->dirs[i].write_behind);
+    }
+    int first_error = 0;
+    size_t at = 0;
+    const struct hmap_slot *slot;
+    while ((slot = hmap_next(&m->topics, &at)) != NULL) {
+        struct topic_replicas *t = slot->value;
+        for (int32_t i = 0; i < t->slots_count; i++) {
+            if (t->slots[i] != NULL) {
+                close_partition(t->slots[i], &first_error, msg);
+            }
+        }
+        mem_free(t->slots);
+        mem_free(t);
+    }
+    at = 0;
+    while ((slot = hmap_next(&m->stored, &at)) != NULL) {
+        for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
+            next = s->twin;
+            int err = plog_close(s->log, first_error == 0 ? msg : NULL);
+            first_error = first_error == 0 ? err : first_error;
+            mem_free(s->name);
+            mem_free(s);
+        }
+    }
+    while (m->stranded != NULL) {
+        struct stranded *s = m->stranded;
+        m->stranded = s->next;
+        close_partition(s->partition, &first_error, msg);
+        mem_free(s);
+    }
+    while (m->doomed != NULL) { // what is left is removed at the next start
+        struct doomed *d = m->doomed;
+        m->doomed = d->next;
+        plog_doomed_fini(&d->files);
+        replica_doomed_free(d);
+    }
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (m->dirs[i].dir != NULL) {
+            int err = log_dir_close(m->dirs[i].dir, epoch, first_error == 0 ? msg : NULL);
+            m->dirs[i].dir = NULL;
+            first_error = first_error == 0 ? err : first_error;
+        }
+    }
+    mem_free(m->dirs);
+    hmap_fini(&m->topics);
+    hmap_fini(&m->stored);
+    mutex_fini(&m->lock);
+    for (unsigned i = 0; i < THROTTLE_KINDS; i++) {
+        throttle_fini(&m->env->throttles[i]);
+    }
+    replica_retention_destroy(m->retention);
+    replica_aside_destroy(m->aside);
+    traffic_free(m->env->traffic);
+    mem_free(m->removed);
+    file_cache_free(m->files);
+    mem_free(m);
+    return first_error;
+}

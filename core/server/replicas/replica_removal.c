@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+// Removes the files of deleted segments and partitions once their delay is over.
+#include "core/base/mem.h"
+#include "core/server/replicas/replica_internal.h"
+
+#define REMOVAL_AGAIN_MS 10000 // after one that failed
+
+static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
+{
+    d->due = node_clock(m->env->node) + (mono_us)(delay_ms > 0 ? delay_ms : 0) * 1000;
+    mutex_lock(&m->lock);
+    d->next = m->doomed;
+    m->doomed = d;
+    mutex_unlock(&m->lock);
+}
+
+void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files)
+{
+    struct doomed *d = mem_zalloc(sizeof *d);
+    d->files = *files;
+    *files = (struct plog_doomed){0};
+    doom(m, d, d->files.delay_ms);
+}
+
+void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
+                            partition_id partition, const char uuid_text[33], int64_t delay_ms)
+{
+    struct doomed *d = mem_zalloc(sizeof *d);
+    d->dir = dir;
+    d->topic = mem_strdup(topic);
+    d->partition = partition;
+    memcpy(d->uuid_text, uuid_text, sizeof d->uuid_text);
+    doom(m, d, delay_ms);
+}
+
+// False: it has to be tried again.
+static bool remove_doomed(struct doomed *d)
+{
+    if (d->dir == NULL) {
+        plog_doomed_remove(&d->files);
+        return true;
+    }
+    int err = log_dir_remove_deleted(d->dir, d->topic, d->partition, d->uuid_text, NULL);
+    return err == 0 || err == ERR_NOTFOUND || log_dir_is_offline(d->dir);
+}
+
+void replica_doomed_free(struct doomed *d)
+{
+    mem_free(d->topic);
+    mem_free(d);
+}
+
+void replica_removal_run(struct replica_manager *m)
+{
+    mono_us now = node_clock(m->env->node);
+    struct doomed *due = NULL;
+    mutex_lock(&m->lock);
+    for (struct doomed **at = &m->doomed; *at != NULL;) {
+        struct doomed *d = *at;
+        if (d->due > now) {
+            at = &d->next;
+        } else {
+            *at = d->next;
+            d->next = due;
+            due = d;
+        }
+    }
+    mutex_unlock(&m->lock);
+    while (due != NULL) {
+        struct doomed *d = due;
+        due = d->next;
+        if (remove_doomed(d)) {
+            replica_doomed_free(d);
+        } else {
+            doom(m, d, REMOVAL_AGAIN_MS);
+        }
+    }
+}
+
+bool replica_removal_due(struct replica_manager *m)
+{
+    mutex_lock(&m->lock);
+    bool any = m->doomed != NULL;
+    mutex_unlock(&m->lock);
+    return any;
+}

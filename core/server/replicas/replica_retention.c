@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+// Only a leader applies retention.ms and retention.bytes. A follower deletes what its leader's log start has
+// passed, so that neither its clock nor its segment boundaries decide what the partition keeps. While a log
+// starts in the remote tier, the tier applies those limits, and local_retention.c moves the local start.
+#include "core/server/replicas/replica_retention.h"
+
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/config/resolve.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/replicas/replica_internal.h"
+#include "storage/log/log_retain.h"
+
+#define AHEAD_MS_MIN 60000 // a record time that is less far ahead is not worth a warning
+#define WARNINGS_PERIOD_US 600000000
+#define WARNINGS_PER_PERIOD 10
+
+struct replica_retention {
+    struct mutex lock;            // guards what follows; no other lock is taken under it
+    struct retention_clock clock; // the witnesses
+    bool held_back;               // by a witness, when that was last logged
+    int64_t wait_ms;              // kraft.log.retention.clock.wait.ms; constant
+    struct log_limit warnings;    // about record times; needs no lock
+};
+
+static struct clock_reading reading_of(const struct replica_manager *m, time_ms wall)
+{
+    return (struct clock_reading){wall, (int64_t)(node_clock(m->env->node) / 1000)};
+}
+
+struct replica_retention *replica_retention_create(struct replica_manager *m)
+{
+    struct replica_retention *r = mem_zalloc(sizeof *r);
+    mutex_init(&r->lock, LOCK_RETENTION_CLOCK);
+    retention_clock_init(&r->clock, reading_of(m, node_wall(m->env->node)));
+    r->wait_ms = config_resolve_long(&(struct config_chain){.file = m->env->settings->config},
+                                     CONFIG_KIND_BROKER, "kraft.log.retention.clock.wait.ms");
+    return r;
+}
+
+void replica_retention_destroy(struct replica_retention *r)
+{
+    mutex_fini(&r->lock);
+    mem_free(r);
+}
+
+void replica_retention_witness(struct replica_manager *m, node_id id, time_ms wall)
+{
+    if (id == m->env->settings->id)
+        return;
+    mutex_lock(&m->retention->lock);
+    retention_clock_witness(&m->retention->clock, id, reading_of(m, wall));
+    mutex_unlock(&m->retention->lock);
+}
+
+int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
+{
+    mutex_lock(&m->retention->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
+    time_ms agreed = retention_clock_now(&m->retention->clock, own, 0);
+    mutex_unlock(&m->retention->lock);
+    return own.wall - agreed;
+}
+
+// A topic that keeps records for less than the wait would fill the disk meanwhile, and has less to lose.
+static time_ms agreed_time(struct replica_manager *m, int64_t retention_ms)
+{
+    struct replica_retention *r = m->retention;
+    mutex_lock(&r->lock);
+    struct clock_reading own = reading_of(m, node_wall(m->env->node));
+    time_ms agreed =
+        retention_clock_now(&r->clock, own, retention_ms < r->wait_ms ? retention_ms : r->wait_ms);
+    bool held_back = agreed != RETENTION_TIME_NONE && agreed < own.wall;
+    bool is_news = held_back && !r->held_back;
+    r->held_back = held_back;
+    mutex_unlock(&r->lock);
+    if (is_news)
+        log_warn(m->env->log, "log", "this node's clock is ahead of all others; retention uses their time",
+                 "ahead_ms=%lld", (long long)(own.wall - agreed));
+    return agreed;
+}
+
+time_ms replica_retention_time_locked(struct replica_manager *m, const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (p->state.others_count > 0 && p->rules->log->retention_ms >= 0)
+        return agreed_time(m, p->rules->log->retention_ms);
+    return node_wall(m->env->node);
+}
+
+void replica_retention_note_kept_locked(struct replica_manager *m, const struct partition *p, time_ms newest)
+{
+    MUST_HOLD(&p->lock);
+    struct node *node = m->env->node;
+    time_ms now = node_wall(node);
+    if (newest > now + AHEAD_MS_MIN && log_limit_allow(&m->retention->warnings, node_clock(node),
+                                                       WARNINGS_PERIOD_US, WARNINGS_PER_PERIOD, NULL))
+        log_warn(m->env->log, "log",
+                 "retention.ms waits for a record whose time is in the future; check the producers' clocks",
+                 "log=%s-%d ahead_ms=%lld", plog_topic(p->log), p->index, (long long)(newest - now));
+}
+
+int replica_retention_step_locked(struct replica_manager *m, struct partition *p, struct plog_doomed *out,
+                                  struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    time_ms now = node_wall(m->env->node), kept_for = -1;
+    struct plog_retention rules = {.now = now,
+                                   .kept_for = &kept_for,
+                                   .expiry_time = now,
+                                   .high_watermark = p->state.high_watermark,
+                                   .only_below_start = p->state.role != REPLICA_LEADER || p->resigned ||
+                                                       p->realigning || partition_starts_remotely_locked(p)};
+    if (!rules.only_below_start)
+        rules.expiry_time = replica_retention_time_locked(m, p);
+    unsigned count;
+    int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
+    replica_retention_note_kept_locked(m, p, kept_for);
+    if (count == 0)
+        return err != 0 ? err : partition_save_log_start_locked(p);
+    // Requests that are served during the renames must see the same start as the log.
+    if (!rules.only_below_start && partition_state_log_start(&p->state, plog_start_offset(p->log)))
+        partition_high_watermark_moved_locked(p, 0, wl);
+    (void)partition_save_log_start_locked(p); // a full disk must not keep the segments
+    err = plog_retain_finish(p->log, count, &p->lock, out, NULL);
+    partition_wake_watches_locked(p, 0, true, wl);
+    return err;
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+// The replica manager's dynamic broker settings: throttle rates and cordoned directories.
+#include "core/config/check.h"
+#include "core/config/server_config.h"
+#include "core/metadata/metadata_version.h"
+#include "core/recovery/generation.h"
+#include "core/server/partition/image_configs.h"
+#include "core/server/remote/remote_cache.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_internal.h"
+
+static const char *const rate_keys[THROTTLE_KINDS] = {
+    [THROTTLE_LEADER] = "leader.replication.throttled.rate",
+    [THROTTLE_FOLLOWER] = "follower.replication.throttled.rate",
+    [THROTTLE_LOG_DIRS] = "replica.alter.log.dirs.io.max.bytes.per.second",
+};
+
+static struct slice without_trailing_slashes(struct slice path)
+{
+    while (path.len > 1 && path.data[path.len - 1] == '/')
+        path.len--;
+    return path;
+}
+
+const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index)
+{
+    const struct server_config *c = m->env->config;
+    return c && c->absolute_log_dirs ? c->absolute_log_dirs[index] : m->env->settings->log_dirs[index];
+}
+
+int replica_manager_dir_named(const struct replica_manager *m, struct slice path)
+{
+    path = without_trailing_slashes(path);
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        if (slice_equal_str(path, m->env->settings->log_dirs[i]) ||
+            slice_equal_str(path, replica_manager_dir_path(m, i)))
+            return (int)i;
+    return -1;
+}
+
+static bool lists_dir(const struct replica_manager *m, struct slice list, unsigned index)
+{
+    for (struct slice path; list.len > 0 && config_list_next(&list, &path);)
+        if (slice_equal_str(path, "*") || replica_manager_dir_named(m, path) == (int)index)
+            return true;
+    return false;
+}
+
+void replica_read_settings(struct replica_manager *m, const struct image *image)
+{
+    const struct broker_settings *s = m->env->settings;
+    struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    for (unsigned i = 0; i < THROTTLE_KINDS; i++)
+        throttle_set_rate(&m->env->throttles[i],
+                          config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
+    replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
+    remote_cache_configure(m->env->remote, &chain);
+    atomic_store(&m->env->generation, generation_of(image));
+    bool supported = image_metadata_version(image) >= METADATA_VERSION_CORDONED;
+    struct slice cordoned = config_resolve_text(&chain, CONFIG_KIND_BROKER, "cordoned.log.dirs");
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        atomic_store(&m->dirs[i].cordoned, supported && lists_dir(m, cordoned, i));
+}
+
+bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index)
+{
+    return atomic_load(&m->dirs[index].cordoned);
+}

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+server_sources += files(
+  'cleaner.c',
+  'local_retention.c',
+  'log_move.c',
+  'log_mover.c',
+  'realigner.c',
+  'replica_check.c',
+  'scrubber.c',
+  'upkeep.c',
+  'verifier.c',
+)

@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: Apache-2.0
+// What is done from time to time: checkpoints, retention, rolling, flush.ms, removal of files.
+//
+// Each kind is a task that pauses for its interval after every run.
+#include "core/server/upkeep/upkeep.h"
+
+#include "core/base/mem.h"
+#include "core/config/resolve.h"
+#include "core/server/broker/broker.h"
+#include "core/server/upkeep/log_mover.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/upkeep/realigner.h"
+#include "core/server/upkeep/cleaner.h"
+#include "core/server/remote/remote_cache.h"
+#include "core/server/replicas/replica_aside.h"
+#include "core/server/broker/fetch_session.h"
+#include "core/server/upkeep/local_retention.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/replicas/replica_internal.h"
+#include "core/server/replicas/replica_retention.h"
+#include "core/server/upkeep/scrubber.h"
+#include "storage/log/log_prepare.h"
+
+#define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
+#define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
+#define SPACE_EVERY_MS 1000   // while a directory is full
+
+// ---- retention ------------------------------------------------------------------------------------------
+
+void replica_retain(struct replica_manager *m, struct partition *p)
+{
+    time_ms now = node_wall(m->env->node);
+    struct wake_list wl = {.count = 0};
+    struct plog_doomed files = {0};
+    local_retention_run(p, &wl);
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    if (p->log != NULL && !p->deleted) {
+        (void)plog_roll_if_old_unlocking(p->log, now, &p->lock, NULL);
+        plog_drop_idle_indexes(p->log);
+        partition_note_damage_locked(p); // an earlier step may have loaded the log
+        if (p->rules->log->cleanup_delete || partition_starts_remotely_locked(p)) {
+            (void)replica_retention_step_locked(m, p, &files, &wl);
+        }
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    wake_list_send(&wl);
+    if (files.count > 0) {
+        replica_doom_segments(m, &files);
+    }
+}
+
+static void retain(void *data, struct partition *p)
+{
+    replica_retain(data, p);
+}
+
+static void work_retention(struct replica_manager *m)
+{
+    replica_manager_each(m, retain, m);
+    replica_aside_changed(m); // by recovery, a deleted partition or an operator
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            (void)log_dir_reserve_restore(m->dirs[i].dir, NULL);
+        }
+    }
+}
+
+static void expire_producers(void *data, struct partition *p)
+{
+    mutex_lock(&p->lock);
+    if (p->log != NULL && !p->deleted) {
+        (void)plog_expire_producers(p->log, *(const time_ms *)data);
+    }
+    mutex_unlock(&p->lock);
+}
+
+static void work_producers(struct replica_manager *m)
+{
+    time_ms now = node_wall(m->env->node);
+    replica_manager_each(m, expire_producers, &now);
+}
+
+static bool remote_cache_due(struct replica_manager *m)
+{
+    return remote_cache_review_due(m->env->remote);
+}
+
+static void work_remote_cache(struct replica_manager *m)
+{
+    remote_cache_review(m->env->remote);
+}
+
+static void work_sessions(struct replica_manager *m)
+{
+    fetch_sessions_drop_idle(m->env->broker->sessions, node_clock(m->env->node));
+}
+
+// ---- checkpoints and flush ------------------------------------------------------------------------------
+
+static void work_high_watermarks(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            (void)log_dir_checkpoint_hw(m->dirs[i].dir, NULL); // a failure takes the directory offline
+        }
+    }
+}
+
+static void work_checkpoints(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            (void)log_dir_checkpoint(m->dirs[i].dir, NULL);
+        }
+    }
+}
+
+static bool is_full(struct replica_manager *m, unsigned dir)
+{
+    return replica_manager_dir_is_online(m, dir) && log_dir_is_full(m->dirs[dir].dir);
+}
+
+static bool space_due(struct replica_manager *m)
+{
+    bool any = false;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        any |= is_full(m, i);
+    }
+    return any;
+}
+
+static void work_space(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (is_full(m, i)) {
+            log_dir_review_space(m->dirs[i].dir);
+        }
+    }
+}
+
+static void work_flush(struct replica_manager *m)
+{
+    // Without flush.ms only rolled segments are still to be synced, which is in no hurry.
+    bool sweep = atomic_exchange(&m->timed_flush, false) ||
+                 ++m->env->broker->upkeep->flush_looks % IDLE_FLUSH_LOOKS == 0;
+    for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
+        if (d->dir == NULL) {
+            continue;
+        }
+        write_behind_tick(d->write_behind);
+        if (sweep) {
+            flusher_sweep(d->flusher);
+        }
+    }
+}
+
+// ---- tasks ----------------------------------------------------------------------------------------------
+
+struct chore_kind {
+    int64_t every_ms;       // pause between two runs
+    struct node_pool *pool; // NULL: on the loop
+    void (*work)(struct replica_manager *m);
+    bool (*due)(struct replica_manager *m); // is there anything to do? NULL: always. On the loop
+};
+
+struct chore {
+    struct task_class class;
+    struct task task;
+    struct replica_manager *manager;
+    struct chore_kind kind;
+};
+
+static struct task_next chore_step(struct task *t)
+{
+    struct chore *u = LIST_ENTRY(t, struct chore, task);
+    u->kind.work(u->manager);
+    return task_later((uint64_t)u->kind.every_ms);
+}
+
+static struct task_next chore_prepare(struct task *t)
+{
+    struct chore *u = LIST_ENTRY(t, struct chore, task);
+    if (u->kind.due != NULL && !u->kind.due(u->manager)) {
+        return task_later((uint64_t)u->kind.every_ms);
+    }
+    return u->kind.pool != NULL ? task_next(TASK_AGAIN) : chore_step(t);
+}
+
+static void chore_release(struct task *t)
+{
+    mem_free(LIST_ENTRY(t, struct chore, task));
+}
+
+static void chore_start(struct replica_manager *m, struct chore_kind kind)
+{
+    struct chore *u = mem_alloc(sizeof *u);
+    kind.every_ms = kind.every_ms > 0 ? kind.every_ms : 1;
+    *u = (struct chore){.manager = m, .kind = kind};
+    task_class_init(
+        &u->class, m->env->scheduler,
+        (struct task_class){
+            .prepare = chore_prepare, .step = chore_step, .release = chore_release, .pool = kind.pool});
+    task_wake_after(&u->class, &u->task, (uint64_t)kind.every_ms);
+}
+
+static void start_cb(struct node_task *t)
+{
+    struct upkeep *u = LIST_ENTRY(t, struct upkeep, start_task);
+    const struct broker *b = u->broker;
+    const struct broker_settings *s = &b->settings;
+    struct replica_manager *m = b->replicas;
+    u->cleaner = cleaner_start(m);
+    scrubber_start(u->scrubber);
+    // Recovery points and log starts are written together, as often as the more frequent of the two asks.
+    int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
+                                ? s->log_start_checkpoint_ms
+                                : s->recovery_point_checkpoint_ms;
+    int64_t producers_ms = config_resolve_long(&(struct config_chain){.file = s->config}, CONFIG_KIND_BROKER,
+                                               "producer.id.expiration.check.interval.ms");
+    const struct chore_kind kinds[] = {
+        {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
+        {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
+        {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
+        {producers_ms, b->pool_long, work_producers, NULL},
+        {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},
+        {s->flush_scheduler_ms > 0 && s->flush_scheduler_ms < 1000 ? s->flush_scheduler_ms : 1000, NULL,
+         work_flush, NULL},
+        {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
+        {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
+        {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
+    };
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        chore_start(m, kinds[i]);
+    }
+    if (m->env->remote != NULL) {
+        chore_start(m, (struct chore_kind){REMOTE_CACHE_REVIEW_MS, b->pool_short, work_remote_cache,
+                                           remote_cache_due});
+    }
+}
+
+// ---- life -----------------------------------------------------------------------------------------------
+
+static void stop_cb(struct node_task *t)
+{
+    scheduler_stop(&LIST_ENTRY(t, struct upkeep, stop_task)->scheduler);
+}
+
+static void applied_cb(struct replica_observer *o, const struct image *image, const struct image_delta *delta)
+{
+    struct upkeep *u = LIST_ENTRY(o, struct upkeep, observer);
+    if (!u->resumed) {
+        u->resumed = true;
+        replica_resume_moves(u->broker->replicas, log_mover_move);
+    }
+}
+
+void upkeep_create(struct broker *b)
+{
+    struct upkeep *u = b->upkeep = mem_alloc(sizeof *u);
+    *u = (struct upkeep){
+        .broker = b, .start_task.run = start_cb, .stop_task.run = stop_cb, .observer.applied = applied_cb};
+    scheduler_init(&u->scheduler, b->loops[0].requests.loop);
+    b->env.scheduler = &u->scheduler;
+    b->env.verify = verifier_add_locked;
+    b->env.realign = realigner_add_locked;
+    u->mover = log_mover_create(b->replicas);
+    verifier_init(&u->verifier, &b->env);
+    u->realigner = realigner_create(b->replicas);
+    u->scrubber = scrubber_create(b->replicas);
+    replica_manager_observe(b->replicas, &u->observer);
+}
+
+void upkeep_start(struct broker *b)
+{
+    node_loop_post(b->upkeep->scheduler.loop, &b->upkeep->start_task);
+}
+
+void upkeep_stop(struct broker *b)
+{
+    node_loop_post(b->upkeep->scheduler.loop, &b->upkeep->stop_task);
+}
+
+void upkeep_destroy(struct broker *b)
+{
+    struct upkeep *u = b->upkeep;
+    scheduler_fini(&u->scheduler);
+    cleaner_destroy(u->cleaner);
+    scrubber_destroy(u->scrubber);
+    log_mover_destroy(u->mover);
+    realigner_destroy(u->realigner);
+    mem_free(u);
+    b->upkeep = NULL;
+}
