@@ -70,7 +70,7 @@ void consumer_regex_account(struct consumer_group *c, struct resolved_regex *r)
     r->bytes = bytes;
 }
 
-// A share group has fewer seats than partitions plus subscribed names, so these two pay for the assignments.
+// A share group has fewer assignments than partitions plus subscribed names, so these two pay for them.
 static size_t subscription_bytes(size_t bytes, int32_t count)
 {
     return bytes + (size_t)count * FOOTPRINT_ENTRY_BYTES;

@@ -9,17 +9,17 @@
 #include "core/base/arena.h"
 
 // Members and partitions are numbered from 0.
-struct share_seat {
+struct share_assignment {
     int32_t member, partition;
 };
 
 struct share_pool {
     int32_t members_count, partitions_count; // both at least 1
-    const struct share_seat *previous;       // without duplicates
+    const struct share_assignment *previous; // without duplicates
     int32_t previous_count;
 };
 
-// Returns the seats by ascending partition, in `scratch`.
-struct share_seat *share_assign(const struct share_pool *pool, struct arena *scratch, int32_t *count);
+// Returns the assignments by ascending partition, in `scratch`.
+struct share_assignment *share_assign(const struct share_pool *pool, struct arena *scratch, int32_t *count);
 
 #endif

@@ -122,9 +122,9 @@ struct candidate {
 struct assignment {
     struct shard *shard;
     struct candidate *candidates;
-    int32_t count;               // of them
-    struct candidate **readers;  // of the current pool
-    struct share_seat *previous; // of the current pool; has room for all present targets
+    int32_t count;                     // of them
+    struct candidate **readers;        // of the current pool
+    struct share_assignment *previous; // of the current pool; has room for all present targets
 };
 
 // Pools come in the order of a partition set, so each target is read once and built in order.
@@ -140,7 +140,7 @@ static void add_previous(const struct assignment *a, struct share_pool *pool,
         const struct assigned_partition *p = partition_set_find(partitions, old->topic, old->index);
         if (p)
             a->previous[pool->previous_count++] =
-                (struct share_seat){pool->members_count, (int32_t)(p - partitions->items)};
+                (struct share_assignment){pool->members_count, (int32_t)(p - partitions->items)};
     }
 }
 
@@ -157,9 +157,10 @@ static void assign_pool(const struct assignment *a, const struct partition_set *
         pool.members_count++;
     }
     int32_t count;
-    const struct share_seat *seats = share_assign(&pool, &a->shard->scratch, &count);
+    const struct share_assignment *assignments = share_assign(&pool, &a->shard->scratch, &count);
     for (int32_t i = 0; i < count; i++)
-        partition_set_add(&a->readers[seats[i].member]->next, partitions->items[seats[i].partition]);
+        partition_set_add(&a->readers[assignments[i].member]->next,
+                          partitions->items[assignments[i].partition]);
 }
 
 // Members with one subscription form one pool. Otherwise each topic is a pool of its own.
@@ -182,14 +183,14 @@ static struct assignment begin_assignment(struct share_group *c)
     struct assignment a = {.shard = c->group->shard};
     struct arena *scratch = &a.shard->scratch;
     a.candidates = ARENA_ARRAY(scratch, a.candidates, roster_count(&c->roster));
-    size_t seats = 0;
+    size_t assignments = 0;
     LIST_FOR_EACH(it, &c->roster.members)
     {
         a.candidates[a.count++].member = share_group_member_at(it);
-        seats += (size_t)share_group_member_at(it)->target.count;
+        assignments += (size_t)share_group_member_at(it)->target.count;
     }
     a.readers = arena_alloc(scratch, (size_t)a.count * sizeof(void *));
-    a.previous = ARENA_ARRAY(scratch, a.previous, seats);
+    a.previous = ARENA_ARRAY(scratch, a.previous, assignments);
     return a;
 }
 

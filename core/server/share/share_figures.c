@@ -50,21 +50,22 @@ static void describe(const struct share_partition *sp, const struct hmap *member
         summary.oldest->deadline > now ? (int64_t)(summary.oldest->deadline - now) / 1000 : 0;
 }
 
-// Seats keep the share partitions alive. The counters of each are either in the table or in `unloaded`.
-static struct fetch_seat *take_seats(struct share_leader *leader, struct arena *arena, size_t *count,
-                                     struct share_counters *unloaded)
+// Waiters keep the share partitions alive. The counters of each are either in the table or in `unloaded`.
+static struct fetch_waiter *take_waiters(struct share_leader *leader, struct arena *arena, size_t *count,
+                                         struct share_counters *unloaded)
 {
     size_t at = 0;
     mutex_lock(&leader->lock);
-    struct fetch_seat *seats = arena_zalloc(arena, (hmap_count(&leader->partitions) + 1) * sizeof *seats);
+    struct fetch_waiter *waiters =
+        arena_zalloc(arena, (hmap_count(&leader->partitions) + 1) * sizeof *waiters);
     for (const struct hmap_slot *slot; (slot = hmap_next(&leader->partitions, &at));) {
         struct share_partition *sp = slot->value;
-        atomic_fetch_add(&sp->seats, 1);
-        seats[(*count)++].partition = sp;
+        atomic_fetch_add(&sp->waiters, 1);
+        waiters[(*count)++].partition = sp;
     }
     *unloaded = leader->unloaded;
     mutex_unlock(&leader->lock);
-    return seats;
+    return waiters;
 }
 
 struct share_figures share_figures_collect(struct broker *b, struct arena *arena)
@@ -75,10 +76,10 @@ struct share_figures share_figures_collect(struct broker *b, struct arena *arena
     size_t count = 0;
     hmap_init(&members, HMAP_U64);
     list_members(leader, &members, arena);
-    struct fetch_seat *seats = take_seats(leader, arena, &count, &out.counters);
+    struct fetch_waiter *waiters = take_waiters(leader, arena, &count, &out.counters);
     out.partitions = arena_alloc(arena, (count + 1) * sizeof *out.partitions);
     for (size_t i = 0; i < count; i++) {
-        struct share_partition *sp = seats[i].partition;
+        struct share_partition *sp = waiters[i].partition;
         struct wake_list wl = {.count = 0};
         mutex_lock(&sp->lock);
         share_partition__look(sp, false, &wl);
@@ -86,7 +87,7 @@ struct share_figures share_figures_collect(struct broker *b, struct arena *arena
             describe(sp, &members, node_clock(b->node), arena, &out.partitions[out.partitions_count++]);
         share_counters_add(&out.counters, &sp->window.counters);
         share_partition__unlock(sp, &wl);
-        share_partition_detach(&seats[i]);
+        share_partition_detach(&waiters[i]);
     }
     hmap_fini(&members);
     return out;

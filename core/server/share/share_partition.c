@@ -66,64 +66,64 @@ static struct share_partition *create_locked(struct broker_loop *loop, struct sh
     return sp;
 }
 
-void share_partition_attach(struct fetch_seat *seat, struct broker_loop *loop, struct share_key key,
+void share_partition_attach(struct fetch_waiter *waiter, struct broker_loop *loop, struct share_key key,
                             struct partition *p)
 {
     struct share_leader *leader = loop->broker->share_leader;
     struct wake_list wl = {.count = 0};
-    MUST(!seat->partition);
+    MUST(!waiter->partition);
     mutex_lock(&leader->lock);
     struct share_partition *sp = find_locked(leader, key);
     if (!sp)
         sp = create_locked(loop, key, p);
-    atomic_fetch_add(&sp->seats, 1);
+    atomic_fetch_add(&sp->waiters, 1);
     mutex_unlock(&leader->lock);
 
-    seat->partition = sp;
+    waiter->partition = sp;
     mutex_lock(&sp->lock);
     if (sp->partition != p) // the replica has left this broker and come back
         share_partition__retire(sp, KE_NONE, NULL, &wl);
-    seat->read_wanted = sp->reads_wanted = sp->reads_begun + 1;
+    waiter->read_wanted = sp->reads_wanted = sp->reads_begun + 1;
     sp->used_at = node_now(loop->requests.loop);
     share_partition__kick(sp);
     share_partition__unlock(sp, &wl);
 }
 
-bool share_partition_find(struct fetch_seat *seat, struct share_leader *leader, struct share_key key)
+bool share_partition_find(struct fetch_waiter *waiter, struct share_leader *leader, struct share_key key)
 {
-    MUST(!seat->partition);
+    MUST(!waiter->partition);
     mutex_lock(&leader->lock);
-    seat->partition = find_locked(leader, key);
-    if (seat->partition)
-        atomic_fetch_add(&seat->partition->seats, 1);
+    waiter->partition = find_locked(leader, key);
+    if (waiter->partition)
+        atomic_fetch_add(&waiter->partition->waiters, 1);
     mutex_unlock(&leader->lock);
-    return seat->partition != NULL;
+    return waiter->partition != NULL;
 }
 
-static void leave_queue(struct share_partition *sp, struct fetch_seat *seat)
+static void leave_queue(struct share_partition *sp, struct fetch_waiter *waiter)
 {
-    list_remove(&seat->link);
-    if (sp->woken == seat)
+    list_remove(&waiter->link);
+    if (sp->woken == waiter)
         sp->woken = NULL;
 }
 
-void share_partition_detach(struct fetch_seat *seat)
+void share_partition_detach(struct fetch_waiter *waiter)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     struct wake_list wl = {.count = 0};
     if (!sp)
         return;
     mutex_lock(&sp->lock);
-    leave_queue(sp, seat);
-    seat->partition = NULL;
-    if (atomic_fetch_sub(&sp->seats, 1) == 1)
+    leave_queue(sp, waiter);
+    waiter->partition = NULL;
+    if (atomic_fetch_sub(&sp->waiters, 1) == 1)
         share_partition__kick(sp);
     share_partition__unlock(sp, &wl);
 }
 
-bool share_partition_is_retired(const struct fetch_seat *seat)
+bool share_partition_is_retired(const struct fetch_waiter *waiter)
 {
-    return atomic_load_explicit(&seat->partition->retired, memory_order_relaxed);
+    return atomic_load_explicit(&waiter->partition->retired, memory_order_relaxed);
 }
 
 void share_partition__leave_table(struct share_partition *sp)
@@ -155,10 +155,10 @@ void share_partition__free(struct share_partition *sp)
 
 // ---- the queue
 
-static void signal_seat(struct fetch_seat *seat, struct wake_list *wl)
+static void signal_waiter(struct fetch_waiter *waiter, struct wake_list *wl)
 {
-    atomic_store(&seat->signalled, true);
-    waiter_push(seat->waiter, wl);
+    atomic_store(&waiter->signalled, true);
+    waiter_push(waiter->parked, wl);
 }
 
 static bool has_offer(const struct share_partition *sp)
@@ -173,10 +173,10 @@ static void wake_next(struct share_partition *sp, struct wake_list *wl)
         return;
     LIST_FOR_EACH(n, &sp->queue)
     {
-        struct fetch_seat *seat = LIST_ENTRY(n, struct fetch_seat, link);
-        if (seat->read_wanted <= sp->reads_done && seat->declined_at != sp->changes) {
-            sp->woken = seat;
-            signal_seat(seat, wl);
+        struct fetch_waiter *waiter = LIST_ENTRY(n, struct fetch_waiter, link);
+        if (waiter->read_wanted <= sp->reads_done && waiter->declined_at != sp->changes) {
+            sp->woken = waiter;
+            signal_waiter(waiter, wl);
             return;
         }
     }
@@ -188,18 +188,18 @@ void share_partition__wake_loading(struct share_partition *sp, struct wake_list 
     wake_next(sp, wl);
     LIST_FOR_EACH(n, &sp->queue)
     {
-        struct fetch_seat *seat = LIST_ENTRY(n, struct fetch_seat, link);
-        if (seat->loading || sp->retired)
-            signal_seat(seat, wl);
+        struct fetch_waiter *waiter = LIST_ENTRY(n, struct fetch_waiter, link);
+        if (waiter->loading || sp->retired)
+            signal_waiter(waiter, wl);
     }
 }
 
-void share_partition_leave_queue(struct fetch_seat *seat)
+void share_partition_leave_queue(struct fetch_waiter *waiter)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     struct wake_list wl = {.count = 0};
     mutex_lock(&sp->lock);
-    leave_queue(sp, seat);
+    leave_queue(sp, waiter);
     share_partition__unlock(sp, &wl);
 }
 
@@ -309,11 +309,11 @@ static void await_write(struct share_partition *sp, struct share_receipt *receip
     list_add_tail(&sp->unsent, &receipt->link);
 }
 
-void share_partition_acknowledge(struct fetch_seat *seat, const struct share_settings *settings,
+void share_partition_acknowledge(struct fetch_waiter *waiter, const struct share_settings *settings,
                                  window_holder holder, const struct window_ack *acks, int32_t count,
                                  mono_us now, struct share_receipt *receipt)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     struct wake_list wl = {.count = 0};
     struct window_verdict verdict = {.error = KE_INVALID_RECORD_STATE,
                                      .message = "The locks were lost when the partition changed its leader."};
@@ -334,9 +334,9 @@ void share_partition_acknowledge(struct fetch_seat *seat, const struct share_set
     share_partition__unlock(sp, &wl);
 }
 
-void share_partition_abandon(struct fetch_seat *seat, window_holder holder, struct share_receipt *receipt)
+void share_partition_abandon(struct fetch_waiter *waiter, window_holder holder, struct share_receipt *receipt)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     struct wake_list wl = {.count = 0};
     mutex_lock(&sp->lock);
     if (!sp->retired && window_abandon(&sp->window, holder, &sp->rules) && receipt)
@@ -344,9 +344,9 @@ void share_partition_abandon(struct fetch_seat *seat, window_holder holder, stru
     share_partition__unlock(sp, &wl);
 }
 
-bool share_partition_is_held_by(struct fetch_seat *seat, window_holder holder)
+bool share_partition_is_held_by(struct fetch_waiter *waiter, window_holder holder)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     mutex_lock(&sp->lock);
     bool held = !sp->retired && window_is_held_by(&sp->window, holder);
     mutex_unlock(&sp->lock);

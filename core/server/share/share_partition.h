@@ -17,25 +17,25 @@
 struct share_partition;
 
 // A session's use of a share partition. Apart from `signalled`, the partition's lock guards it.
-struct fetch_seat {
+struct fetch_waiter {
     struct share_partition *partition; // NULL: not attached
     struct list_node link;             // in the queue while a fetch waits
-    struct waiter *waiter;             // of that fetch
+    struct waiter *parked;             // that fetch
     uint32_t read_wanted;              // it gets records once this many state reads have ended
     uint32_t declined_at;              // the partition's `changes` when it last found too few bytes
     bool loading;                      // its last visit ended with SHARE_LOADING
     atomic_bool signalled;             // the fetch was woken for this partition
 };
 
-// Attaches a seat, and loads the share partition unless it is loaded. Either way the stored state is read
-// before the seat gets records, since the group's offsets may have been reset.
-void share_partition_attach(struct fetch_seat *seat, struct broker_loop *loop, struct share_key key,
+// Attaches a waiter, and loads the share partition unless it is loaded. Either way the stored state is read
+// before the waiter gets records, since the group's offsets may have been reset.
+void share_partition_attach(struct fetch_waiter *waiter, struct broker_loop *loop, struct share_key key,
                             struct partition *p);
 // Attaches only to one that is loaded, for acknowledgements. False: there is none.
-bool share_partition_find(struct fetch_seat *seat, struct share_leader *leader, struct share_key key);
-void share_partition_detach(struct fetch_seat *seat); // nothing happens if it is not attached
-// Whether the seat's share partition has been given up, and a new one must be loaded. Takes no lock.
-bool share_partition_is_retired(const struct fetch_seat *seat);
+bool share_partition_find(struct fetch_waiter *waiter, struct share_leader *leader, struct share_key key);
+void share_partition_detach(struct fetch_waiter *waiter); // nothing happens if it is not attached
+// Whether the waiter's share partition has been given up, and a new one must be loaded. Takes no lock.
+bool share_partition_is_retired(const struct fetch_waiter *waiter);
 size_t share_partition_bytes(struct slice group); // the memory of an idle one
 
 // ---- fetching (share_partition_fetch.c)
@@ -62,11 +62,11 @@ struct share_visit {
     const char *message;  // out: explains it; static; may be NULL
 };
 
-enum share_outcome share_partition_fetch(struct fetch_seat *seat, struct share_visit *v);
+enum share_outcome share_partition_fetch(struct fetch_waiter *waiter, struct share_visit *v);
 // Acquires nothing, and sets `bytes` to what there is, up to bytes_max.
-enum share_outcome share_partition_peek(struct fetch_seat *seat, struct share_visit *v);
-// Takes the seat out of the queue. Its waiter is not pushed after this.
-void share_partition_leave_queue(struct fetch_seat *seat);
+enum share_outcome share_partition_peek(struct fetch_waiter *waiter, struct share_visit *v);
+// Takes the waiter out of the queue. Its fetch is not woken after this.
+void share_partition_leave_queue(struct fetch_waiter *waiter);
 
 // ---- giving back
 
@@ -85,11 +85,12 @@ struct share_receipt {
 };
 
 // `acks` have passed window_check_acks.
-void share_partition_acknowledge(struct fetch_seat *seat, const struct share_settings *settings,
+void share_partition_acknowledge(struct fetch_waiter *waiter, const struct share_settings *settings,
                                  window_holder holder, const struct window_ack *acks, int32_t count,
                                  mono_us now, struct share_receipt *receipt);
 // Releases what the member holds. `receipt` may be NULL.
-void share_partition_abandon(struct fetch_seat *seat, window_holder holder, struct share_receipt *receipt);
-bool share_partition_is_held_by(struct fetch_seat *seat, window_holder holder);
+void share_partition_abandon(struct fetch_waiter *waiter, window_holder holder,
+                             struct share_receipt *receipt);
+bool share_partition_is_held_by(struct fetch_waiter *waiter, window_holder holder);
 
 #endif

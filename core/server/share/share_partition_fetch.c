@@ -143,7 +143,7 @@ static void measure(struct share_partition *sp, struct share_visit *v, struct wa
     release_read(&read);
 }
 
-static enum share_outcome outcome_of(const struct share_partition *sp, const struct fetch_seat *seat,
+static enum share_outcome outcome_of(const struct share_partition *sp, const struct fetch_waiter *waiter,
                                      struct share_visit *v)
 {
     if (sp->retired) {
@@ -155,43 +155,43 @@ static enum share_outcome outcome_of(const struct share_partition *sp, const str
         return SHARE_SERVED;
     if (v->error != KE_NONE)
         return SHARE_FAILED;
-    bool loading = !share_partition__is_ready(sp) || seat->read_wanted > sp->reads_done || sp->job;
+    bool loading = !share_partition__is_ready(sp) || waiter->read_wanted > sp->reads_done || sp->job;
     return loading ? SHARE_LOADING : SHARE_SERVED;
 }
 
-static enum share_outcome visit(struct fetch_seat *seat, struct share_visit *v, bool peek)
+static enum share_outcome visit(struct fetch_waiter *waiter, struct share_visit *v, bool peek)
 {
-    struct share_partition *sp = seat->partition;
+    struct share_partition *sp = waiter->partition;
     struct wake_list wl = {.count = 0};
     mutex_lock(&sp->lock);
-    atomic_store_explicit(&seat->signalled, false, memory_order_relaxed);
+    atomic_store_explicit(&waiter->signalled, false, memory_order_relaxed);
     sp->used_at = v->claim.now;
     share_partition__set_rules(sp, v->settings);
     share_partition__look(sp, true, &wl);
-    bool its_turn = !sp->woken || sp->woken == seat || v->out_of_turn || peek;
-    if (sp->woken == seat)
+    bool its_turn = !sp->woken || sp->woken == waiter || v->out_of_turn || peek;
+    if (sp->woken == waiter)
         sp->woken = NULL;
-    if (its_turn && sp->dry_until == 0 && outcome_of(sp, seat, v) == SHARE_SERVED)
+    if (its_turn && sp->dry_until == 0 && outcome_of(sp, waiter, v) == SHARE_SERVED)
         (peek ? measure : acquire)(sp, v, &wl);
-    enum share_outcome outcome = outcome_of(sp, seat, v);
-    seat->loading = outcome == SHARE_LOADING;
-    seat->declined_at = peek ? sp->changes : sp->changes - 1;
+    enum share_outcome outcome = outcome_of(sp, waiter, v);
+    waiter->loading = outcome == SHARE_LOADING;
+    waiter->declined_at = peek ? sp->changes : sp->changes - 1;
     if (!v->waiter || (v->bytes > 0 && !peek) || outcome == SHARE_RELOAD || outcome == SHARE_FAILED) {
-        list_remove(&seat->link);
-    } else if (!list_is_linked(&seat->link)) {
-        seat->waiter = v->waiter;
-        list_add_tail(&sp->queue, &seat->link);
+        list_remove(&waiter->link);
+    } else if (!list_is_linked(&waiter->link)) {
+        waiter->parked = v->waiter;
+        list_add_tail(&sp->queue, &waiter->link);
     }
     share_partition__unlock(sp, &wl);
     return outcome;
 }
 
-enum share_outcome share_partition_fetch(struct fetch_seat *seat, struct share_visit *v)
+enum share_outcome share_partition_fetch(struct fetch_waiter *waiter, struct share_visit *v)
 {
-    return visit(seat, v, false);
+    return visit(waiter, v, false);
 }
 
-enum share_outcome share_partition_peek(struct fetch_seat *seat, struct share_visit *v)
+enum share_outcome share_partition_peek(struct fetch_waiter *waiter, struct share_visit *v)
 {
-    return visit(seat, v, true);
+    return visit(waiter, v, true);
 }

@@ -236,7 +236,7 @@ static mono_us earlier(mono_us due, mono_us other)
 
 static bool is_unused(const struct share_partition *sp)
 {
-    return atomic_load(&sp->seats) == 0 && !sp->calling && !sp->job && !sp->letters &&
+    return atomic_load(&sp->waiters) == 0 && !sp->calling && !sp->job && !sp->letters &&
            window_is_settled(&sp->window) && !window_next_letters(&sp->window, 0);
 }
 
@@ -272,7 +272,7 @@ static void set_timer(struct share_partition *sp, mono_us lock_deadline)
 
 // ---- running
 
-// Once it has left the table and its watch is removed, only its seats and this loop can reach it.
+// Once it has left the table and its watch is removed, only its waiters and this loop can reach it.
 static void wind_up(struct share_partition *sp)
 {
     node_timer_stop(share_partition__loop(sp), &sp->timer);
@@ -282,7 +282,7 @@ static void wind_up(struct share_partition *sp)
         share_partition__leave_table(sp);
     }
     mutex_lock(&sp->lock);
-    bool done = atomic_load(&sp->seats) == 0 && !sp->kicked && !sp->calling && !sp->job && !sp->letters &&
+    bool done = atomic_load(&sp->waiters) == 0 && !sp->kicked && !sp->calling && !sp->job && !sp->letters &&
                 !atomic_load(&sp->waiter.pushed);
     mutex_unlock(&sp->lock);
     if (done) {

@@ -28,8 +28,8 @@ struct share_partition {
     struct share_key key;        // the group name lies in `table_key`
     struct mutex lock;
 
-    atomic_uint seats;   // rises under the table's lock and falls under `lock`
-    atomic_bool retired; // it serves nobody any more, and is freed when the last seat has gone
+    atomic_uint waiters; // rises under the table's lock and falls under `lock`
+    atomic_bool retired; // it serves nobody any more, and is freed when the last waiter has gone
     int16_t error;       // retired: why; KE_NONE if it only has to be loaded again
     const char *message; // retired: explains `error`
     bool superseded;     // retired because of a new leader epoch
@@ -56,9 +56,9 @@ struct share_partition {
     struct partition_watch watch;
     struct waiter waiter;
 
-    struct list queue;        // of fetch_seat
-    struct fetch_seat *woken; // the seat whose turn it is; NULL none
-    uint32_t changes;         // rises whenever there may be more to acquire
+    struct list queue;          // of fetch_waiter
+    struct fetch_waiter *woken; // the waiter whose turn it is; NULL none
+    uint32_t changes;           // rises whenever there may be more to acquire
 
     struct share_state_call call; // one at a time
     bool calling;

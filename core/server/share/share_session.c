@@ -135,7 +135,7 @@ struct session_item *share_session_add(struct share_session *s, struct uuid topi
 
 void share_session_remove(struct share_session *s, struct session_item *item)
 {
-    share_partition_detach(&item->seat);
+    share_partition_detach(&item->waiter);
     (void)hmap_remove(&s->by_key, slice_of(&item->key, ITEM_KEY_BYTES));
     list_remove(&item->link);
     mem_free(item);
@@ -151,8 +151,8 @@ static void dispose(struct node_task *t)
         request_watch_drop(&s->watch);
     for (struct list_node *n; (n = list_pop(&s->items));) {
         struct session_item *item = LIST_ENTRY(n, struct session_item, link);
-        if (s->releases && item->seat.partition)
-            share_partition_abandon(&item->seat, s->holder, NULL);
+        if (s->releases && item->waiter.partition)
+            share_partition_abandon(&item->waiter, s->holder, NULL);
         share_session_remove(s, item);
     }
     hmap_fini(&s->by_key);

@@ -25,7 +25,7 @@ struct share_answer;
 struct session_item {
     struct list_node link; // in the order of serving
     struct session_item_key key;
-    struct fetch_seat seat;
+    struct fetch_waiter waiter;
     struct share_answer *answer; // in the response under way; NULL none
     int16_t last_error;          // that the member was told
     bool unannounced;            // the next response has it even without records

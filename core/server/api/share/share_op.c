@@ -292,16 +292,16 @@ static void acknowledge(struct share_op *op, const struct share_named *n)
     receipt->message = verdict.message;
     if (verdict.error != KE_NONE || n->acks_count == 0)
         return;
-    struct fetch_seat guest = {0};
-    struct fetch_seat *seat =
-        item && item->seat.partition && !share_partition_is_retired(&item->seat) ? &item->seat : &guest;
+    struct fetch_waiter guest = {0};
+    struct fetch_waiter *waiter =
+        item && item->waiter.partition && !share_partition_is_retired(&item->waiter) ? &item->waiter : &guest;
     struct share_key key = {.group = op->group, .topic_id = n->key.topic_id, .partition = n->key.index};
-    if (seat == &guest && !share_partition_find(&guest, op->session->leader, key)) {
+    if (waiter == &guest && !share_partition_find(&guest, op->session->leader, key)) {
         explain_absence(request_partition(op->rq, key.topic_id, key.partition), receipt);
         return;
     }
-    share_partition_acknowledge(seat, &op->settings, op->session->holder, n->acks, n->acks_count, now_of(op),
-                                receipt);
+    share_partition_acknowledge(waiter, &op->settings, op->session->holder, n->acks, n->acks_count,
+                                now_of(op), receipt);
     share_partition_detach(&guest);
 }
 
@@ -311,11 +311,11 @@ static void release_all(struct share_op *op)
     LIST_FOR_EACH(n, &op->session->items)
     {
         struct session_item *item = LIST_ENTRY(n, struct session_item, link);
-        if (!item->seat.partition)
+        if (!item->waiter.partition)
             continue;
         struct share_receipt *receipt = arena_zalloc(&op->rq->arena, sizeof *receipt);
         receipt->writes = &op->writes;
-        share_partition_abandon(&item->seat, op->session->holder, receipt);
+        share_partition_abandon(&item->waiter, op->session->holder, receipt);
     }
 }
 
@@ -329,7 +329,7 @@ static bool update_items(struct share_op *op)
             return false;
         // The member may have been out of the group, whose offsets can be reset then.
         if (item->forgotten && op->named[i].acks_count == 0)
-            share_partition_detach(&item->seat);
+            share_partition_detach(&item->waiter);
         item->forgotten = false;
     }
     for (int32_t i = 0; i < op->fetch->forgotten_topics_data_count; i++) {

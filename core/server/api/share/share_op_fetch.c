@@ -31,22 +31,22 @@ static void attach(struct share_op *op, struct session_item *item)
 {
     int16_t error;
     struct partition *p = share_op_partition(op, item->key, &error);
-    if (item->seat.partition && share_partition_is_retired(&item->seat))
-        share_partition_detach(&item->seat);
+    if (item->waiter.partition && share_partition_is_retired(&item->waiter))
+        share_partition_detach(&item->waiter);
     item->active = p != NULL;
     if (!p) {
         fail(op, item, error, NULL);
-    } else if (!item->seat.partition) {
+    } else if (!item->waiter.partition) {
         struct share_key key = {
             .group = op->group, .topic_id = item->key.topic_id, .partition = item->key.index};
-        share_partition_attach(&item->seat, op->rq->loop->data, key, p);
+        share_partition_attach(&item->waiter, op->rq->loop->data, key, p);
     }
 }
 
 static void drop_if_idle(struct share_op *op, struct session_item *item)
 {
     item->active = false;
-    if (item->seat.partition && share_partition_is_held_by(&item->seat, op->session->holder))
+    if (item->waiter.partition && share_partition_is_held_by(&item->waiter, op->session->holder))
         return;
     if (item->answer)
         item->answer->item = NULL;
@@ -120,7 +120,8 @@ static enum share_outcome visit_once(struct share_op *op, struct session_item *i
                                       .records_left = op->records_left,
                                       .range_records = in->batch_size > 0 ? in->batch_size : INT32_MAX,
                                       .exact = in->share_acquire_mode == 1}};
-    enum share_outcome outcome = (pass->peek ? share_partition_peek : share_partition_fetch)(&item->seat, &v);
+    enum share_outcome outcome =
+        (pass->peek ? share_partition_peek : share_partition_fetch)(&item->waiter, &v);
     bool stays = outcome == SHARE_SERVED || outcome == SHARE_LOADING;
     item->queued = v.waiter && stays && !v.records;
     pass->loading |= outcome == SHARE_LOADING;
@@ -157,7 +158,7 @@ static void visit_items(struct share_op *op, struct pass *pass, bool all)
         struct session_item *item = LIST_ENTRY(n, struct session_item, link);
         if (op->records_left <= 0 || op->bytes >= op->bytes_max)
             return;
-        if (item->active && (all || atomic_load(&item->seat.signalled)))
+        if (item->active && (all || atomic_load(&item->waiter.signalled)))
             visit(op, item, pass);
     }
 }
@@ -182,7 +183,7 @@ void share_op_end_fetch(struct share_op *op)
     {
         struct session_item *item = LIST_ENTRY(n, struct session_item, link);
         if (item->queued)
-            share_partition_leave_queue(&item->seat);
+            share_partition_leave_queue(&item->waiter);
         item->queued = false;
     }
     for (int32_t i = 0; i < op->result.answers_count; i++) {
