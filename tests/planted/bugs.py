@@ -166,7 +166,7 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('assignment-outlives-its-member', 'core/group/consumer_records.c', 'put(m->group, RECORD_ASSIGNMENT, m->base.id, NULL);', '', GROUPS),
     Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
-    Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = p->state.log_end;', 'l->end = p->state.log_end / 2;', SIM),
+    Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = args.bound;', 'l->end = args.bound / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 
     # Share groups
@@ -192,7 +192,7 @@ BUGS = [
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
     # Locks
-    Bug('locks-taken-in-reverse', 'core/server/partition/replica_upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
+    Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
         'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_DAMAGE),
     Bug('locked-call-without-lock', 'core/server/partition/partition_damage.c',
         'mutex_lock(&p->lock); partition_suspect_locked(p, from, bound); mutex_unlock(&p->lock);',
