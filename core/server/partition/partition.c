@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_tier.h"

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_query.h"
 #include "storage/log/log_prefix.h"
 
 static log_offset higher(log_offset a, log_offset b)

@@ -72,7 +72,6 @@ int partition_advance_start_locked(struct partition *p, log_offset start);
 // Makes the log start durable unless the head has it. Needs the I/O lock too; releases the other for the
 // disk.
 int partition_save_log_start_locked(struct partition *p);
-int partition_save_log_start(struct partition *p); // the same with no lock held
 // Whether a follower that fetches at `offset` must start at the remote end instead.
 bool partition_sends_to_store_locked(struct partition *p, log_offset offset, leader_epoch last_epoch);
 // The start that a follower compares with its leader's log start (follower.h); 0 if there is no need.

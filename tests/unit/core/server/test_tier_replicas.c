@@ -16,6 +16,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_purge.h"
