@@ -262,6 +262,10 @@ static void the_first_roll_after_a_crash_syncs_on_the_pool(void **state)
 static void a_fetch_has_its_index_read_or_rebuilt_on_the_pool(void **state)
 {
     fill();
+    for (int32_t i = BATCHES; i < 2 * BATCHES; i++) { // the log remembers where its last few writes ended
+        send_batches(i, 1);
+        expect_batches(i, 1);
+    }
     slow_calls.all = 0;
     assert_int_equal(batch_base_offset(client_fetch_of(client, "t", 0, 1)->records.bytes.data), 1);
     assert_slow_calls_were_harmless();
