@@ -45,6 +45,7 @@ const struct sim_checker *const sim_checker_table[] = {
     // all of them
     &check_committed_is_durable,
     &check_logs,
+    &check_idle_loads,
     &check_high_watermark,
     &check_bounded,
     &check_upkeep,
