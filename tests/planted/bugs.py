@@ -16,6 +16,7 @@ LOG = 'tests/sim/log/log_model --seeds 20'
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server_broker_flushes'
 BROKER_DAMAGE = 'tests/unit/core/server/test_server_broker_damage'
+BROKER_FILES = 'tests/unit/core/server/test_server_broker_files'
 FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
 RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
@@ -166,6 +167,7 @@ BUGS = [
         'tests/sim/runner/sim_run --plan tests/sim/corpus/stalled-group-members.plan'),
     Bug('assignment-outlives-its-member', 'core/group/consumer_records.c', 'put(m->group, RECORD_ASSIGNMENT, m->base.id, NULL);', '', GROUPS),
     Bug('upgrade-skips-target-epoch', 'core/group/migration.c', 'consumer_write_target_epoch(c);', '', GROUPS),
+    Bug('idle-log-loaded-on-a-loop', 'core/server/broker/preload.c', 'partition_needs_load(p) &&', 'false &&', SIM),
     Bug('coordinator-loads-half-its-log', 'core/server/coordinator/host_load.c', 'l->end = args.bound;', 'l->end = args.bound / 2;', SIM),
     Bug('compaction-drops-latest-commits', 'storage/compaction/compaction_rules.c', 'keep(c, s, at - base, tombstone);', ';', SIM),
 
@@ -193,7 +195,7 @@ BUGS = [
 
     # Locks
     Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
-        'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_DAMAGE),
+        'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_FILES),
     Bug('locked-call-without-lock', 'core/server/partition/partition_damage.c',
         'mutex_lock(&p->lock); partition_suspect_locked(p, from, bound); mutex_unlock(&p->lock);',
         'partition_suspect_locked(p, from, bound);', BROKER_DAMAGE),
