@@ -91,7 +91,7 @@ static bool find_own_listener(const struct monitor *m, struct image_endpoint *ou
 
 static int dial(struct monitor *m, struct leader_call *c)
 {
-    static const struct peer_line_ops ops = {ready_cb, answer_cb, lost_cb};
+    static const struct peer_line_ops ops = {.ready = ready_cb, .answer = answer_cb, .lost = lost_cb};
     const struct image_broker *b = image_broker(m->image, c->broker);
     const struct image_endpoint *e = NULL;
     struct image_endpoint own = {0};

@@ -6,8 +6,9 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_quorum_request.h"
 #include "core/protocol/gen/errors.h"
+#include "core/server/link/outbound.h"
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct kp_describe_quorum_request_partition_data partition = {0};
     struct kp_describe_quorum_request_topic_data topic = {
@@ -16,20 +17,19 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     return kp_describe_quorum_request_encode(&request, out, version);
 }
 
+// The report outlives the channel's response, so it gets its own copy.
 static const quorum_report *decode(struct arena *arena, int16_t version, struct slice body)
 {
-    struct kp_describe_quorum_response r;
-    struct kp_reader reader;
-    kp_reader_init(&reader, arena_dup_slice(arena, body), arena, NULL);
-    bool whole = kp_describe_quorum_response_decode(&r, &reader, version) == 0 && r.topics_count == 1 &&
-                 r.topics->partitions_count == 1;
-    return whole ? r.topics->partitions : NULL;
+    const struct kp_describe_quorum_response *r =
+        outbound_decode(arena_dup_slice(arena, body), KP_API_DESCRIBE_QUORUM, version, arena);
+    return r && r->topics_count == 1 && r->topics->partitions_count == 1 ? r->topics->partitions : NULL;
 }
 
-static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *r, int err, const void *response,
+                                   struct slice body)
 {
     struct quorum_query *q = LIST_ENTRY(r, struct quorum_query, request);
-    const quorum_report *state = err == 0 ? decode(q->arena, version, body) : NULL;
+    const quorum_report *state = err == 0 ? decode(q->arena, r->sent_version, body) : NULL;
     if (state && state->error_code == KE_NOT_LEADER_OR_FOLLOWER)
         return CHANNEL_ELSEWHERE;
     q->state = state && state->error_code == KE_NONE ? state : NULL;

@@ -56,7 +56,7 @@ static void lost_cb(struct peer_line *l, int err, bool was_ready)
 
 static struct survey_peer *peer_of(struct monitor *m, broker_id id)
 {
-    static const struct peer_line_ops ops = {ready_cb, answer_cb, lost_cb};
+    static const struct peer_line_ops ops = {.ready = ready_cb, .answer = answer_cb, .lost = lost_cb};
     struct survey_peer *p = hmap_get_u64(&m->survey.peers, (uint64_t)id);
     if (p)
         return p;

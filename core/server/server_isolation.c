@@ -97,12 +97,13 @@ static bool controller_is_local(const struct server *s)
     return s->controller_loop && controller_channel_active(s->heartbeats) == s->config->id;
 }
 
-static int encode_question(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_question(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     return 0; // ApiVersions has no body in version 0
 }
 
-static enum channel_verdict answer_cb(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer_cb(struct channel_request *r, int err, const void *response,
+                                      struct slice body)
 {
     struct server_isolation *w = LIST_ENTRY(r, struct server_isolation, question);
     w->asking = false;

@@ -107,7 +107,7 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
         controller_registration_image(s->registration, controller_node_image(s->controller));
 }
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     const struct server *s = LIST_ENTRY(r, struct server_observer, request)->server;
     const struct config_endpoint *e = &s->controller_endpoint;
@@ -122,25 +122,20 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     return kp_observe_quorum_request_encode(&request, out, version);
 }
 
-static enum channel_verdict answer_cb(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer_cb(struct channel_request *r, int err, const void *response,
+                                      struct slice body)
 {
     struct server_observer *o = LIST_ENTRY(r, struct server_observer, request);
-    struct kp_observe_quorum_response answer;
-    struct kp_reader reader;
-    struct arena arena;
-    arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    err = err ? err : kp_observe_quorum_response_decode(&answer, &reader, version);
-    arena_fini(&arena);
-    if (err == 0 && answer.error_code == KE_NOT_CONTROLLER)
+    const struct kp_observe_quorum_response *answer = response;
+    if (answer && answer->error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     o->in_flight = false;
-    if (err != 0 || answer.error_code != KE_NONE)
+    if (!answer || answer->error_code != KE_NONE)
         controller_node_follow_leader(o->server->controller, -1);
-    else if (answer.is_voter)
+    else if (answer->is_voter)
         stop_observing(o);
     else
-        observe(o, &answer);
+        observe(o, answer);
     return CHANNEL_DONE;
 }
 

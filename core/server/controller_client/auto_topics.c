@@ -52,12 +52,10 @@ static void creation_done(struct request *rq, int16_t error, struct slice answer
         c->errors[i] = error != KE_NONE ? error : KE_UNKNOWN_SERVER_ERROR;
     if (!slice_is_null(answer) &&
         (c->as_broker || outbound_response_body(answer, KP_API_CREATE_TOPICS, CREATE_VERSION, &body) == 0)) {
-        struct kp_create_topics_response a;
-        struct kp_reader reader;
-        kp_create_topics_response_init(&a);
-        kp_reader_init(&reader, body, &arena, NULL);
-        if (kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0)
-            take_errors(c, &a);
+        const struct kp_create_topics_response *a =
+            outbound_decode(body, KP_API_CREATE_TOPICS, CREATE_VERSION, &arena);
+        if (a)
+            take_errors(c, a);
     }
     c->done(rq, c->errors, c->count);
     arena_fini(&arena);
@@ -68,12 +66,10 @@ static void creation_done(struct request *rq, int16_t error, struct slice answer
 static int16_t first_error(struct slice body)
 {
     struct arena arena;
-    struct kp_reader reader;
-    struct kp_create_topics_response a;
     arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    bool has_topic = kp_create_topics_response_decode(&a, &reader, CREATE_VERSION) == 0 && a.topics_count > 0;
-    int16_t error = (int16_t)(has_topic ? a.topics[0].error_code : KE_UNKNOWN_SERVER_ERROR);
+    const struct kp_create_topics_response *a =
+        outbound_decode(body, KP_API_CREATE_TOPICS, CREATE_VERSION, &arena);
+    int16_t error = (int16_t)(a && a->topics_count > 0 ? a->topics[0].error_code : KE_UNKNOWN_SERVER_ERROR);
     arena_fini(&arena);
     return error;
 }

@@ -74,7 +74,8 @@ static struct slice clean_marks(const struct broker_lifecycle_opts *opts, struct
     return slice_of(marks, size);
 }
 
-static int encode_registration(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_registration(struct channel_request *r, int16_t version, struct arena *arena,
+                               struct rope *out)
 {
     struct broker_lifecycle *lc = FROM(r, request);
     struct kp_broker_registration_request q;
@@ -84,9 +85,7 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     q.incarnation_id = lc->opts.incarnation;
     q.rack = slice_str(lc->opts.rack);
     q.previous_broker_epoch = lc->ever_registered ? lc->epoch : lc->opts.previous_epoch;
-    struct arena arena;
-    arena_init(&arena);
-    q.listeners = arena_alloc(&arena, (lc->opts.listeners_count + 1) * sizeof *q.listeners);
+    q.listeners = arena_alloc(arena, (lc->opts.listeners_count + 1) * sizeof *q.listeners);
     for (uint32_t i = 0; i < lc->opts.listeners_count; i++) {
         struct kp_broker_registration_request_listener *l = &q.listeners[q.listeners_count++];
         kp_broker_registration_request_listener_init(l);
@@ -96,8 +95,8 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         l->security_protocol = (int16_t)lc->opts.listeners[i].security;
     }
     int32_t features_count = 0;
-    const struct feature_range *ranges = node_features(&arena, lc->opts.min_isr, &features_count);
-    q.features = arena_alloc(&arena, ((size_t)features_count + 1) * sizeof *q.features);
+    const struct feature_range *ranges = node_features(arena, lc->opts.min_isr, &features_count);
+    q.features = arena_alloc(arena, ((size_t)features_count + 1) * sizeof *q.features);
     for (int32_t i = 0; i < features_count; i++) {
         struct kp_broker_registration_request_feature *f = &q.features[q.features_count++];
         kp_broker_registration_request_feature_init(f);
@@ -105,16 +104,14 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
-    q.log_dirs = arena_dup(&arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
+    q.log_dirs = arena_dup(arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
     if (lc->ever_registered)
-        kp_tag_add(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, SLICE_LIT(""), &arena);
+        kp_tag_add(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, SLICE_LIT(""), arena);
     else
-        kp_tag_add(&q.unknown_tags, KP_TAG_CLEAN_MARKS, clean_marks(&lc->opts, &arena), &arena);
+        kp_tag_add(&q.unknown_tags, KP_TAG_CLEAN_MARKS, clean_marks(&lc->opts, arena), arena);
     lc->in_doubt = true;
-    int err = kp_broker_registration_request_encode(&q, out, version);
-    arena_fini(&arena);
-    return err;
+    return kp_broker_registration_request_encode(&q, out, version);
 }
 
 static void registration_refused(struct broker_lifecycle *lc, int16_t error)
@@ -152,41 +149,34 @@ static void warn_if_differs(const struct broker_lifecycle *lc, const char *key, 
             "key=%s broker=%d controller=%d", key, own, (int32_t)bytes_load_be32(theirs));
 }
 
-static enum channel_verdict registration_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict registration_answer(struct channel_request *r, int err, const void *response,
                                                 struct slice body)
 {
     struct broker_lifecycle *lc = FROM(r, request);
-    struct kp_broker_registration_response a;
-    kp_broker_registration_response_init(&a);
-    struct arena arena;
-    arena_init(&arena);
-    struct kp_reader reader;
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (err == 0 && kp_broker_registration_response_decode(&a, &reader, version) != 0)
-        a.error_code = KE_UNKNOWN_SERVER_ERROR;
-    else if (err != 0)
-        a.error_code = err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_REQUEST_TIMED_OUT;
+    const struct kp_broker_registration_response *a = response;
+    int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    if (err == ERR_UNSUPPORTED)
+        error = KE_UNSUPPORTED_VERSION;
     struct errmsg taken = {""};
-    if (a.error_code == KE_DUPLICATE_BROKER_REGISTRATION)
-        (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a.unknown_tags, KP_TAG_ID_TAKEN)));
-    struct slice defaults = kp_tag_get(&a.unknown_tags, KP_TAG_TOPIC_DEFAULTS);
-    if (a.error_code == KE_NONE && defaults.len == KP_TOPIC_DEFAULTS_BYTES) {
+    if (error == KE_DUPLICATE_BROKER_REGISTRATION)
+        (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a->unknown_tags, KP_TAG_ID_TAKEN)));
+    struct slice defaults = a ? kp_tag_get(&a->unknown_tags, KP_TAG_TOPIC_DEFAULTS) : SLICE_NULL;
+    if (error == KE_NONE && defaults.len == KP_TOPIC_DEFAULTS_BYTES) {
         warn_if_differs(lc, "num.partitions", lc->opts.num_partitions, defaults.data);
         warn_if_differs(lc, "default.replication.factor", lc->opts.replication_factor, defaults.data + 4);
     }
-    arena_fini(&arena);
-    if (a.error_code == KE_NOT_CONTROLLER)
+    if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     lc->in_flight = false;
     if (lc->state == LC_STOPPED || err == ERR_CANCELED)
         return CHANNEL_DONE;
     if (taken.text[0])
         lc->opts.id_taken(lc->opts.data, taken.text);
-    if (a.error_code != KE_NONE) {
-        registration_refused(lc, a.error_code);
+    if (error != KE_NONE) {
+        registration_refused(lc, error);
         return CHANNEL_DONE;
     }
-    lc->epoch = a.broker_epoch;
+    lc->epoch = a->broker_epoch;
     lc->ever_registered = true;
     lc->in_doubt = false;
     if (lc->state == LC_STARTING)
@@ -219,7 +209,7 @@ static void name_full_dirs(struct broker_lifecycle *lc, struct kp_unknown_tags *
         kp_tag_add(tags, KP_TAG_FULL_DIRS, slice_of(ids, count * sizeof *ids), arena);
 }
 
-static int encode_heartbeat(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_heartbeat(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct broker_lifecycle *lc = FROM(r, request);
     struct kp_broker_heartbeat_request q;
@@ -236,13 +226,9 @@ static int encode_heartbeat(struct channel_request *r, int16_t version, struct r
         q.cordoned_log_dirs = lc->cordoned;
         q.cordoned_log_dirs_count = (int32_t)lc->cordoned_count;
     }
-    struct arena arena;
-    arena_init(&arena);
-    name_full_dirs(lc, &q.unknown_tags, &arena);
-    name_silent_brokers(lc, &q.unknown_tags, &arena);
-    int err = kp_broker_heartbeat_request_encode(&q, out, version);
-    arena_fini(&arena);
-    return err;
+    name_full_dirs(lc, &q.unknown_tags, arena);
+    name_silent_brokers(lc, &q.unknown_tags, arena);
+    return kp_broker_heartbeat_request_encode(&q, out, version);
 }
 
 static void finish_shutdown(struct broker_lifecycle *lc)
@@ -301,30 +287,21 @@ static void heartbeat_refused(struct broker_lifecycle *lc, int16_t error)
     later(lc, RETRY_MS);
 }
 
-static enum channel_verdict heartbeat_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict heartbeat_answer(struct channel_request *r, int err, const void *response,
                                              struct slice body)
 {
     struct broker_lifecycle *lc = FROM(r, request);
-    struct kp_broker_heartbeat_response a;
-    kp_broker_heartbeat_response_init(&a);
-    struct arena arena;
-    arena_init(&arena);
-    struct kp_reader reader;
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (err == 0 && kp_broker_heartbeat_response_decode(&a, &reader, version) != 0)
-        a.error_code = KE_UNKNOWN_SERVER_ERROR;
-    else if (err != 0)
-        a.error_code = KE_REQUEST_TIMED_OUT;
-    arena_fini(&arena);
-    if (a.error_code == KE_NOT_CONTROLLER)
+    const struct kp_broker_heartbeat_response *a = response;
+    int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     lc->in_flight = false;
     if (lc->state == LC_STOPPED || err == ERR_CANCELED)
         return CHANNEL_DONE;
-    if (a.error_code == KE_NONE)
-        heartbeat_ok(lc, &a);
+    if (error == KE_NONE)
+        heartbeat_ok(lc, a);
     else
-        heartbeat_refused(lc, a.error_code);
+        heartbeat_refused(lc, error);
     lc->again = false;
     return CHANNEL_DONE;
 }

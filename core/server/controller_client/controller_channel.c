@@ -20,6 +20,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/errors.h"
 #include "core/server/controller_client/kafka_probe.h"
 #include "core/server/controller_client/term_probe.h"
 #include "core/server/link/outbound.h"
@@ -130,10 +131,15 @@ static void request_forget(struct controller_channel *ch, struct channel_request
     node_timer_stop(ch->loop, &r->timer);
 }
 
+int16_t channel_failure(int err)
+{
+    return (int16_t)(err ? KE_REQUEST_TIMED_OUT : KE_UNKNOWN_SERVER_ERROR);
+}
+
 static void request_fail(struct controller_channel *ch, struct channel_request *r, int err)
 {
     request_forget(ch, r);
-    (void)r->answer(r, err, 0, SLICE_NULL);
+    (void)r->answer(r, err, NULL, SLICE_NULL);
 }
 
 static void request_deadline_cb(struct node_timer *t)
@@ -182,21 +188,19 @@ static bool try_next(struct controller_channel *ch, node_id id)
     return false;
 }
 
+static int probe_cb(struct peer_line *l, const void *response);
+
 static void send_probe(struct controller_channel *ch)
 {
-    struct rope body;
-    rope_init(&body);
     ch->state = CH_PROBING;
     ch->kafka_version = kafka_probe_version(&ch->line);
     if (ch->kafka_version >= 0) {
-        kafka_probe_encode(ch->kafka_version, &body);
-        (void)peer_line_send(&ch->line, KP_API_FETCH, ch->kafka_version, &body);
+        kafka_probe_send(&ch->line, ch->kafka_version, probe_cb);
     } else {
         struct kp_describe_cluster_request q;
         kp_describe_cluster_request_init(&q);
         q.endpoint_type = 2; // controllers
-        MUST(kp_describe_cluster_request_encode(&q, &body, 1) == 0);
-        (void)peer_line_send(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &body);
+        peer_line_call(&ch->line, KP_API_DESCRIBE_CLUSTER, 1, &q, probe_cb);
     }
     peer_line_expect(&ch->line, CHANNEL_PROBE_MS);
 }
@@ -208,7 +212,11 @@ static void send_request(struct controller_channel *ch, struct channel_request *
     int16_t version = peer_line_version(&ch->line, r->api, r->version_min, r->version_max);
     struct rope body;
     rope_init(&body);
-    if (version < 0 || r->encode(r, version, &body) != 0) {
+    struct arena arena;
+    arena_init(&arena);
+    bool encoded = version >= 0 && r->encode(r, version, &arena, &body) == 0;
+    arena_fini(&arena);
+    if (!encoded) {
         rope_clear(&body);
         request_fail(ch, r, ERR_UNSUPPORTED);
         return;
@@ -230,33 +238,32 @@ static void send_all(struct controller_channel *ch)
 
 // ---- answers --------------------------------------------------------------------------------------------
 // Learns all controllers; says where the active one is. False: the answer is of no use.
-static bool take_probe(struct controller_channel *ch, struct kp_reader *r, struct controller_endpoint *active)
+static bool take_probe(struct controller_channel *ch, const struct kp_describe_cluster_response *a,
+                       struct controller_endpoint *active)
 {
-    struct kp_describe_cluster_response a;
-    kp_describe_cluster_response_init(&a);
-    if (kp_describe_cluster_response_decode(&a, r, 1) != 0 || a.error_code != 0)
+    if (a->error_code != 0)
         return false;
     active->id = -1;
-    for (int32_t i = 0; i < a.brokers_count; i++) {
-        struct controller_endpoint e = {.id = a.brokers[i].broker_id, .port = (uint16_t)a.brokers[i].port};
-        if (a.brokers[i].host.len == 0 || a.brokers[i].host.len >= sizeof e.host)
+    for (int32_t i = 0; i < a->brokers_count; i++) {
+        struct controller_endpoint e = {.id = a->brokers[i].broker_id, .port = (uint16_t)a->brokers[i].port};
+        if (a->brokers[i].host.len == 0 || a->brokers[i].host.len >= sizeof e.host)
             continue;
-        memcpy(e.host, a.brokers[i].host.data, a.brokers[i].host.len);
+        memcpy(e.host, a->brokers[i].host.data, a->brokers[i].host.len);
         for (unsigned k = 0; k < ch->known_count; k++)
             if (ch->known[k].fixed && ch->known[k].id == e.id)
                 e = ch->known[k];
         controller_channel_learn(ch, &e);
-        if (e.id == a.controller_id)
+        if (e.id == a->controller_id)
             *active = e;
     }
     return true;
 }
 
-static bool take_kafka_probe(struct controller_channel *ch, struct kp_reader *r,
+static bool take_kafka_probe(struct controller_channel *ch, const void *response,
                              struct controller_endpoint *active)
 {
     struct kafka_leader leader;
-    if (!kafka_probe_decode(r, ch->kafka_version, &leader))
+    if (!kafka_probe_read(response, &leader))
         return false;
     active->id = -1;
     if (leader.at.id < 0 || leader.epoch < ch->term_min ||
@@ -329,7 +336,10 @@ static int take_answer(struct controller_channel *ch, int32_t correlation, struc
     // The timer is out of the wheel while `answer` runs, which may free or reuse the request.
     node_timer_stop(ch->loop, &r->timer);
     uint32_t timeout_ms = r->timeout_ms;
-    enum channel_verdict v = r->answer(r, 0, r->sent_version, body);
+    struct arena arena;
+    arena_init(&arena);
+    enum channel_verdict v = r->answer(r, 0, outbound_decode(body, r->api, r->sent_version, &arena), body);
+    arena_fini(&arena);
     if (v == CHANNEL_DONE || ch->closing)
         return 0;
     mono_us now = node_now(ch->loop);
@@ -340,29 +350,21 @@ static int take_answer(struct controller_channel *ch, int32_t correlation, struc
     return v == CHANNEL_ELSEWHERE ? ERR_NOTLEADER : ERR_AGAIN;
 }
 
-static int take_probe_frame(struct controller_channel *ch, struct slice frame)
+static int probe_cb(struct peer_line *l, const void *response)
 {
-    struct slice body;
-    bool kafka = ch->kafka_version >= 0;
-    if (kafka ? outbound_response_body(frame, KP_API_FETCH, ch->kafka_version, &body) != 0
-              : outbound_response_body(frame, KP_API_DESCRIBE_CLUSTER, 1, &body) != 0)
-        return ERR_MALFORMED;
-    struct arena arena;
-    struct kp_reader r;
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
     struct controller_endpoint active;
-    arena_init(&arena);
-    arena.limit = ch->line.opts.frame_bytes_max;
-    kp_reader_init(&r, body, &arena, NULL);
-    bool valid = kafka ? take_kafka_probe(ch, &r, &active) : take_probe(ch, &r, &active);
-    arena_fini(&arena);
+    bool valid =
+        ch->kafka_version >= 0 ? take_kafka_probe(ch, response, &active) : take_probe(ch, response, &active);
     if (valid)
         after_probe(ch, &active);
     return valid ? 0 : ERR_MALFORMED;
 }
 
-static int take_term_frame(struct controller_channel *ch, struct slice frame)
+static int term_cb(struct peer_line *l, const void *response)
 {
-    leader_epoch term = term_probe_read(frame);
+    struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
+    leader_epoch term = term_probe_read(response);
     if (term < 0)
         return ERR_MALFORMED;
     if (term >= ch->term_min) {
@@ -381,10 +383,6 @@ static int take_term_frame(struct controller_channel *ch, struct slice frame)
 static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
 {
     struct controller_channel *ch = LIST_ENTRY(l, struct controller_channel, line);
-    if (ch->state == CH_CHECKING)
-        return correlation == l->correlation ? take_term_frame(ch, frame) : ERR_MALFORMED;
-    if (ch->state == CH_PROBING)
-        return correlation == l->correlation ? take_probe_frame(ch, frame) : ERR_MALFORMED;
     int verdict = take_answer(ch, correlation, frame);
     if (verdict == ERR_MALFORMED)
         return ERR_MALFORMED;
@@ -407,7 +405,7 @@ static void line_ready(struct peer_line *l)
         return;
     }
     ch->state = CH_CHECKING;
-    term_probe_send(l);
+    term_probe_send(l, term_cb);
     peer_line_expect(l, CHANNEL_PROBE_MS);
 }
 
@@ -501,7 +499,7 @@ void controller_channel_send(struct controller_channel *ch, struct channel_reque
     MUST(ch->magic == CHANNEL_MAGIC);
     MUST(r->where == IN_NONE);
     if (ch->closing) {
-        (void)r->answer(r, ERR_CANCELED, 0, SLICE_NULL);
+        (void)r->answer(r, ERR_CANCELED, NULL, SLICE_NULL);
         return;
     }
     r->channel = ch;

@@ -13,6 +13,7 @@
 #ifndef KRAFT_SERVER_CONTROLLER_CHANNEL_H
 #define KRAFT_SERVER_CONTROLLER_CHANNEL_H
 
+#include "core/base/arena.h"
 #include "core/base/node.h"
 
 struct controller_channel;
@@ -42,11 +43,13 @@ struct channel_request {
     // Fails with ERR_RESET once this many connections were lost while a controller had it in hand; 0 = never.
     uint8_t losses_max;
     // Writes the body (no header) of this version to `out`. May be called again when the request is sent
-    // anew.
-    int (*encode)(struct channel_request *r, int16_t version, struct rope *out);
-    // err 0: `body` is the answer's body of `version` (valid during the call). Else ERR_TIMEOUT, ERR_CANCELED
-    // (channel closed), ERR_UNSUPPORTED (no common version); the verdict is ignored then.
-    enum channel_verdict (*answer)(struct channel_request *r, int err, int16_t version, struct slice body);
+    // anew. `arena` is for the request's arrays, and lasts for the call.
+    int (*encode)(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out);
+    // err 0: `response` is the API's response struct, or NULL if `body` is malformed; both last for the call.
+    // Else it is NULL and the verdict is ignored: ERR_TIMEOUT, ERR_CANCELED (channel closed), ERR_UNSUPPORTED
+    // (no common version).
+    enum channel_verdict (*answer)(struct channel_request *r, int err, const void *response,
+                                   struct slice body);
 
     struct channel_request *next; // owned by the channel from here on
     struct node_timer timer;      // deadline
@@ -57,6 +60,9 @@ struct channel_request {
     uint8_t losses;       // see losses_max
     uint8_t where;        // which list it is in
 };
+
+// The Kafka error that stands for a NULL response, given the `err` that came with it.
+int16_t channel_failure(int err);
 
 struct controller_channel_opts {
     struct node_loop *loop;                      // where everything happens

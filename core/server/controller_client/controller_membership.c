@@ -31,7 +31,7 @@ struct controller_membership {
 
 // ---- UpdateRaftVoter
 // -------------------------------------------------------------------------------------------
-static int encode_update(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_update(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct controller_membership *m = FROM(r, request);
     struct kp_update_raft_voter_request q;
@@ -67,24 +67,17 @@ static enum channel_verdict outcome(struct controller_membership *m, int err, in
     return CHANNEL_DONE;
 }
 
-static enum channel_verdict update_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict update_answer(struct channel_request *r, int err, const void *response,
                                           struct slice body)
 {
-    struct kp_update_raft_voter_response a;
-    struct kp_reader reader;
-    struct arena arena;
-    arena_init(&arena);
-    kp_update_raft_voter_response_init(&a);
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (err == 0 && kp_update_raft_voter_response_decode(&a, &reader, version) != 0)
-        a.error_code = KE_UNKNOWN_SERVER_ERROR;
-    arena_fini(&arena);
-    return outcome(FROM(r, request), err, a.error_code, "updated this voter's endpoint in the quorum");
+    const struct kp_update_raft_voter_response *a = response;
+    int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    return outcome(FROM(r, request), err, error, "updated this voter's endpoint in the quorum");
 }
 
 // ---- AddRaftVoter
 // ----------------------------------------------------------------------------------------------
-static int encode_join(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_join(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct controller_membership *m = FROM(r, request);
     struct kp_add_raft_voter_request q;
@@ -103,19 +96,12 @@ static int encode_join(struct channel_request *r, int16_t version, struct rope *
     return kp_add_raft_voter_request_encode(&q, out, version);
 }
 
-static enum channel_verdict join_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict join_answer(struct channel_request *r, int err, const void *response,
                                         struct slice body)
 {
-    struct kp_add_raft_voter_response a;
-    struct kp_reader reader;
-    struct arena arena;
-    arena_init(&arena);
-    kp_add_raft_voter_response_init(&a);
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (err == 0 && kp_add_raft_voter_response_decode(&a, &reader, version) != 0)
-        a.error_code = KE_UNKNOWN_SERVER_ERROR;
-    arena_fini(&arena);
-    return outcome(FROM(r, request), err, a.error_code, "this controller is now a voter");
+    const struct kp_add_raft_voter_response *a = response;
+    int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    return outcome(FROM(r, request), err, error, "this controller is now a voter");
 }
 
 // ---- looking

@@ -32,15 +32,13 @@ struct controller_registration {
     ((struct controller_registration *)(void *)((char *)(ptr)-offsetof(struct controller_registration,       \
                                                                        field)))
 
-static int encode(struct channel_request *cr, int16_t version, struct rope *out)
+static int encode(struct channel_request *cr, int16_t version, struct arena *arena, struct rope *out)
 {
     struct controller_registration *r = FROM(cr, request);
     struct kp_controller_registration_request q;
     struct kp_controller_registration_request_listener l;
-    struct arena arena;
-    arena_init(&arena);
     int32_t count = 0;
-    const struct feature_range *ranges = node_features(&arena, r->opts.min_isr, &count);
+    const struct feature_range *ranges = node_features(arena, r->opts.min_isr, &count);
     kp_controller_registration_request_init(&q);
     kp_controller_registration_request_listener_init(&l);
     q.controller_id = r->opts.id;
@@ -51,7 +49,7 @@ static int encode(struct channel_request *cr, int16_t version, struct rope *out)
     l.host = r->opts.endpoint->host;
     l.port = r->opts.endpoint->port;
     l.security_protocol = (int16_t)r->opts.endpoint->security;
-    q.features = arena_alloc(&arena, ((size_t)count + 1) * sizeof *q.features);
+    q.features = arena_alloc(arena, ((size_t)count + 1) * sizeof *q.features);
     for (int32_t i = 0; i < count; i++) {
         struct kp_controller_registration_request_feature *f = &q.features[q.features_count++];
         kp_controller_registration_request_feature_init(f);
@@ -59,34 +57,23 @@ static int encode(struct channel_request *cr, int16_t version, struct rope *out)
         f->min_supported_version = ranges[i].min;
         f->max_supported_version = ranges[i].max;
     }
-    int err = kp_controller_registration_request_encode(&q, out, version);
-    arena_fini(&arena);
-    return err;
+    return kp_controller_registration_request_encode(&q, out, version);
 }
 
-static enum channel_verdict answer(struct channel_request *cr, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *cr, int err, const void *response,
+                                   struct slice body)
 {
     struct controller_registration *r = FROM(cr, request);
-    struct kp_controller_registration_response a;
-    kp_controller_registration_response_init(&a);
-    a.error_code = KE_REQUEST_TIMED_OUT;
-    if (err == 0) {
-        struct arena arena;
-        struct kp_reader reader;
-        arena_init(&arena);
-        kp_reader_init(&reader, body, &arena, NULL);
-        if (kp_controller_registration_response_decode(&a, &reader, version) != 0)
-            a.error_code = KE_UNKNOWN_SERVER_ERROR;
-        arena_fini(&arena);
-        if (a.error_code == KE_NOT_CONTROLLER)
-            return CHANNEL_ELSEWHERE;
-    }
+    const struct kp_controller_registration_response *a = response;
+    int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    if (error == KE_NOT_CONTROLLER)
+        return CHANNEL_ELSEWHERE;
     r->in_flight = false;
-    if (err == ERR_CANCELED || a.error_code == KE_NONE)
+    if (err == ERR_CANCELED || error == KE_NONE)
         return CHANNEL_DONE;
     if (log_limit_allow(&r->refused_limit, node_now(r->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
         log_warn(r->opts.log, "controller", "registration was refused, trying again",
-                 "controller=%d error=%s", r->opts.id, kafka_error_name(a.error_code));
+                 "controller=%d error=%s", r->opts.id, kafka_error_name(error));
     node_timer_start(r->opts.loop, &r->timer, RETRY_MS);
     return CHANNEL_DONE;
 }

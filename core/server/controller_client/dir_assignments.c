@@ -73,26 +73,22 @@ static void add(struct kp_assign_replicas_to_dirs_request *q, const struct assig
     p->partition_index = a->key.index;
 }
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct dir_assignments *d = LIST_ENTRY(r, struct dir_assignments, request);
-    struct arena arena;
     struct kp_assign_replicas_to_dirs_request q;
     size_t count = 0;
     LIST_FOR_EACH(n, &d->sent)
     count++;
-    arena_init(&arena);
     kp_assign_replicas_to_dirs_request_init(&q);
     q.broker_id = d->broker->settings.id;
     q.broker_epoch = atomic_load(&d->broker->epoch);
-    q.directories = arena_alloc(&arena, (d->broker->settings.log_dirs_count + 1) * sizeof *q.directories);
+    q.directories = arena_alloc(arena, (d->broker->settings.log_dirs_count + 1) * sizeof *q.directories);
     if (dir_assignments_reporting_loss(d)) // first, because the same replica may get a new directory next
         (void)find_dir(&q, UUID_DIR_LOST);
     LIST_FOR_EACH(n, &d->sent)
-    add(&q, LIST_ENTRY(n, struct assignment, link), &arena, count);
-    int err = kp_assign_replicas_to_dirs_request_encode(&q, out, version);
-    arena_fini(&arena);
-    return err;
+    add(&q, LIST_ENTRY(n, struct assignment, link), arena, count);
+    return kp_assign_replicas_to_dirs_request_encode(&q, out, version);
 }
 
 static void drop_all(struct list *l)
@@ -105,25 +101,16 @@ static void drop_all(struct list *l)
     }
 }
 
-static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *r, int err, const void *response,
+                                   struct slice body)
 {
     struct dir_assignments *d = LIST_ENTRY(r, struct dir_assignments, request);
-    struct kp_assign_replicas_to_dirs_response a;
-    kp_assign_replicas_to_dirs_response_init(&a);
-    if (err == 0) {
-        struct arena arena;
-        struct kp_reader reader;
-        arena_init(&arena);
-        kp_reader_init(&reader, body, &arena, NULL);
-        if (kp_assign_replicas_to_dirs_response_decode(&a, &reader, version) != 0)
-            a.error_code = KE_UNKNOWN_SERVER_ERROR;
-        arena_fini(&arena);
-        if (a.error_code == KE_NOT_CONTROLLER)
-            return CHANNEL_ELSEWHERE;
-    }
+    const struct kp_assign_replicas_to_dirs_response *a = response;
+    if (a && a->error_code == KE_NOT_CONTROLLER)
+        return CHANNEL_ELSEWHERE;
     if (err == ERR_CANCELED)
         return CHANNEL_DONE;
-    if (err == 0 && a.error_code == KE_NONE) {
+    if (a && a->error_code == KE_NONE) {
         // A replica that was refused alone (its topic is gone meanwhile) is not said again either.
         drop_all(&d->sent);
         if (!list_is_empty(&d->waiting))

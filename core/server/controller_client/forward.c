@@ -100,7 +100,7 @@ static void come_back(struct node_task *t)
 }
 
 // ---- on the broker loop ---------------------------------------------------------------------------------
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct forwarded *f = (struct forwarded *)r;
     if (f->api >= KP_API_EXTENSION_BASE && controller_channel_is_kafka(f->fw->ch))
@@ -124,7 +124,7 @@ static void wait_for_metadata(struct node_task *t)
     image_applier_wait(f->fw->applier, &f->barrier);
 }
 
-static enum channel_verdict take_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict take_answer(struct channel_request *r, int err, const void *response,
                                         struct slice body)
 {
     struct forwarded *f = (struct forwarded *)r;
@@ -135,23 +135,14 @@ static enum channel_verdict take_answer(struct channel_request *r, int err, int1
         f->answer = mem_dup(body.data, body.len);
         f->answer_len = body.len;
     } else if (err == 0) {
-        struct arena arena;
-        arena_init(&arena);
-        struct kp_reader reader;
-        struct kp_envelope_response a;
-        kp_reader_init(&reader, body, &arena, NULL);
-        kp_envelope_response_init(&a);
-        if (kp_envelope_response_decode(&a, &reader, version) != 0)
-            f->error = KE_UNKNOWN_SERVER_ERROR;
-        else
-            f->error = a.error_code;
-        if (f->error == KE_NONE && !slice_is_null(a.response_data) && a.response_data.len >= 4) {
-            f->answer = mem_dup(a.response_data.data, a.response_data.len);
-            f->answer_len = a.response_data.len;
+        const struct kp_envelope_response *a = response;
+        f->error = (int16_t)(a ? a->error_code : KE_UNKNOWN_SERVER_ERROR);
+        if (f->error == KE_NONE && !slice_is_null(a->response_data) && a->response_data.len >= 4) {
+            f->answer = mem_dup(a->response_data.data, a->response_data.len);
+            f->answer_len = a->response_data.len;
         } else if (f->error == KE_NONE) {
             f->error = KE_UNKNOWN_SERVER_ERROR;
         }
-        arena_fini(&arena);
         if (f->error == KE_NOT_CONTROLLER)
             return CHANNEL_ELSEWHERE;
     }

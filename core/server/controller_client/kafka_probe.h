@@ -8,8 +8,7 @@
 
 #include "core/protocol/codec.h"
 #include "core/server/controller_client/controller_channel.h"
-
-struct peer_line;
+#include "core/server/link/peer_line.h"
 
 #define METADATA_FETCH_VERSION_MIN 15 // Kafka 3.7 serves up to 16
 #define METADATA_FETCH_VERSION_MAX 18
@@ -21,8 +20,8 @@ struct kafka_leader {
 
 // The Fetch version to probe with, or -1 if the peer of this READY line is not a controller of Kafka.
 int16_t kafka_probe_version(const struct peer_line *l);
-void kafka_probe_encode(int16_t version, struct rope *out);
-// False: the response is malformed or a refusal of the whole request.
-bool kafka_probe_decode(struct kp_reader *r, int16_t version, struct kafka_leader *out);
+void kafka_probe_send(struct peer_line *l, int16_t version, peer_response_fn *cb);
+// False: the response is a refusal of the whole request, or not about one partition.
+bool kafka_probe_read(const void *message, struct kafka_leader *out);
 
 #endif

@@ -218,7 +218,7 @@ static void end_round(struct log_reports *r, bool progress)
     node_timer_start(r->loop, &r->timer, progress ? 0 : backoff_ms(PAUSE_MS_MIN, PAUSE_MS_MAX, r->rounds));
 }
 
-static int encode(struct channel_request *request, int16_t version, struct rope *out)
+static int encode(struct channel_request *request, int16_t version, struct arena *arena, struct rope *out)
 {
     struct log_reports *r = LIST_ENTRY(request, struct log_reports, request);
     r->out.broker_id = r->broker->settings.id;
@@ -256,25 +256,17 @@ static bool take_response(struct log_reports *r, const struct kp_report_logs_res
     return note_outcomes(r, in) || r->out.logs_count > 0;
 }
 
-static enum channel_verdict answer(struct channel_request *request, int err, int16_t version,
+static enum channel_verdict answer(struct channel_request *request, int err, const void *response,
                                    struct slice body)
 {
     struct log_reports *r = LIST_ENTRY(request, struct log_reports, request);
     if (err == ERR_CANCELED || r->stopped)
         return CHANNEL_DONE;
-    struct kp_report_logs_response in;
-    struct arena arena;
-    struct kp_reader reader;
-    kp_report_logs_response_init(&in);
-    arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (err != 0 || kp_report_logs_response_decode(&in, &reader, version) != 0)
-        in.error_code = KE_UNKNOWN_SERVER_ERROR;
-    bool progress =
-        in.error_code == KE_NONE ? take_response(r, &in) : err == ERR_UNSUPPORTED && note_outcomes(r, NULL);
-    arena_fini(&arena);
-    if (in.error_code == KE_NOT_CONTROLLER)
+    const struct kp_report_logs_response *in = response;
+    if (in && in->error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
+    bool progress = in && in->error_code == KE_NONE ? take_response(r, in)
+                                                    : err == ERR_UNSUPPORTED && note_outcomes(r, NULL);
     end_round(r, progress);
     return CHANNEL_DONE;
 }

@@ -301,7 +301,7 @@ node_id metadata_follower__replica_id(const struct metadata_follower *mf)
     return !mf->plog && controller_channel_is_kafka(mf->opts.channel) ? -1 : mf->opts.id;
 }
 
-static int encode_fetch(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_fetch(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct metadata_follower *mf = FROM(r, request);
     if (!controller_channel_is_kafka(mf->opts.channel))
@@ -486,7 +486,7 @@ static uint32_t next_pause_ms(struct metadata_follower *mf)
     return mf->commit_polls > 0 ? follower_backoff_ms(mf->commit_polls++, RETRY_MS) : RETRY_MS;
 }
 
-static enum channel_verdict fetch_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict fetch_answer(struct channel_request *r, int err, const void *response,
                                          struct slice body)
 {
     struct metadata_follower *mf = FROM(r, request);
@@ -494,30 +494,24 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, int
     if (mf->stopping || err == ERR_CANCELED)
         return CHANNEL_DONE;
     bool good = false, deposed = false;
-    struct arena arena;
-    arena_init(&arena);
+    const struct kp_fetch_response *a = response;
     if (err == 0) {
-        struct kp_fetch_response a;
-        struct kp_reader reader;
-        kp_fetch_response_init(&a);
-        kp_reader_init(&reader, body, &arena, NULL);
-        if (kp_fetch_response_decode(&a, &reader, version) != 0)
+        if (!a)
             log_warn(mf->opts.log, "metadata", "the fetch response is malformed", "bytes=%zu", body.len);
-        else if (a.error_code == KE_INCONSISTENT_CLUSTER_ID)
+        else if (a->error_code == KE_INCONSISTENT_CLUSTER_ID)
             node_stop(mf->opts.node, "the controllers belong to another cluster than %s (cluster id %s)",
                       mf->path, mf->opts.cluster_id);
-        else if (a.error_code != KE_NONE)
+        else if (a->error_code != KE_NONE)
             log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s",
-                     kafka_error_name(a.error_code));
-        else if (a.responses_count == 1 && a.responses[0].partitions_count == 1) {
-            deposed = is_deposed(mf, &a.responses[0].partitions[0]);
-            good = !deposed && take_partition(mf, &a.responses[0].partitions[0]);
+                     kafka_error_name(a->error_code));
+        else if (a->responses_count == 1 && a->responses[0].partitions_count == 1) {
+            deposed = is_deposed(mf, &a->responses[0].partitions[0]);
+            good = !deposed && take_partition(mf, &a->responses[0].partitions[0]);
         }
     } else if (err == ERR_UNSUPPORTED) {
         log_warn(mf->opts.log, "metadata", "the controller is too old; Kraft needs Apache Kafka 3.7 or later",
                  "fetch_version=%d", METADATA_FETCH_VERSION_MIN);
     }
-    arena_fini(&arena);
     if (deposed) {
         mf->in_flight = true;
         return CHANNEL_ELSEWHERE;

@@ -163,7 +163,7 @@ static void install(struct metadata_follower *mf)
 
 static void fetch_piece(struct metadata_follower *mf);
 
-static int encode_piece(struct channel_request *r, int16_t version, struct rope *out)
+static int encode_piece(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct metadata_follower *mf = FROM(r, request);
     struct kp_fetch_snapshot_request q;
@@ -213,7 +213,7 @@ static void take_piece(struct metadata_follower *mf,
         fetch_piece(mf);
 }
 
-static enum channel_verdict piece_answer(struct channel_request *r, int err, int16_t version,
+static enum channel_verdict piece_answer(struct channel_request *r, int err, const void *response,
                                          struct slice body)
 {
     struct metadata_follower *mf = FROM(r, request);
@@ -224,18 +224,11 @@ static enum channel_verdict piece_answer(struct channel_request *r, int err, int
         give_up(mf, err_text(err));
         return CHANNEL_DONE;
     }
-    struct arena arena;
-    arena_init(&arena);
-    struct kp_fetch_snapshot_response a;
-    struct kp_reader reader;
-    kp_fetch_snapshot_response_init(&a);
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (kp_fetch_snapshot_response_decode(&a, &reader, version) != 0 || a.error_code != KE_NONE ||
-        a.topics_count != 1 || a.topics[0].partitions_count != 1)
+    const struct kp_fetch_snapshot_response *a = response;
+    if (!a || a->error_code != KE_NONE || a->topics_count != 1 || a->topics[0].partitions_count != 1)
         give_up(mf, "the response is malformed or has an error");
     else
-        take_piece(mf, &a.topics[0].partitions[0]);
-    arena_fini(&arena);
+        take_piece(mf, &a->topics[0].partitions[0]);
     return CHANNEL_DONE;
 }
 

@@ -71,7 +71,7 @@ static void serve(struct producer_ids *p)
         ask(p);
 }
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct producer_ids *p = LIST_ENTRY(r, struct producer_ids, request);
     struct kp_allocate_producer_ids_request q;
@@ -81,31 +81,21 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     return kp_allocate_producer_ids_request_encode(&q, out, version);
 }
 
-static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *r, int err, const void *response,
+                                   struct slice body)
 {
     struct producer_ids *p = LIST_ENTRY(r, struct producer_ids, request);
-    struct kp_allocate_producer_ids_response a;
-    kp_allocate_producer_ids_response_init(&a);
-    a.error_code = KE_COORDINATOR_LOAD_IN_PROGRESS;
-    if (err == 0) {
-        struct arena arena;
-        struct kp_reader reader;
-        arena_init(&arena);
-        kp_reader_init(&reader, body, &arena, NULL);
-        if (kp_allocate_producer_ids_response_decode(&a, &reader, version) != 0)
-            a.error_code = KE_UNKNOWN_SERVER_ERROR;
-        arena_fini(&arena);
-        if (a.error_code == KE_NOT_CONTROLLER)
-            return CHANNEL_ELSEWHERE;
-    }
+    const struct kp_allocate_producer_ids_response *a = response;
+    if (a && a->error_code == KE_NOT_CONTROLLER)
+        return CHANNEL_ELSEWHERE;
     p->in_flight = false;
-    if (a.error_code != KE_NONE || a.producer_id_len <= 0) { // the client tries again
+    if (!a || a->error_code != KE_NONE || a->producer_id_len <= 0) { // the client tries again
         while (!list_is_empty(&p->waiting))
             give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_COORDINATOR_LOAD_IN_PROGRESS, -1);
         return CHANNEL_DONE;
     }
-    p->spare = a.producer_id_start;
-    p->spare_end = a.producer_id_start + a.producer_id_len;
+    p->spare = a->producer_id_start;
+    p->spare_end = a->producer_id_start + a->producer_id_len;
     serve(p);
     return CHANNEL_DONE;
 }

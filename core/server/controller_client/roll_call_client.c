@@ -13,7 +13,6 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/roll_call_request.h"
 #include "core/protocol/gen/roll_call_response.h"
-#include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 #include "core/server/link/reach.h"
 
@@ -33,7 +32,6 @@ struct call {
     struct roll_call_client *owner; // whose
     struct target target;           // to whom
     struct peer_line line;          // has one request outstanding
-    struct node_timer timer;        // next dial
     uint32_t failures;              // of dials in a row
     leader_epoch epoch;             // of the last leader that it has named; -1 none
 };
@@ -51,6 +49,8 @@ struct roll_call_client {
 };
 
 // ---- one controller ----
+static int take_response(struct peer_line *l, const void *message);
+
 static void send_request(struct call *call)
 {
     const struct roll_call_client_opts *opts = &call->owner->opts;
@@ -64,12 +64,8 @@ static void send_request(struct call *call)
     struct arena arena;
     arena_init(&arena);
     request.reach = reach_report(opts->reach, call->target.at.id, node_now(call->owner->loop), &arena);
-    struct rope body;
-    rope_init(&body);
-    int err = kp_roll_call_request_encode(&request, &body, 0);
-    MUST(err == 0);
+    peer_line_call(&call->line, KP_API_ROLL_CALL, 0, &request, take_response);
     arena_fini(&arena);
-    (void)peer_line_send(&call->line, KP_API_ROLL_CALL, 0, &body);
     peer_line_expect(&call->line, ROLL_CALL_WAIT_MS + TIMEOUT_MS);
 }
 
@@ -80,38 +76,17 @@ static void line_ready(struct peer_line *l)
         send_request(LIST_ENTRY(l, struct call, line));
 }
 
-static bool read_response(struct call *call, struct slice frame, node_id *leader, leader_epoch *epoch)
-{
-    struct slice body;
-    if (outbound_response_body(frame, KP_API_ROLL_CALL, 0, &body) != 0)
-        return false;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_roll_call_response response;
-    arena_init(&arena);
-    arena.limit = RESPONSE_BYTES_MAX;
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_roll_call_response_init(&response);
-    bool accepted = kp_roll_call_response_decode(&response, &reader, 0) == 0 && response.error_code == 0;
-    if (accepted)
-        reach_take_report(call->owner->opts.reach, call->target.at.id, response.reach,
-                          node_now(call->owner->loop));
-    *leader = response.leader_id;
-    *epoch = response.leader_epoch;
-    arena_fini(&arena);
-    return accepted;
-}
-
-static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+static int take_response(struct peer_line *l, const void *message)
 {
     struct call *call = LIST_ENTRY(l, struct call, line);
-    node_id leader;
-    leader_epoch epoch;
-    if (correlation != l->correlation || !read_response(call, frame, &leader, &epoch))
+    const struct roll_call_client_opts *opts = &call->owner->opts;
+    const struct kp_roll_call_response *response = message;
+    if (response->error_code != 0)
         return ERR_MALFORMED;
-    if (leader >= 0 && epoch > call->epoch) {
-        call->epoch = epoch;
-        call->owner->opts.on_leader(call->owner->opts.data, leader, epoch);
+    reach_take_report(opts->reach, call->target.at.id, response->reach, node_now(call->owner->loop));
+    if (response->leader_id >= 0 && response->leader_epoch > call->epoch) {
+        call->epoch = response->leader_epoch;
+        opts->on_leader(opts->data, response->leader_id, call->epoch);
     }
     call->failures = 0;
     send_request(call);
@@ -123,21 +98,21 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct call *call = LIST_ENTRY(l, struct call, line);
     if (err == ERR_CANCELED)
         return;
-    node_timer_start(l->opts.loop, &call->timer,
-                     backoff_ms(10, PAUSE_MS_MAX + 10, ++call->failures) - 10); // 0, 10, 30 ...
+    peer_line_dial_after(&call->line,
+                         backoff_ms(10, PAUSE_MS_MAX + 10, ++call->failures) - 10); // 0, 10, 30 ...
 }
 
-static void dial_cb(struct node_timer *t)
+static void line_dial(struct peer_line *line)
 {
-    struct call *call = LIST_ENTRY(t, struct call, timer);
+    struct call *call = LIST_ENTRY(line, struct call, line);
     peer_line_dial(&call->line, call->target.at.host, call->target.at.port);
 }
 
 static void call_open(struct roll_call_client *c, const struct target *target)
 {
-    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost, .dial = line_dial};
     struct call *call = mem_alloc(sizeof *call);
-    *call = (struct call){.owner = c, .target = *target, .timer.fire = dial_cb, .epoch = -1};
+    *call = (struct call){.owner = c, .target = *target, .epoch = -1};
     peer_line_init(&call->line, &(struct peer_line_opts){.loop = c->loop,
                                                          .security = c->opts.security,
                                                          .ops = &ops,
@@ -146,12 +121,11 @@ static void call_open(struct roll_call_client *c, const struct target *target)
                                                          .versions_timeout_ms = TIMEOUT_MS,
                                                          .frame_bytes_max = RESPONSE_BYTES_MAX});
     list_add_tail(&c->calls, &call->link);
-    node_timer_start(c->loop, &call->timer, 0);
+    peer_line_dial_after(&call->line, 0);
 }
 
 static void call_close(struct call *call)
 {
-    node_timer_stop(call->owner->loop, &call->timer);
     peer_line_close(&call->line);
     list_remove(&call->link);
     mem_free(call);

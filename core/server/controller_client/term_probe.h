@@ -5,7 +5,7 @@
 
 #include "core/server/link/peer_line.h"
 
-void term_probe_send(struct peer_line *line);
-leader_epoch term_probe_read(struct slice frame); // -1: the response does not say
+void term_probe_send(struct peer_line *line, peer_response_fn *cb);
+leader_epoch term_probe_read(const void *message); // -1: the response does not say
 
 #endif

@@ -10,7 +10,6 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/describe_voters_request.h"
 #include "core/protocol/gen/describe_voters_response.h"
-#include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
 #define RESPONSE_BYTES_MAX (64u << 10) // ApiVersions, or a step of the login
@@ -68,6 +67,8 @@ static void end_probe(struct probe *p)
         finish(p->survey);
 }
 
+static int take_response(struct peer_line *l, const void *message);
+
 static void line_ready(struct peer_line *l)
 {
     struct probe *p = LIST_ENTRY(l, struct probe, line);
@@ -76,12 +77,8 @@ static void line_ready(struct peer_line *l)
         end_probe(p);
         return;
     }
-    struct rope body;
-    rope_init(&body);
-    int err =
-        kp_describe_voters_request_encode(&(struct kp_describe_voters_request){.self_only = true}, &body, 0);
-    MUST(err == 0);
-    (void)peer_line_send(l, KP_API_DESCRIBE_VOTERS, 0, &body);
+    peer_line_call(l, KP_API_DESCRIBE_VOTERS, 0, &(struct kp_describe_voters_request){.self_only = true},
+                   take_response);
 }
 
 static void take_answer(struct probe *p, const struct kp_describe_voters_response *answer)
@@ -104,21 +101,12 @@ static void take_answer(struct probe *p, const struct kp_describe_voters_respons
     }
 }
 
-static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+static int take_response(struct peer_line *l, const void *message)
 {
     struct probe *p = LIST_ENTRY(l, struct probe, line);
-    struct slice body;
-    if (outbound_response_body(frame, KP_API_DESCRIBE_VOTERS, 0, &body) != 0)
-        return ERR_MALFORMED;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_describe_voters_response answer;
-    arena_init(&arena);
-    arena.limit = RESPONSE_BYTES_MAX;
-    kp_reader_init(&reader, body, &arena, NULL);
-    if (kp_describe_voters_response_decode(&answer, &reader, 0) == 0 && answer.voters_count == 1)
-        take_answer(p, &answer);
-    arena_fini(&arena);
+    const struct kp_describe_voters_response *answer = message;
+    if (answer->voters_count == 1)
+        take_answer(p, answer);
     end_probe(p);
     return 0;
 }
@@ -141,7 +129,7 @@ static int by_node_id(const void *a, const void *b)
 struct voter_survey *voter_survey_start(struct voter_directory *directory, struct node_loop *loop,
                                         voter_survey_cb done, void *data)
 {
-    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost};
     struct voter_survey *s = mem_alloc(sizeof *s);
     *s = (struct voter_survey){
         .directory = directory, .loop = loop, .done = done, .data = data, .timer.fire = timer_cb};

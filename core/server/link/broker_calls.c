@@ -201,19 +201,15 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
     if (hmap_count(&lane->sent) == 0 || correlation != lane->correlation ||
         outbound_response_body(frame, api, lane->version, &body) != 0)
         return ERR_MALFORMED;
-    const struct kp_message_type *type = kp_message_of_api(api, KP_RESPONSE);
     struct arena arena;
-    struct kp_reader reader;
     arena_init(&arena);
     arena.limit = RESPONSE_BYTES_MAX;
-    kp_reader_init(&reader, body, &arena, NULL);
-    void *response = arena_alloc(&arena, type->size);
-    int err = kp_message_decode(type, response, &reader, lane->version);
+    const void *response = outbound_decode(body, api, lane->version, &arena);
     const struct broker_api *kind = lane->peer->owner->api;
-    if (err == 0)
+    if (response)
         deliver(lane, kind->unpack ? kind->unpack(api, response, &arena) : response);
     arena_fini(&arena);
-    return err;
+    return response ? 0 : ERR_MALFORMED;
 }
 
 static void line_lost(struct peer_line *l, int err, bool was_ready)

@@ -11,7 +11,6 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "core/server/link/broker_endpoint.h"
-#include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
 #define METADATA_VERSION 4          // has cluster id and controller id
@@ -31,7 +30,6 @@ struct watched {
     struct broker_presence *owner; // whose
     struct list_node link;         // owner->all
     struct peer_line line;         // idle while REACHED
-    struct node_timer timer;       // next dial
     uint32_t pause_ms;             // before the next dial
     uint32_t endpoint;             // advertised listener to dial; rotates while UNKNOWN
 };
@@ -44,9 +42,9 @@ static void enter(struct watched *b, enum presence_state state)
     opts->changed(opts->data, &b->presence);
 }
 
-static void dial_cb(struct node_timer *t)
+static void line_dial(struct peer_line *line)
 {
-    struct watched *b = LIST_ENTRY(t, struct watched, timer);
+    struct watched *b = LIST_ENTRY(line, struct watched, line);
     const struct image_endpoint *e =
         broker_endpoint(image_broker(b->owner->image, b->presence.id), b->owner->opts.security,
                         ENDPOINT_FOR_PROBE, &b->endpoint);
@@ -61,7 +59,7 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct watched *b = LIST_ENTRY(l, struct watched, line);
     if (err == ERR_CANCELED)
         return;
-    node_timer_start(l->opts.loop, &b->timer, b->pause_ms);
+    peer_line_dial_after(&b->line, b->pause_ms);
     b->pause_ms += b->pause_ms / 2 + 1;
     if (b->pause_ms > PAUSE_MS_MAX)
         b->pause_ms = PAUSE_MS_MAX;
@@ -73,62 +71,39 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
         enter(b, PRESENCE_REFUSED);
 }
 
-static void line_ready(struct peer_line *l)
-{
-    if (peer_line_version(l, KP_API_METADATA, METADATA_VERSION, METADATA_VERSION) <
-        0) { // a controller listener
-        peer_line_close(l);
-        line_lost(l, ERR_UNSUPPORTED, true);
-        return;
-    }
-    struct kp_metadata_request request;
-    kp_metadata_request_init(&request);
-    request.topics_count = 0;
-    struct rope body;
-    rope_init(&body);
-    int err = kp_metadata_request_encode(&request, &body, METADATA_VERSION);
-    MUST(err == 0);
-    (void)peer_line_send(l, KP_API_METADATA, METADATA_VERSION, &body);
-    peer_line_expect(l, TIMEOUT_MS);
-}
-
 // An unfenced Kraft broker names itself as the controller.
-static bool is_answer_of(const struct watched *b, struct slice frame)
-{
-    struct slice body;
-    if (outbound_response_body(frame, KP_API_METADATA, METADATA_VERSION, &body) != 0)
-        return false;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_metadata_response response;
-    arena_init(&arena);
-    arena.limit = ANSWER_BYTES_MAX;
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_metadata_response_init(&response);
-    bool same = kp_metadata_response_decode(&response, &reader, METADATA_VERSION) == 0 &&
-                response.controller_id == b->presence.id &&
-                slice_equal(response.cluster_id, b->owner->opts.cluster_id);
-    arena_fini(&arena);
-    return same;
-}
-
-static int line_answer(struct peer_line *l, int32_t correlation, struct slice frame)
+static int take_metadata(struct peer_line *l, const void *message)
 {
     struct watched *b = LIST_ENTRY(l, struct watched, line);
-    if (!is_answer_of(b, frame))
+    const struct kp_metadata_response *response = message;
+    if (response->controller_id != b->presence.id ||
+        !slice_equal(response->cluster_id, b->owner->opts.cluster_id))
         return ERR_MALFORMED;
     b->pause_ms = 0;
     enter(b, PRESENCE_REACHED);
     return 0;
 }
 
+static void line_ready(struct peer_line *l)
+{
+    if (peer_line_version(l, KP_API_METADATA, METADATA_VERSION, METADATA_VERSION) <
+        0) { // a controller listener
+        line_lost(l, ERR_UNSUPPORTED, true);
+        return;
+    }
+    struct kp_metadata_request request;
+    kp_metadata_request_init(&request);
+    request.topics_count = 0;
+    peer_line_call(l, KP_API_METADATA, METADATA_VERSION, &request, take_metadata);
+    peer_line_expect(l, TIMEOUT_MS);
+}
+
 static void watch(struct broker_presence *w, const struct image_broker *broker)
 {
-    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost, .dial = line_dial};
     struct watched *b = mem_zalloc(sizeof *b);
     b->presence = (struct presence){.id = broker->id, .epoch = broker->epoch};
     b->owner = w;
-    b->timer.fire = dial_cb;
     peer_line_init(&b->line, &(struct peer_line_opts){.loop = w->opts.loop,
                                                       .ops = &ops,
                                                       .client_id = "kraft-presence",
@@ -137,12 +112,11 @@ static void watch(struct broker_presence *w, const struct image_broker *broker)
                                                       .frame_bytes_max = ANSWER_BYTES_MAX});
     list_add_tail(&w->all, &b->link);
     (void)hmap_put_u64(&w->by_id, (uint64_t)broker->id, b);
-    node_timer_start(w->opts.loop, &b->timer, 0);
+    peer_line_dial_after(&b->line, 0);
 }
 
 static void unwatch(struct watched *b)
 {
-    node_timer_stop(b->owner->opts.loop, &b->timer);
     peer_line_close(&b->line);
     list_remove(&b->link);
     (void)hmap_remove_u64(&b->owner->by_id, (uint64_t)b->presence.id);

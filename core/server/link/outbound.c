@@ -41,3 +41,13 @@ int outbound_response_body(struct slice frame, int16_t api, int16_t version, str
     *body = slice_of(r.pos, kp_reader_left(&r));
     return err == 0 ? 0 : ERR_MALFORMED;
 }
+
+const void *outbound_decode(struct slice body, int16_t api, int16_t version, struct arena *arena)
+{
+    const struct kp_message_type *type = kp_message_of_api(api, KP_RESPONSE);
+    void *response = arena_alloc(arena, type->size);
+    struct kp_reader reader;
+    kp_message_init(type, response);
+    kp_reader_init(&reader, body, arena, NULL);
+    return kp_message_decode(type, response, &reader, version) == 0 ? response : NULL;
+}

@@ -3,6 +3,7 @@
 #ifndef KRAFT_SERVER_OUTBOUND_H
 #define KRAFT_SERVER_OUTBOUND_H
 
+#include "core/base/arena.h"
 #include "core/base/rope.h"
 #include "core/base/slice.h"
 
@@ -14,5 +15,7 @@ void outbound_request_frame(struct rope *out, int16_t api, int16_t version, int3
 int outbound_response_correlation(struct slice frame, int32_t *out);
 // What follows the response header of this API and version. ERR_MALFORMED.
 int outbound_response_body(struct slice frame, int16_t api, int16_t version, struct slice *body);
+// The response struct of this API, in `arena` and pointing into `body`. NULL: it is malformed.
+const void *outbound_decode(struct slice body, int16_t api, int16_t version, struct arena *arena);
 
 #endif

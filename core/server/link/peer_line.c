@@ -30,6 +30,7 @@ void peer_line_close(struct peer_line *l)
         node_conn_close(l->conn, false);
     }
     peer_login_free(l->login);
+    l->on_response = NULL;
     l->login = NULL;
     l->dial = NULL;
     l->conn = NULL;
@@ -43,14 +44,27 @@ static void lose(struct peer_line *l, int err)
     l->opts.ops->lost(l, err, was_ready);
 }
 
-static void timeout_cb(struct node_timer *t)
+static void timer_cb(struct node_timer *t)
 {
-    lose(LIST_ENTRY(t, struct peer_line, timer), ERR_TIMEOUT);
+    struct peer_line *l = LIST_ENTRY(t, struct peer_line, timer);
+    if (l->state != PEER_LINE_PAUSED) {
+        lose(l, ERR_TIMEOUT);
+        return;
+    }
+    l->state = PEER_LINE_CLOSED;
+    l->opts.ops->dial(l);
+}
+
+void peer_line_dial_after(struct peer_line *l, uint64_t pause_ms)
+{
+    peer_line_close(l);
+    l->state = PEER_LINE_PAUSED;
+    node_timer_start(l->opts.loop, &l->timer, pause_ms);
 }
 
 void peer_line_init(struct peer_line *l, const struct peer_line_opts *opts)
 {
-    *l = (struct peer_line){.opts = *opts, .timer.fire = timeout_cb};
+    *l = (struct peer_line){.opts = *opts, .timer.fire = timer_cb};
 }
 
 int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct rope *body)
@@ -59,6 +73,8 @@ int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct
     struct rope frame;
     rope_init(&frame);
     l->correlation = l->correlation == INT32_MAX ? 1 : l->correlation + 1;
+    l->api = api;
+    l->version = version;
     outbound_request_frame(&frame, api, version, l->correlation, l->opts.client_id, body);
     if (l->login)
         peer_login_send(l->login, &frame);
@@ -66,6 +82,33 @@ int32_t peer_line_send(struct peer_line *l, int16_t api, int16_t version, struct
         node_conn_send(l->conn, &frame);
     rope_clear(&frame);
     return l->correlation;
+}
+
+void peer_line_call(struct peer_line *l, int16_t api, int16_t version, const void *request,
+                    peer_response_fn *cb)
+{
+    struct rope body;
+    rope_init(&body);
+    int err = kp_message_encode(kp_message_of_api(api, KP_REQUEST), request, &body, version);
+    MUST(err == 0);
+    l->on_response = cb;
+    (void)peer_line_send(l, api, version, &body);
+}
+
+static int finish_call(struct peer_line *l, int32_t correlation, struct slice frame)
+{
+    peer_response_fn *cb = l->on_response;
+    struct slice body;
+    l->on_response = NULL;
+    if (correlation != l->correlation || outbound_response_body(frame, l->api, l->version, &body) != 0)
+        return ERR_MALFORMED;
+    struct arena arena;
+    arena_init(&arena);
+    arena.limit = l->opts.decoded_bytes_max ? l->opts.decoded_bytes_max : l->opts.frame_bytes_max;
+    const void *response = outbound_decode(body, l->api, l->version, &arena);
+    int err = response ? cb(l, response) : ERR_MALFORMED;
+    arena_fini(&arena);
+    return err;
 }
 
 void peer_line_expect(struct peer_line *l, uint32_t ms)
@@ -96,24 +139,11 @@ int16_t peer_line_version(const struct peer_line *l, int16_t api, int16_t min, i
     return (int16_t)(max < min ? -1 : max);
 }
 
-static void ask_versions(struct peer_line *l)
+static int take_versions(struct peer_line *l, const void *message)
 {
-    struct kp_api_versions_request request;
-    kp_api_versions_request_init(&request);
-    request.client_software_name = SLICE_LIT("kraft");
-    request.client_software_version = SLICE_LIT(KRAFT_VERSION);
-    struct rope body;
-    rope_init(&body);
-    int err = kp_api_versions_request_encode(&request, &body, API_VERSIONS_VERSION);
-    MUST(err == 0);
-    l->state = PEER_LINE_VERSIONS;
-    (void)peer_line_send(l, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &body);
-    if (l->opts.versions_timeout_ms)
-        peer_line_expect(l, l->opts.versions_timeout_ms);
-}
-
-static void store_versions(struct peer_line *l, const struct kp_api_versions_response *response)
-{
+    const struct kp_api_versions_response *response = message;
+    if (response->error_code != 0)
+        return ERR_MALFORMED;
     for (unsigned i = 0; i < PEER_LINE_APIS_MAX; i++) {
         l->versions[i].min = 0;
         l->versions[i].max = -1;
@@ -125,26 +155,21 @@ static void store_versions(struct peer_line *l, const struct kp_api_versions_res
         l->versions[slot].min = response->api_keys[i].min_version;
         l->versions[slot].max = response->api_keys[i].max_version;
     }
+    l->state = PEER_LINE_READY;
+    l->opts.ops->ready(l);
+    return 0;
 }
 
-static bool read_versions(struct peer_line *l, struct slice frame)
+static void ask_versions(struct peer_line *l)
 {
-    struct slice body;
-    if (outbound_response_body(frame, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &body) != 0)
-        return false;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_api_versions_response response;
-    arena_init(&arena);
-    arena.limit = l->opts.frame_bytes_max;
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_api_versions_response_init(&response);
-    bool valid = kp_api_versions_response_decode(&response, &reader, API_VERSIONS_VERSION) == 0 &&
-                 response.error_code == 0;
-    if (valid)
-        store_versions(l, &response);
-    arena_fini(&arena);
-    return valid;
+    struct kp_api_versions_request request;
+    kp_api_versions_request_init(&request);
+    request.client_software_name = SLICE_LIT("kraft");
+    request.client_software_version = SLICE_LIT(KRAFT_VERSION);
+    l->state = PEER_LINE_VERSIONS;
+    peer_line_call(l, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &request, take_versions);
+    if (l->opts.versions_timeout_ms)
+        peer_line_expect(l, l->opts.versions_timeout_ms);
 }
 
 static int frame_cb(struct node_conn *c, uint8_t *data, size_t len)
@@ -159,13 +184,9 @@ static int frame_cb(struct node_conn *c, uint8_t *data, size_t len)
     if (l->login && correlation == SASL_CORRELATION)
         return peer_login_receive(l->login, frame);
     node_timer_stop(l->opts.loop, &l->timer);
-    if (l->state == PEER_LINE_READY)
-        return l->opts.ops->answer ? l->opts.ops->answer(l, correlation, frame) : ERR_MALFORMED;
-    if (correlation != l->correlation || !read_versions(l, frame))
-        return ERR_MALFORMED;
-    l->state = PEER_LINE_READY;
-    l->opts.ops->ready(l);
-    return 0;
+    if (l->on_response)
+        return finish_call(l, correlation, frame);
+    return l->opts.ops->answer ? l->opts.ops->answer(l, correlation, frame) : ERR_MALFORMED;
 }
 
 static void closed_cb(struct node_conn *c, int reason)

@@ -11,7 +11,6 @@
 #include "core/protocol/gen/errors.h"
 #include "core/replica/liveness.h"
 #include "core/server/link/broker_endpoint.h"
-#include "core/server/link/outbound.h"
 
 #define DIAL_TIMEOUT_MS 2000                         // for each step of a dial
 #define PROBE_TIMEOUT_MS (2 * LIVENESS_KEEPALIVE_MS) // without a probe the connection is taken for broken
@@ -23,7 +22,6 @@
 struct probe_line {
     struct probe_line_opts opts; // as given
     struct peer_line line;       // to the observer
-    struct node_timer timer;     // next dial
     broker_id observer;          // its id
     char *host;                  // of its inter-broker listener
     uint16_t port;               // the same
@@ -31,9 +29,9 @@ struct probe_line {
     bool reached;                // the observer itself has answered at this address
 };
 
-static void dial_cb(struct node_timer *t)
+static void line_dial(struct peer_line *line)
 {
-    struct probe_line *l = LIST_ENTRY(t, struct probe_line, timer);
+    struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
     peer_line_dial(&l->line, l->host, l->port);
 }
 
@@ -43,10 +41,12 @@ static void line_lost(struct peer_line *line, int err, bool was_ready)
     if (err == ERR_CANCELED)
         return;
     uint32_t pause_ms_max = l->reached ? PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
-    node_timer_start(l->opts.loop, &l->timer, backoff_ms(PAUSE_MS_MIN, pause_ms_max, l->failures++));
+    peer_line_dial_after(&l->line, backoff_ms(PAUSE_MS_MIN, pause_ms_max, l->failures++));
     if (err == ERR_REFUSED && l->reached)
         l->opts.event(l->opts.data, PROBE_LINE_REFUSED);
 }
+
+static int take_probe(struct peer_line *line, const void *response);
 
 static void await_probe(struct probe_line *l)
 {
@@ -56,11 +56,7 @@ static void await_probe(struct probe_line *l)
     request.broker_id = l->opts.self;
     request.broker_epoch = l->opts.epoch;
     request.observer_id = l->observer;
-    struct rope body;
-    rope_init(&body);
-    int err = kp_await_probe_request_encode(&request, &body, 0);
-    MUST(err == 0);
-    (void)peer_line_send(&l->line, KP_API_AWAIT_PROBE, 0, &body);
+    peer_line_call(&l->line, KP_API_AWAIT_PROBE, 0, &request, take_probe);
     peer_line_expect(&l->line, PROBE_TIMEOUT_MS);
 }
 
@@ -70,30 +66,13 @@ static void line_ready(struct peer_line *line)
         await_probe(LIST_ENTRY(line, struct probe_line, line));
         return;
     }
-    peer_line_close(line);
     line_lost(line, ERR_UNSUPPORTED, true);
 }
 
-static bool is_probe(struct slice frame)
-{
-    struct slice body;
-    if (outbound_response_body(frame, KP_API_AWAIT_PROBE, 0, &body) != 0)
-        return false;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_await_probe_response response;
-    arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_await_probe_response_init(&response);
-    bool valid = kp_await_probe_response_decode(&response, &reader, 0) == 0 && response.error_code == KE_NONE;
-    arena_fini(&arena);
-    return valid;
-}
-
-static int line_answer(struct peer_line *line, int32_t correlation, struct slice frame)
+static int take_probe(struct peer_line *line, const void *response)
 {
     struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
-    if (correlation != line->correlation || !is_probe(frame))
+    if (((const struct kp_await_probe_response *)response)->error_code != KE_NONE)
         return ERR_STATE;
     l->reached = true;
     l->failures = 0;
@@ -104,16 +83,13 @@ static int line_answer(struct peer_line *line, int32_t correlation, struct slice
 
 struct probe_line *probe_line_open(const struct probe_line_opts *opts, const struct image_broker *observer)
 {
-    static const struct peer_line_ops ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
+    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost, .dial = line_dial};
     const struct image_endpoint *e = broker_endpoint(observer, opts->security, ENDPOINT_FOR_REQUESTS, NULL);
     if (!e)
         return NULL;
     struct probe_line *l = mem_alloc(sizeof *l);
-    *l = (struct probe_line){.opts = *opts,
-                             .timer.fire = dial_cb,
-                             .observer = observer->id,
-                             .host = slice_dup_str(e->host),
-                             .port = e->port};
+    *l = (struct probe_line){
+        .opts = *opts, .observer = observer->id, .host = slice_dup_str(e->host), .port = e->port};
     peer_line_init(&l->line, &(struct peer_line_opts){.loop = opts->loop,
                                                       .ops = &ops,
                                                       .client_id = "kraft-probe",
@@ -121,7 +97,7 @@ struct probe_line *probe_line_open(const struct probe_line_opts *opts, const str
                                                       .versions_timeout_ms = DIAL_TIMEOUT_MS,
                                                       .frame_bytes_max = RESPONSE_BYTES_MAX,
                                                       .security = opts->security});
-    node_timer_start(opts->loop, &l->timer, 0);
+    peer_line_dial_after(&l->line, 0);
     return l;
 }
 
@@ -135,7 +111,6 @@ void probe_line_close(struct probe_line *l)
 {
     if (!l)
         return;
-    node_timer_stop(l->opts.loop, &l->timer);
     peer_line_close(&l->line);
     mem_free(l->host);
     mem_free(l);

@@ -89,17 +89,15 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     }
 }
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct isr_proposals *q = LIST_ENTRY(r, struct isr_proposals, request);
-    struct arena arena;
     struct kp_alter_partition_request request;
-    arena_init(&arena);
     kp_alter_partition_request_init(&request);
     request.broker_id = q->broker->settings.id;
     request.broker_epoch = atomic_load(&q->broker->epoch);
-    request.topics = arena_zalloc(&arena, hmap_count(&q->sent_by_key) * sizeof *request.topics);
-    partition_request *next = arena_alloc(&arena, hmap_count(&q->sent_by_key) * sizeof *next);
+    request.topics = arena_zalloc(arena, hmap_count(&q->sent_by_key) * sizeof *request.topics);
+    partition_request *next = arena_alloc(arena, hmap_count(&q->sent_by_key) * sizeof *next);
     struct kp_alter_partition_request_topic_data *topic = NULL;
     LIST_FOR_EACH(node, &q->sent)
     {
@@ -110,12 +108,10 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
             topic->partitions = next;
         }
         topic->partitions_count++;
-        fill_partition(next++, p, version, &arena);
+        fill_partition(next++, p, version, arena);
         p->repeated = true;
     }
-    int err = kp_alter_partition_request_encode(&request, out, version);
-    arena_fini(&arena);
-    return err;
+    return kp_alter_partition_request_encode(&request, out, version);
 }
 
 static void send_cb(struct node_timer *t)
@@ -223,25 +219,12 @@ static int16_t settle_all(struct isr_proposals *q, const struct kp_alter_partiti
     return error;
 }
 
-static int16_t read_response(struct isr_proposals *q, int16_t version, struct slice body)
-{
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_alter_partition_response response;
-    arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_alter_partition_response_init(&response);
-    if (kp_alter_partition_response_decode(&response, &reader, version) != 0)
-        response.error_code = KE_UNKNOWN_SERVER_ERROR;
-    int16_t error = settle_all(q, &response);
-    arena_fini(&arena);
-    return error;
-}
-
-static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *r, int err, const void *response,
+                                   struct slice body)
 {
     struct isr_proposals *q = LIST_ENTRY(r, struct isr_proposals, request);
-    int error = err == 0 ? read_response(q, version, body) : KE_UNKNOWN_SERVER_ERROR;
+    static const struct kp_alter_partition_response malformed = {.error_code = KE_UNKNOWN_SERVER_ERROR};
+    int error = err == 0 ? settle_all(q, response ? response : &malformed) : KE_UNKNOWN_SERVER_ERROR;
     if (error == KE_NOT_CONTROLLER && !list_is_empty(&q->sent))
         return CHANNEL_ELSEWHERE;
     bool failed = error != KE_NONE || !list_is_empty(&q->sent);

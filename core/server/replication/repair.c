@@ -23,7 +23,6 @@
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/link/broker_endpoint.h"
-#include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_damage.h"
@@ -80,6 +79,8 @@ static void run_step(struct running *run)
 
 // ---- fetching -------------------------------------------------------------------------------------------
 
+static int take_response(struct peer_line *line, const void *response);
+
 static void send_fetch(struct peer_line *line)
 {
     struct running *run = LIST_ENTRY(line, struct running, line);
@@ -108,11 +109,7 @@ static void send_fetch(struct peer_line *line)
     request.topics = &topic;
     request.topics_count = 1;
     request.unknown_tags.first = &tag;
-    struct rope body;
-    rope_init(&body);
-    int err = kp_fetch_request_encode(&request, &body, run->version);
-    MUST(err == 0);
-    (void)peer_line_send(line, KP_API_FETCH, run->version, &body);
+    peer_line_call(line, KP_API_FETCH, run->version, &request, take_response);
     peer_line_expect(line, RESPONSE_TIMEOUT_MS);
 }
 
@@ -139,27 +136,12 @@ static void keep_response(struct running *run, const struct kp_fetch_response *i
     }
 }
 
-static int line_answer(struct peer_line *line, int32_t correlation, struct slice frame)
+static int take_response(struct peer_line *line, const void *response)
 {
     struct running *run = LIST_ENTRY(line, struct running, line);
-    struct slice body;
-    if (run->version < 0 || correlation != line->correlation ||
-        outbound_response_body(frame, KP_API_FETCH, run->version, &body) != 0)
-        return ERR_MALFORMED;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_fetch_response response;
-    arena_init(&arena);
-    arena.limit = HEADERS_BYTES_MAX;
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_fetch_response_init(&response);
-    int err = kp_fetch_response_decode(&response, &reader, run->version) == 0 ? 0 : ERR_MALFORMED;
-    if (err == 0) {
-        keep_response(run, &response);
-        run_step(run);
-    }
-    arena_fini(&arena);
-    return err;
+    keep_response(run, response);
+    run_step(run);
+    return 0;
 }
 
 // A connection that is lost while a step runs is dialed again for the next fetch.
@@ -170,7 +152,7 @@ static void line_lost(struct peer_line *line, int err, bool was_ready)
         run_step(run);
 }
 
-static const struct peer_line_ops line_ops = {.ready = send_fetch, .answer = line_answer, .lost = line_lost};
+static const struct peer_line_ops line_ops = {.ready = send_fetch, .lost = line_lost};
 
 static bool dial(struct running *run)
 {
@@ -267,6 +249,7 @@ static void begin_attempt(struct repair *repair)
                                   .client_id = r->client_id,
                                   .connect_timeout_ms = CONNECT_TIMEOUT_MS,
                                   .versions_timeout_ms = CONNECT_TIMEOUT_MS,
+                                  .decoded_bytes_max = HEADERS_BYTES_MAX,
                                   .frame_bytes_max =
                                       frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
     peer_line_init(&run->line, &opts);

@@ -10,11 +10,9 @@
 
 #define COMMIT_TIMEOUT_MS 15000 // then the tasks report an error, and send the same proposals again
 
-static int encode(struct channel_request *r, int16_t version, struct rope *out)
+static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     struct tier *t = LIST_ENTRY(r, struct tier, request);
-    struct arena arena;
-    arena_init(&arena);
     struct kp_commit_remote_heads_request q;
     kp_commit_remote_heads_request_init(&q);
     q.broker_id = t->broker->settings.id;
@@ -25,7 +23,7 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
     {
         count++;
     }
-    q.commits = arena_alloc(&arena, count * sizeof *q.commits);
+    q.commits = arena_alloc(arena, count * sizeof *q.commits);
     LIST_FOR_EACH(it, &t->sent)
     {
         const struct tier_task *task = LIST_ENTRY(it, struct tier_task, link);
@@ -35,12 +33,10 @@ static int encode(struct channel_request *r, int16_t version, struct rope *out)
             .leader_epoch = task->proposal.epoch,
             .previous_sequence = task->head.id.sequence,
             .previous_nonce = (int64_t)task->head.id.nonce,
-            .head = remote_head_format(&task->proposal.head, arena_alloc(&arena, REMOTE_HEAD_TEXT_BYTES)),
+            .head = remote_head_format(&task->proposal.head, arena_alloc(arena, REMOTE_HEAD_TEXT_BYTES)),
             .release = task->key.burial};
     }
-    int rc = kp_commit_remote_heads_request_encode(&q, out, version);
-    arena_fini(&arena);
-    return rc;
+    return kp_commit_remote_heads_request_encode(&q, out, version);
 }
 
 // The outcome is not known. Whoever leads next removes the objects if they were not committed.
@@ -74,33 +70,28 @@ static void take_result(struct tier_task *task, const struct kp_commit_remote_he
 
 static void send_waiting(struct tier *t);
 
-static enum channel_verdict answer(struct channel_request *r, int err, int16_t version, struct slice body)
+static enum channel_verdict answer(struct channel_request *r, int err, const void *response,
+                                   struct slice body)
 {
     struct tier *t = LIST_ENTRY(r, struct tier, request);
     if (scheduler_is_stopped(&t->scheduler))
         return CHANNEL_DONE;
-    struct arena arena;
-    struct kp_reader reader;
-    struct kp_commit_remote_heads_response a;
-    arena_init(&arena);
-    kp_reader_init(&reader, body, &arena, NULL);
-    kp_commit_remote_heads_response_init(&a);
-    if (err == 0 && kp_commit_remote_heads_response_decode(&a, &reader, version) != 0)
-        err = ERR_MALFORMED;
-    if (err == 0 && a.error_code == KE_NOT_CONTROLLER) {
-        arena_fini(&arena);
+    const struct kp_commit_remote_heads_response *a = response;
+    if (a && a->error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
-    }
-    const char *why = err                       ? err_text(err)
-                      : a.error_message.len > 0 ? arena_printf(&arena, SLICE_FMT, SLICE_ARG(a.error_message))
-                                                : kafka_error_name(a.error_code);
+    struct arena arena;
+    arena_init(&arena);
+    const char *why = !a ? err_text(err ? err : ERR_MALFORMED)
+                      : a->error_message.len > 0
+                          ? arena_printf(&arena, SLICE_FMT, SLICE_ARG(a->error_message))
+                          : kafka_error_name(a->error_code);
     struct list answered;
     list_init(&answered);
     list_splice_tail(&answered, &t->sent);
     for (int32_t i = 0; !list_is_empty(&answered); i++) {
         struct tier_task *task = LIST_ENTRY(list_pop(&answered), struct tier_task, link);
-        if (err == 0 && a.error_code == KE_NONE && i < a.results_count)
-            take_result(task, &a.results[i]);
+        if (a && a->error_code == KE_NONE && i < a->results_count)
+            take_result(task, &a->results[i]);
         else
             take_silence(task, why);
         task_resume(&task->scheduled, tier__settle(task));
