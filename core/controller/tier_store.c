@@ -66,15 +66,15 @@ void controller_adopt_store(struct controller *c, const struct kp_adopt_store_re
 static void release(struct controller *c, const commit *in, const struct remote_head *last,
                     struct record_list *records)
 {
-    struct remote_head tombstone, head;
-    char key[TIER_TOMBSTONE_KEY_BYTES];
-    if (!tier_tombstone_of(c->image, in->topic_id, in->partition_index, &tombstone) ||
-        !remote_id_equal(tombstone.id, last->id))
+    struct remote_head deleted_head, head;
+    char key[TIER_DELETED_HEAD_KEY_BYTES];
+    if (!tier_deleted_head_of(c->image, in->topic_id, in->partition_index, &deleted_head) ||
+        !remote_id_equal(deleted_head.id, last->id))
         return;
     (void)tier_head_of(c->image, in->topic_id, in->partition_index, &head);
     set_key(records, in->topic_id, in->partition_index,
             remote_id_equal(head.id, last->id) ? SLICE_LIT(TIER_HEAD_KEY)
-                                               : tier_tombstone_key(last->branch, key),
+                                               : tier_deleted_head_key(last->branch, key),
             NULL);
 }
 
@@ -108,10 +108,10 @@ static void decide(struct controller *c, broker_id id, const commit *in, const s
         out->error_code = KE_INVALID_REQUEST;
         return;
     }
-    char key[TIER_TOMBSTONE_KEY_BYTES];
+    char key[TIER_DELETED_HEAD_KEY_BYTES];
     out->unchanged = false;
     if (remote_head_is_off(next) && !remote_head_is_off(&now))
-        set_key(records, in->topic_id, in->partition_index, tier_tombstone_key(now.branch, key), &now);
+        set_key(records, in->topic_id, in->partition_index, tier_deleted_head_key(now.branch, key), &now);
     tier_head_set(records, in->topic_id, in->partition_index, next);
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Finds heads and tombstones in the private sections of an image.
+// Finds heads and deleted heads in the private sections of an image.
 #include "core/metadata/tier_heads.h"
 
 #include <inttypes.h>
@@ -49,22 +49,22 @@ int tier_head_of(const struct image *image, struct uuid topic, partition_id inde
     return remote_head_parse(text, out) ? 0 : ERR_UNSUPPORTED;
 }
 
-struct slice tier_tombstone_key(uint64_t branch, char out[TIER_TOMBSTONE_KEY_BYTES])
+struct slice tier_deleted_head_key(uint64_t branch, char out[TIER_DELETED_HEAD_KEY_BYTES])
 {
-    (void)snprintf(out, TIER_TOMBSTONE_KEY_BYTES, "deleted-%016" PRIx64, branch);
+    (void)snprintf(out, TIER_DELETED_HEAD_KEY_BYTES, "deleted-%016" PRIx64, branch);
     return slice_str(out);
 }
 
-bool tier_tombstone_of(const struct image *image, struct uuid topic, partition_id index,
-                       struct remote_head *last)
+bool tier_deleted_head_of(const struct image *image, struct uuid topic, partition_id index,
+                          struct remote_head *last)
 {
     const struct image_config *section = tier_section(image, topic, index);
     for (int32_t i = 0; section && i < section->entries_count; i++) {
         const struct image_config_entry *e = &section->entries[i];
-        char key[TIER_TOMBSTONE_KEY_BYTES];
+        char key[TIER_DELETED_HEAD_KEY_BYTES];
         if (!remote_head_parse(e->value, last))
             continue;
-        if (slice_equal(e->key, tier_tombstone_key(last->branch, key)) ||
+        if (slice_equal(e->key, tier_deleted_head_key(last->branch, key)) ||
             (slice_equal_str(e->key, TIER_HEAD_KEY) && !image_topic(image, topic)))
             return true;
     }

@@ -2,8 +2,8 @@
 // The heads of tiered partitions in an image.
 //
 // Each partition has the private section "tier/TOPIC-ID/PARTITION" (core/controller/private_state.h), whose
-// key "head" holds the head. A tombstone is the last head of a branch whose objects are still to be removed:
-// the head itself once its topic is deleted, or a key "deleted-BRANCH" after tiering was turned off.
+// key "head" holds the head. A deleted head is the last head of a branch whose objects are still to be
+// removed: the head itself once its topic is deleted, or a key "deleted-BRANCH" after tiering was turned off.
 #ifndef KRAFT_METADATA_TIER_HEADS_H
 #define KRAFT_METADATA_TIER_HEADS_H
 
@@ -11,9 +11,9 @@
 #include "core/metadata/image.h"
 #include "core/protocol/remote_head.h"
 
-#define TIER_RESOURCE 127           // the resource type of private state
-#define TIER_SECTION_BYTES 48       // with its NUL
-#define TIER_TOMBSTONE_KEY_BYTES 32 // with its NUL
+#define TIER_RESOURCE 127              // the resource type of private state
+#define TIER_SECTION_BYTES 48          // with its NUL
+#define TIER_DELETED_HEAD_KEY_BYTES 32 // with its NUL
 #define TIER_HEAD_KEY "head"
 
 // ERR_NOTFOUND: the partition has no head. ERR_UNSUPPORTED: a later release wrote it; assume nothing about
@@ -23,13 +23,13 @@ int tier_head_of(const struct image *image, struct uuid topic, partition_id inde
 // Whether a config resource, for example one of a delta, is the section of a partition, and of which.
 bool tier_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
 const char *tier_section_name(struct uuid topic, partition_id index, char out[TIER_SECTION_BYTES]);
-// NULL if the partition has neither a head nor a tombstone.
+// NULL if the partition has neither a head nor a deleted head.
 const struct image_config *tier_section(const struct image *image, struct uuid topic, partition_id index);
 
-struct slice tier_tombstone_key(uint64_t branch, char out[TIER_TOMBSTONE_KEY_BYTES]);
-// Whether the partition has a tombstone; gives the first. One that is off has no objects to remove.
-bool tier_tombstone_of(const struct image *image, struct uuid topic, partition_id index,
-                       struct remote_head *last);
+struct slice tier_deleted_head_key(uint64_t branch, char out[TIER_DELETED_HEAD_KEY_BYTES]);
+// Whether the partition has a deleted head; gives the first. One that is off has no objects to remove.
+bool tier_deleted_head_of(const struct image *image, struct uuid topic, partition_id index,
+                          struct remote_head *last);
 
 // The private section "store" has the identity of the cluster's store.
 #define TIER_STORE_SECTION "store"

@@ -187,12 +187,12 @@ int catalog_load_partition(struct object_store *s, const struct remote_place *at
                            struct catalog_partition *out, struct errmsg *msg)
 {
     *out = (struct catalog_partition){.oldest_timestamp = -1};
-    int err = remote_marker_load_latest(s, at, partition, &out->marker, NULL, msg);
+    int err = remote_head_copy_load_latest(s, at, partition, &out->head_copy, NULL, msg);
     if (err != 0)
         return err == ERR_NOTFOUND ? 0 : err;
     out->found = true;
     struct remote_manifest manifest = {0};
-    err = remote_manifest_load(s, &out->marker.head, partition, &manifest, NULL, msg);
+    err = remote_manifest_load(s, &out->head_copy.head, partition, &manifest, NULL, msg);
     if (err == 0 && manifest.segments_count > 0)
         err = check_first(s, &manifest, partition, out, msg);
     if (err == 0 && manifest.segments_count > 0)

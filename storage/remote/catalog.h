@@ -3,7 +3,7 @@
 #ifndef KRAFT_STORAGE_REMOTE_CATALOG_H
 #define KRAFT_STORAGE_REMOTE_CATALOG_H
 
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 
 #define CATALOG_CURSOR_BYTES (REMOTE_CLUSTER_BYTES + UUID_TEXT_BYTES) // "CLUSTER/TOPIC-ID", with its NUL
 #define CATALOG_PAGE_TOPICS 128
@@ -29,12 +29,12 @@ int catalog_load_topic(struct object_store *s, const struct remote_place *at, st
                        struct remote_topic *out, struct errmsg *msg);
 
 struct catalog_partition {
-    bool found; // it has a marker
-    struct remote_marker marker;
+    bool found; // it has a head copy
+    struct remote_head_copy head_copy;
     time_ms oldest_timestamp; // the largest of its first segment; -1 none
     int32_t cut_transactions; // committed, but open at the end of the last segment
 };
-// Reads the latest marker, and verifies its manifest and the footers of its first and last segment.
+// Reads the latest head copy, and verifies its manifest and the footers of its first and last segment.
 int catalog_load_partition(struct object_store *s, const struct remote_place *at, partition_id partition,
                            struct catalog_partition *out, struct errmsg *msg);
 

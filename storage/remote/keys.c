@@ -14,7 +14,7 @@
 #define ID_FORMAT "%020" PRId64 "-%016" PRIx64
 #define SHARED_PREFIX "shared-"
 
-static const char *const suffixes[REMOTE_MARKER] = {
+static const char *const suffixes[REMOTE_HEAD_COPY] = {
     [REMOTE_SEGMENT] = ".segment", [REMOTE_PAGE] = ".page", [REMOTE_MANIFEST] = ".manifest"};
 
 __attribute__((format(printf, 3, 4))) static const char *
@@ -33,7 +33,7 @@ below_topic(const struct remote_place *at, char out[REMOTE_KEY_BYTES], const cha
 const char *remote_key(const struct remote_ref *ref, partition_id partition, enum remote_kind kind,
                        char out[REMOTE_KEY_BYTES])
 {
-    if (kind == REMOTE_MARKER)
+    if (kind == REMOTE_HEAD_COPY)
         return below_topic(&ref->place, out, "%d/head/" ID_FORMAT "-%016" PRIx64, partition, ref->id.sequence,
                            ref->id.nonce, ref->place.branch);
     return below_topic(&ref->place, out, "%d/%016" PRIx64 "/" ID_FORMAT "%s", partition, ref->place.branch,
@@ -52,8 +52,8 @@ const char *remote_branch_directory(const struct remote_place *at, partition_id 
     return below_topic(at, out, "%d/%016" PRIx64 "/", partition, at->branch);
 }
 
-const char *remote_marker_directory(const struct remote_place *at, partition_id partition,
-                                    char out[REMOTE_KEY_BYTES])
+const char *remote_head_copy_directory(const struct remote_place *at, partition_id partition,
+                                       char out[REMOTE_KEY_BYTES])
 {
     return below_topic(at, out, "%d/head/", partition);
 }
@@ -97,13 +97,13 @@ static const char *after_id(const char *name, struct remote_id *id)
 bool remote_object_name_parse(const char *key, struct remote_id *id, enum remote_kind *kind)
 {
     const char *rest = after_id(last_name(key), id);
-    for (*kind = 0; rest && *kind < REMOTE_MARKER; (*kind)++)
+    for (*kind = 0; rest && *kind < REMOTE_HEAD_COPY; (*kind)++)
         if (strcmp(rest, suffixes[*kind]) == 0)
             return true;
     return false;
 }
 
-bool remote_marker_name_parse(const char *key, struct remote_id *id, uint64_t *branch)
+bool remote_head_copy_name_parse(const char *key, struct remote_id *id, uint64_t *branch)
 {
     const char *rest = after_id(last_name(key), id);
     return rest && rest[0] == '-' && remote_hex_parse(slice_str(rest + 1), branch);

@@ -9,7 +9,7 @@ storage_sources += files(
   'guarded_store.c',
   'keys.c',
   'manifest.c',
-  'marker.c',
+  'head_copy.c',
   'presence.c',
   'segment_upload.c',
   'span.c',

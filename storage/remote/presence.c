@@ -2,7 +2,7 @@
 // Presence objects ("KRPR") as bytes, in an envelope.
 //
 //   8 round, 8 interval in ms, 4 number of incarnations; each: 16,
-//   4 number of used branches; each: 8, 4 number of buried branches; each: 8
+//   4 number of used branches; each: 8, 4 number of deleted branches; each: 8
 #include "storage/remote/presence.h"
 
 #include <stdlib.h>
@@ -58,7 +58,7 @@ void remote_presence_encode(const struct remote_presence *p, struct strbuf *out)
     for (uint32_t i = 0; i < p->incarnations_count; i++)
         strbuf_add(out, p->incarnations[i].b, sizeof p->incarnations[i].b);
     put_branches(out, &p->used);
-    put_branches(out, &p->buried);
+    put_branches(out, &p->deleted);
     envelope_end(out);
 }
 
@@ -76,7 +76,7 @@ int remote_presence_decode(struct slice bytes, struct remote_presence *out, stru
     for (uint32_t i = 0; i < out->incarnations_count; i++)
         memcpy(out->incarnations[i].b, envelope_take(&in, sizeof(struct uuid)), sizeof(struct uuid));
     get_branches(&in, &out->used);
-    get_branches(&in, &out->buried);
+    get_branches(&in, &out->deleted);
     rc = envelope_close(&in, msg);
     if (rc)
         remote_presence_fini(out);
@@ -87,6 +87,6 @@ void remote_presence_fini(struct remote_presence *p)
 {
     mem_free(p->incarnations);
     mem_free(p->used.ids);
-    mem_free(p->buried.ids);
+    mem_free(p->deleted.ids);
     *p = (struct remote_presence){0};
 }

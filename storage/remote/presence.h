@@ -18,12 +18,12 @@ bool remote_branches_has(const struct remote_branches *b, uint64_t id); // of a 
 
 // What the writer's metadata has.
 struct remote_presence {
-    int64_t round;                 // rises with every put
-    int64_t interval_ms;           // between two puts
-    struct uuid *incarnations;     // of the registered brokers; owned
-    uint32_t incarnations_count;   // of them
-    struct remote_branches used;   // of the heads, and their parents
-    struct remote_branches buried; // of the tombstones
+    int64_t round;                  // rises with every put
+    int64_t interval_ms;            // between two puts
+    struct uuid *incarnations;      // of the registered brokers; owned
+    uint32_t incarnations_count;    // of them
+    struct remote_branches used;    // of the heads, and their parents
+    struct remote_branches deleted; // of the deleted heads
 };
 
 void remote_presence_encode(const struct remote_presence *p, struct strbuf *out);

@@ -7,7 +7,7 @@
 
 #include "core/record/builder.h"
 #include "storage/remote/directory_store.h"
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 #include "storage/vfs.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 
@@ -35,8 +35,8 @@ static int fill_partition(struct remote_log_builder *log, struct slice batch, lo
         remote_log_add(log, batch);
         remote_log_end_segment(log);
     }
-    struct remote_marker marker = {.head = remote_log_finish(log), .written = now};
-    return remote_marker_put(log->store, &log->place, log->partition, &marker, NULL, why);
+    struct remote_head_copy head_copy = {.head = remote_log_finish(log), .written = now};
+    return remote_head_copy_put(log->store, &log->place, log->partition, &head_copy, NULL, why);
 }
 
 int main(int argc, char **argv)

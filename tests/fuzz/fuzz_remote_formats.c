@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "storage/remote/envelope.h"
 #include "storage/remote/footer.h"
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 #include "storage/remote/presence.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -49,12 +49,12 @@ static void footer(struct slice fields, struct strbuf *bytes)
     remote_footer_fini(&f);
 }
 
-static void marker_and_topic(struct slice fields, struct strbuf *bytes)
+static void head_copy_and_topic(struct slice fields, struct strbuf *bytes)
 {
-    struct remote_marker marker;
-    if (remote_marker_decode(seal(bytes, "KRHD", fields), &marker, NULL) == 0) {
-        remote_marker_encode(&marker, bytes);
-        MUST(remote_marker_decode(strbuf_slice(bytes), &marker, NULL) == 0);
+    struct remote_head_copy head_copy;
+    if (remote_head_copy_decode(seal(bytes, "KRHD", fields), &head_copy, NULL) == 0) {
+        remote_head_copy_encode(&head_copy, bytes);
+        MUST(remote_head_copy_decode(strbuf_slice(bytes), &head_copy, NULL) == 0);
     }
     struct arena arena;
     struct remote_topic topic;
@@ -87,7 +87,7 @@ static void text(struct slice in)
     char line[REMOTE_HEAD_TEXT_BYTES], *key = slice_dup_str(in);
     if (remote_head_parse(in, &head))
         MUST(remote_head_parse(remote_head_format(&head, line), &head));
-    MUST(remote_object_name_parse(key, &found, &kind) + remote_marker_name_parse(key, &found, &branch) +
+    MUST(remote_object_name_parse(key, &found, &kind) + remote_head_copy_name_parse(key, &found, &branch) +
              remote_shared_name_parse(key, &branch) + remote_presence_name_parse(key, &process) <=
          1);
     mem_free(key);
@@ -108,7 +108,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         footer(in, &bytes);
         break;
     case 2:
-        marker_and_topic(in, &bytes);
+        head_copy_and_topic(in, &bytes);
         presence(in, &bytes);
         break;
     default:

@@ -7,6 +7,6 @@ server_sources += files(
   'tier_garbage.c',
   'tier_presence.c',
   'tier_retention.c',
-  'tier_turn.c',
+  'tier_step.c',
   'tier_upload.c',
 )

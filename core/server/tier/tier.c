@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps a task for each tiered partition that this broker leads and for each tombstone, and gives them turns.
+// Keeps a task for each tiered partition that this broker leads and for each deleted head, and runs their
+// steps.
 //
 // Once a second a scan looks at the logs. It has a thread of its own, so that the backlog is still measured
 // while every other thread waits for the store.
@@ -40,7 +41,7 @@ static int64_t setting(const struct tier *t, const struct image *image, const ch
     return config_resolve_long(&chain, CONFIG_KIND_BROKER, key);
 }
 
-// ---- turns ----------------------------------------------------------------------------------------------
+// ---- steps ----------------------------------------------------------------------------------------------
 static void report_backlog(struct tier_task *task, uint32_t backlog)
 {
     atomic_fetch_add(&task->tier->delete_backlog, (int64_t)backlog - task->backlog_reported);
@@ -73,8 +74,8 @@ static uint64_t tick_ms(const struct tier *t)
     return (uint64_t)(t->interval_ms < TIER_TICK_MS ? t->interval_ms : TIER_TICK_MS);
 }
 
-// A pending proposal is committed instead of a turn.
-static struct task_next turn_prepare(struct task *scheduled)
+// A pending proposal is committed instead of a step.
+static struct task_next step_prepare(struct task *scheduled)
 {
     struct tier_task *task = LIST_ENTRY(scheduled, struct tier_task, scheduled);
     if (task->reconfigured)
@@ -89,14 +90,14 @@ static struct task_next turn_prepare(struct task *scheduled)
     return task_next(TASK_WAIT);
 }
 
-static void turn_wait(struct task *scheduled)
+static void step_wait(struct task *scheduled)
 {
     tier__commit(LIST_ENTRY(scheduled, struct tier_task, scheduled));
 }
 
-static struct task_next turn_step(struct task *scheduled)
+static struct task_next step_run(struct task *scheduled)
 {
-    tier__take_turn(LIST_ENTRY(scheduled, struct tier_task, scheduled));
+    tier__step(LIST_ENTRY(scheduled, struct tier_task, scheduled));
     return task_next(TASK_DONE);
 }
 
@@ -104,11 +105,11 @@ struct task_next tier__settle(struct tier_task *task)
 {
     task->upload_from = task->head.end;
     task->start = task->head.objects > 0 ? task->head.start : INT64_MAX;
-    report_backlog(task, task->garbage.count + (uint32_t)task->key.burial);
+    report_backlog(task, task->garbage.count + (uint32_t)task->key.deletion);
     return task_next(task->proposal.pending ? TASK_AGAIN : is_due(task) ? TASK_LATER : TASK_DONE);
 }
 
-static struct task_next turn_finish(struct task *scheduled, struct task_next next)
+static struct task_next step_finish(struct task *scheduled, struct task_next next)
 {
     return tier__settle(LIST_ENTRY(scheduled, struct tier_task, scheduled));
 }
@@ -149,7 +150,7 @@ static struct task_next scan_finish(struct task *scheduled, struct task_next nex
         task->backlog = item->backlog;
         mutex_unlock(&t->lock);
         if (item->has_work && is_idle(task))
-            task_wake(&t->turns, &task->scheduled);
+            task_wake(&t->steps, &task->scheduled);
     }
     return next;
 }
@@ -161,7 +162,7 @@ static void start_scan(struct tier *t)
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
         struct tier_task *task = slot->value;
-        if (!task->key.burial)
+        if (!task->key.deletion)
             scan->items[scan->count++] =
                 (struct scan_item){task, task->upload_from, task->start, {.due_since = PLOG_NOT_DUE}, false};
     }
@@ -176,7 +177,7 @@ static struct task_next tick(struct task *scheduled)
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
         struct tier_task *task = slot->value;
         if (is_idle(task) && is_due(task))
-            task_wake(&t->turns, &task->scheduled);
+            task_wake(&t->steps, &task->scheduled);
         if (!is_idle(task) || !task->finished || t->scan)
             continue;
         mutex_lock(&t->lock);
@@ -214,7 +215,7 @@ static struct tier_task *wake(struct tier *t, const struct tier_key *key, bool c
     if (!task && create)
         task = add_task(t, key);
     if (task)
-        task_wake(&t->turns, &task->scheduled);
+        task_wake(&t->steps, &task->scheduled);
     return task;
 }
 
@@ -246,7 +247,7 @@ static void consider(struct tier *t, const struct image *image, struct uuid id, 
         task->leads = leads;
     struct remote_head last;
     (void)wake(t, &(struct tier_key){id, index, 1},
-               has_section && tier_tombstone_of(image, id, index, &last));
+               has_section && tier_deleted_head_of(image, id, index, &last));
 }
 
 // Turning off needs no store, so it waits neither for a call to it nor for the pause after a failure.
@@ -319,18 +320,18 @@ struct tier *tier_create(struct broker *b, struct uuid incarnation, struct node_
     t->upload_interval_ms = setting(t, NULL, "kraft.remote.log.upload.interval.ms");
     t->sweep_interval_ms = setting(t, NULL, "kraft.remote.log.sweep.interval.ms");
     t->presence_interval_ms = setting(t, NULL, "kraft.remote.log.presence.interval.ms");
-    t->burial_delay_ms = b->settings.file_delete_delay_ms;
+    t->deletion_delay_ms = b->settings.file_delete_delay_ms;
     t->copy_rate = setting(t, NULL, "remote.log.manager.copy.max.bytes.per.second");
     int64_t threads = setting(t, NULL, "remote.log.manager.copier.thread.pool.size");
     struct node_pool *pool =
         pool_create_sized(b->node, POOL_TIER, threads < THREADS_MAX ? (unsigned)threads : THREADS_MAX);
     scheduler_init(&t->scheduler, loop);
-    // Only the pool limits the turns, so that commits that wait for the controller hold up none.
-    task_class_init(&t->turns, &t->scheduler,
-                    (struct task_class){.prepare = turn_prepare,
-                                        .step = turn_step,
-                                        .finish = turn_finish,
-                                        .wait = turn_wait,
+    // Only the pool limits the steps, so that commits that wait for the controller hold up none.
+    task_class_init(&t->steps, &t->scheduler,
+                    (struct task_class){.prepare = step_prepare,
+                                        .step = step_run,
+                                        .finish = step_finish,
+                                        .wait = step_wait,
                                         .pool = pool,
                                         .slots = UINT32_MAX});
     task_class_init(&t->scans, &t->scheduler,

@@ -34,7 +34,7 @@ static int encode(struct channel_request *r, int16_t version, struct arena *aren
             .previous_sequence = task->head.id.sequence,
             .previous_nonce = (int64_t)task->head.id.nonce,
             .head = remote_head_format(&task->proposal.head, arena_alloc(arena, REMOTE_HEAD_TEXT_BYTES)),
-            .release = task->key.burial};
+            .release = task->key.deletion};
     }
     return kp_commit_remote_heads_request_encode(&q, out, version);
 }
@@ -106,10 +106,10 @@ static void send_waiting(struct tier *t)
 {
     if (!list_is_empty(&t->sent) || list_is_empty(&t->waiting))
         return;
-    int32_t burial = LIST_ENTRY(list_first(&t->waiting), struct tier_task, link)->key.burial, count = 0;
+    int32_t deletion = LIST_ENTRY(list_first(&t->waiting), struct tier_task, link)->key.deletion, count = 0;
     LIST_FOR_EACH_SAFE(it, &t->waiting)
     {
-        if (LIST_ENTRY(it, struct tier_task, link)->key.burial != burial)
+        if (LIST_ENTRY(it, struct tier_task, link)->key.deletion != deletion)
             continue;
         list_remove(it);
         list_add_tail(&t->sent, it);

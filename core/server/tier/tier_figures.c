@@ -83,7 +83,7 @@ bool tier_removal_error_of(struct broker *b, struct errmsg *error, int64_t *age_
     mutex_lock(&t->lock);
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->tasks, &at)) != NULL;) {
         const struct tier_task *task = slot->value;
-        if (task->key.burial && task->work.error && (!newest || task->work.error_at > newest->error_at))
+        if (task->key.deletion && task->work.error && (!newest || task->work.error_at > newest->error_at))
             newest = &task->work;
     }
     if (newest) {

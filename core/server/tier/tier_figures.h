@@ -44,7 +44,7 @@ struct tier_counters {
     uint64_t deleted_objects; // of any kind, orphans included
     uint64_t orphans;         // objects that a sweep found unused
     uint64_t delete_errors;   // failed deletions and sweeps
-    uint64_t delete_backlog;  // now: objects that wait for their deletion, and tombstones
+    uint64_t delete_backlog;  // now: objects that wait for their deletion, and deleted heads
 };
 void tier_counters_of(struct broker *b, struct tier_counters *out); // any thread
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds back deletions while a process of another copy of the cluster may need the objects.
 //
-// While the image has a head or a tombstone, the broker makes a round at every interval: it puts its presence
-// object, and reads those of strangers. A process is a peer only if each has the other's incarnation in its
-// metadata. A copy's processes are all new, so no broker of the original has them.
+// While the image has a head or a deleted head, the broker makes a round at every interval: it puts its
+// presence object, and reads those of strangers. A process is a peer only if each has the other's incarnation
+// in its metadata. A copy's processes are all new, so no broker of the original has them.
 //
 //   - A stranger that is new holds every branch, because its object may be older than the copy.
 //   - A stranger that keeps writing holds the branches that it lists.
@@ -13,7 +13,7 @@
 // unless it keeps writing after it was replaced, so the restarts of other brokers delay nothing.
 //
 // This broker's own earlier process is a stranger. That only delays deletions: a partition leaves its branch
-// for markers alone (tier_branch.c), and a hold makes it look at them.
+// for head copies alone (tier_branch.c), and a hold makes it look at them.
 #include "core/server/tier/tier_priv.h"
 
 #include "core/base/hash.h"
@@ -100,16 +100,16 @@ static bool is_other(const struct tier_presence *w, const struct store_entry *en
 }
 
 // ---- holds ----------------------------------------------------------------------------------------------
-// A leader has to answer the claim of a tombstone, but two tombstones must not wait for each other.
-static bool claims(const struct remote_presence *p, const struct tier_turn *turn)
+// A leader has to answer the claim of a deleted head, but two deleted heads must not wait for each other.
+static bool claims(const struct remote_presence *p, const struct tier_step *step)
 {
-    return remote_branches_has(&p->used, turn->place.branch) ||
-           (!turn->task->key.burial && remote_branches_has(&p->buried, turn->place.branch));
+    return remote_branches_has(&p->used, step->place.branch) ||
+           (!step->task->key.deletion && remote_branches_has(&p->deleted, step->place.branch));
 }
 
-enum tier_hold tier__known_hold(struct tier_turn *turn)
+enum tier_hold tier__known_hold(struct tier_step *step)
 {
-    struct tier *t = turn->tier;
+    struct tier *t = step->tier;
     enum tier_hold hold = TIER_FREE;
     size_t at = 0;
     mutex_lock(&t->lock);
@@ -117,10 +117,10 @@ enum tier_hold tier__known_hold(struct tier_turn *turn)
          hold != TIER_CONTESTED && (slot = hmap_next(&t->presence->others, &at)) != NULL;) {
         const struct other *o = slot->value;
         bool is_trusted = o->changes == CHANGES_TO_TRUST;
-        if (is_peer(turn->image, o) || (is_trusted ? !claims(&o->presence, turn) : o->is_kin))
+        if (is_peer(step->image, o) || (is_trusted ? !claims(&o->presence, step) : o->is_kin))
             continue;
         hold = is_trusted ? TIER_CONTESTED : TIER_UNDECIDED;
-        turn->holder = o->process;
+        step->holder = o->process;
     }
     mutex_unlock(&t->lock);
     return hold;
@@ -128,43 +128,43 @@ enum tier_hold tier__known_hold(struct tier_turn *turn)
 
 static int find_newcomer_cb(void *data, const struct store_entry *entry)
 {
-    struct tier_turn *turn = data;
-    const struct tier_presence *w = turn->tier->presence;
-    mutex_lock(&turn->tier->lock);
-    bool is_new = is_other(w, entry, &turn->holder) && !find_other(w, &turn->holder) &&
-                  !is_junior_locked(w, &turn->holder);
-    mutex_unlock(&turn->tier->lock);
+    struct tier_step *step = data;
+    const struct tier_presence *w = step->tier->presence;
+    mutex_lock(&step->tier->lock);
+    bool is_new = is_other(w, entry, &step->holder) && !find_other(w, &step->holder) &&
+                  !is_junior_locked(w, &step->holder);
+    mutex_unlock(&step->tier->lock);
     return is_new ? ERR_EXISTS : 0;
 }
 
-int tier__hold(struct tier_turn *turn, enum tier_hold *hold)
+int tier__hold(struct tier_step *step, enum tier_hold *hold)
 {
     char directory[REMOTE_KEY_BYTES];
-    *hold = tier__known_hold(turn);
+    *hold = tier__known_hold(step);
     if (*hold != TIER_FREE)
         return 0;
-    int rc = store_list(turn->store, remote_presence_directory(turn->tier->cluster, directory), STORE_ALL,
-                        find_newcomer_cb, turn, &turn->call, &turn->msg);
-    *hold = rc ? TIER_UNDECIDED : tier__known_hold(turn); // a round may have met a newcomer meanwhile
+    int rc = store_list(step->store, remote_presence_directory(step->tier->cluster, directory), STORE_ALL,
+                        find_newcomer_cb, step, &step->call, &step->msg);
+    *hold = rc ? TIER_UNDECIDED : tier__known_hold(step); // a round may have met a newcomer meanwhile
     return rc == ERR_EXISTS ? 0 : rc;
 }
 
-int tier__note_hold(struct tier_turn *turn, bool held)
+int tier__note_hold(struct tier_step *step, bool held)
 {
-    struct tier_task *task = turn->task;
+    struct tier_task *task = step->task;
     char key[REMOTE_KEY_BYTES];
-    int64_t patience_ms = LASTING_INTERVALS * turn->tier->presence_interval_ms;
+    int64_t patience_ms = LASTING_INTERVALS * step->tier->presence_interval_ms;
     if (!held)
         task->hold_lasts_at = 0;
     else if (task->hold_lasts_at == 0)
         task->hold_lasts_at =
-            tier_after(turn->tier, patience_ms > LASTING_MS_MIN ? patience_ms : LASTING_MS_MIN);
-    if (!held || tier_now(turn->tier) < task->hold_lasts_at)
+            tier_after(step->tier, patience_ms > LASTING_MS_MIN ? patience_ms : LASTING_MS_MIN);
+    if (!held || tier_now(step->tier) < task->hold_lasts_at)
         return 0;
-    return err_set(&turn->msg, ERR_AGAIN,
+    return err_set(&step->msg, ERR_AGAIN,
                    "deletions wait for broker %d, which may be cut off from the controllers or belong to a "
                    "copy of this cluster (%s)",
-                   turn->holder.broker, remote_presence_key(turn->tier->cluster, &turn->holder, key));
+                   step->holder.broker, remote_presence_key(step->tier->cluster, &step->holder, key));
 }
 
 // ---- a round --------------------------------------------------------------------------------------------
@@ -175,7 +175,7 @@ struct round {
     struct store_call call;
     const struct image *image;  // one reference
     struct remote_presence own; // to put
-    bool has_tier;              // the image has a head that is not off, or a tombstone
+    bool has_tier;              // the image has a head that is not off, or a deleted head
     struct strbuf bytes;        // of the object at hand
     struct errmsg msg;          // of the last error
 };
@@ -188,9 +188,9 @@ static int add_branches_cb(const struct image_config *section, void *data)
     struct remote_head head;
     if (!tier_section_parse(section->type, section->name, &topic, &index))
         return 0;
-    if (tier_tombstone_of(r->image, topic, index, &head)) {
+    if (tier_deleted_head_of(r->image, topic, index, &head)) {
         r->has_tier = true;
-        remote_branches_add(&r->own.buried, head.branch);
+        remote_branches_add(&r->own.deleted, head.branch);
     }
     if (image_topic(r->image, topic) && tier_head_of(r->image, topic, index, &head) == 0 &&
         !remote_head_is_off(&head)) {

@@ -3,10 +3,10 @@
 //
 // Each partition has a task, which does one thing at a time:
 //
-//   idle --timer, scan, image--> turn on the pool --proposal--> commit on the loop --answer--> idle
+//   idle --timer, scan, image--> step on the pool --proposal--> commit on the loop --answer--> idle
 //
-// The loop owns a task except during its turn. A commit without a definite answer is sent again, and the task
-// takes no turn meanwhile, so a partition never has two changes under way.
+// The loop owns a task except during its step. A commit without a definite answer is sent again, and the task
+// takes no step meanwhile, so a partition never has two changes under way.
 #ifndef KRAFT_SERVER_TIER_PRIV_H
 #define KRAFT_SERVER_TIER_PRIV_H
 
@@ -23,7 +23,7 @@
 
 #define TIER_TICK_MS 1000         // how soon a closed segment is noticed
 #define TIER_GARBAGE_MAX 4096     // objects of a partition that wait for deletion; more hold up retention
-#define TIER_DELETES_PER_TURN 256 // so that a long cleanup does not hold up uploads
+#define TIER_DELETES_PER_STEP 256 // so that a long cleanup does not hold up uploads
 
 // Objects of the task's own branch.
 struct tier_objects {
@@ -49,13 +49,13 @@ struct tier_retry {
 struct tier_key {
     struct uuid topic;
     partition_id index;
-    int32_t burial; // 1: the task removes a deleted tier, and may exist beside the leader's
+    int32_t deletion; // 1: the task removes a deleted tier, and may exist beside the leader's
 };
 
 struct tier_proposal {
     bool pending;                // the controller may have it
     leader_epoch epoch;          // in which it was made
-    struct remote_head head;     // the new one, or the tombstone to release
+    struct remote_head head;     // the new one, or the deleted head to release
     uint64_t branch;             // of `fresh`
     struct tier_objects fresh;   // written for it. While it is not pending they can never be committed
     struct tier_objects dropped; // unused once it is committed
@@ -65,32 +65,32 @@ struct tier_proposal {
 struct tier_task {
     struct tier_key key;   // constant
     struct tier *tier;     // constant
-    struct task scheduled; // has a slot from a turn until its commit is answered
+    struct task scheduled; // has a slot from a step until its commit is answered
     struct list_node link; // in the queue of commits, or the request
-    atomic_bool canceled;  // ends the turn's calls to the store
+    atomic_bool canceled;  // ends the step's calls to the store
 
     // The loop's own.
-    bool reconfigured;           // the topic's configs have changed since the last turn began
+    bool reconfigured;           // the topic's configs have changed since the last step began
     bool leads;                  // as of the newest image
     log_offset upload_from;      // copy of head.end, for the scan
     log_offset start;            // copy of head.start; INT64_MAX without objects
     uint32_t backlog_reported;   // this task's share of the deletion backlog
     struct plog_backlog backlog; // of the last scan. Under the service's lock
-    struct tier_loss {           // of the last sweep. Written by the turn, under the service's lock
+    struct tier_loss {           // of the last sweep. Written by the step, under the service's lock
         int64_t segments;        // that the store lacks and this leader cannot upload again
         log_offset base, end;    // of the first and of the last of them
     } loss;
 
-    // The turn's while it runs.
+    // The step's while it runs.
     bool finished;                 // nothing is left to do
-    mono_us wake_at;               // of the next turn
-    struct tier_retry work;        // uploads, commits and burials
+    mono_us wake_at;               // of the next step
+    struct tier_retry work;        // uploads, commits and tier deletions
     struct tier_retry cleanup;     // deletions and sweeps, which must not hold up the others
     struct remote_head head;       // the newest that is known to be committed; zero: none
     struct tier_proposal proposal; // the next
     bool claimed;                  // this process has committed `head`
     int64_t claim_sequence;        // of its first commit in this branch
-    bool published;                // its marker is in the store
+    bool published;                // its head copy is in the store
     bool announced;                // the branch was checked since the claim, and its parent has a note
     uint64_t topic_hash;           // of the topic object as last written; 0: write it
     struct remote_entry oldest;    // first segment of `head`; `objects` is 0 if it is not known
@@ -98,7 +98,7 @@ struct tier_task {
     int64_t delete_delay_ms;       // file.delete.delay.ms
     mono_us held_until;            // no deletion and no look at a contested branch before then
     mono_us hold_lasts_at;         // from then on the present hold is reported; 0 none
-    mono_us sweep_at;              // next search for orphans; in a burial, the next pass
+    mono_us sweep_at;              // next search for orphans; in a tier deletion, the next pass
     int64_t sweep_gap_ms;          // before that; grows
     mono_us copy_at;               // reserved for the next upload under the byte rate; 0 none
     int64_t copy_rate;             // the rate of that reservation
@@ -117,11 +117,11 @@ struct tier {
     int64_t upload_interval_ms;   // kraft.remote.log.upload.interval.ms
     int64_t sweep_interval_ms;    // kraft.remote.log.sweep.interval.ms
     int64_t presence_interval_ms; // kraft.remote.log.presence.interval.ms
-    int64_t burial_delay_ms;      // log.segment.delete.delay.ms
+    int64_t deletion_delay_ms;    // log.segment.delete.delay.ms
 
     // The loop's own.
     struct scheduler scheduler;
-    struct task_class turns, ticks, scans;
+    struct task_class steps, ticks, scans;
     struct task tick;               // repeats while there are tasks
     struct tier_scan *scan;         // under way, or NULL; tasks are not freed meanwhile
     struct list waiting, sent;      // tasks with a proposal
@@ -157,16 +157,16 @@ struct tier_view {
     bool roll_due;               // the active segment has reached the upload interval
 };
 
-// One turn of a task.
-struct tier_turn {
+// One step of a task.
+struct tier_step {
     struct tier_task *task;
     struct tier *tier;
     struct object_store *store;
     struct store_call call;
     const struct image *image;    // one reference
-    struct partition *p;          // one reference; NULL in a burial
+    struct partition *p;          // one reference; NULL in a tier deletion
     bool has_claim;               // the image, and so the partition, has seen the task's claim
-    struct tier_view view;        // of `p` when the turn began
+    struct tier_view view;        // of `p` when the step began
     struct remote_place place;    // the branch of the task's head
     struct remote_process holder; // the cause of the hold last found
     struct errmsg msg;            // of the last error
@@ -179,7 +179,7 @@ static inline mono_us tier_now(const struct tier *t)
 mono_us tier_after(const struct tier *t, int64_t delay_ms); // saturates
 
 // ---- tier.c, on the loop ----
-struct task_next tier__settle(struct tier_task *task); // after a turn or an answer: what comes next
+struct task_next tier__settle(struct tier_task *task); // after a step or an answer: what comes next
 
 // ---- tier_commits.c, on the loop ----
 void tier__commit(struct tier_task *task);
@@ -195,68 +195,70 @@ void tier__presence_wake(struct tier_presence *w, bool has_section);
 void tier__presence_check_store(struct tier_presence *w);
 void tier__presence_stop(struct tier_presence *w);
 void tier__presence_free(struct tier_presence *w);
-// Whether the turn may delete from its branch.
+// Whether the step may delete from its branch.
 enum tier_hold {
     TIER_FREE,
     TIER_UNDECIDED, // a process that may belong to another copy has not been watched for long enough
     TIER_CONTESTED, // such a process runs, and its metadata names the branch
 };
-enum tier_hold tier__known_hold(struct tier_turn *turn);      // as of the last round; makes no request
-int tier__hold(struct tier_turn *turn, enum tier_hold *hold); // as of now; blocks
+enum tier_hold tier__known_hold(struct tier_step *step);      // as of the last round; makes no request
+int tier__hold(struct tier_step *step, enum tier_hold *hold); // as of now; blocks
 // `held`: a deletion is due and must wait. ERR_AGAIN once that has lasted for longer than a restart explains.
-int tier__note_hold(struct tier_turn *turn, bool held);
+int tier__note_hold(struct tier_step *step, bool held);
 
-// ---- tier_turn.c ----
+// ---- tier_step.c ----
 bool tier__may_warn(struct tier *t); // limits the warnings of an outage; any thread
 // Each may be called by the owner of the task.
 void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error);
 void tier__succeeded(struct tier_task *task, struct tier_retry *retry);
-void tier__forget_head(struct tier_task *task); // the next turn starts from the image's
+void tier__forget_head(struct tier_task *task); // the next step starts from the image's
 void tier__committed(struct tier_task *task);
-void tier__take_turn(struct tier_task *task); // blocks
+void tier__step(struct tier_task *task); // blocks
 struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end);
-void tier__log(struct tier_turn *turn, enum log_level level, const char *message);
-struct remote_id tier__next_id(const struct tier_turn *turn); // for an object of the next commit
+void tier__log(struct tier_step *step, enum log_level level, const char *message);
+struct remote_id tier__next_id(const struct tier_step *step); // for an object of the next commit
 // The task's head with the next id.
-struct remote_head tier__next_head(const struct tier_turn *turn);
-// Proposes a head without a tier; the old one becomes a tombstone.
-void tier__propose_off(struct tier_turn *turn);
-void tier__propose(struct tier_turn *turn, const struct remote_head *head);
+struct remote_head tier__next_head(const struct tier_step *step);
+// Proposes a head without a tier; the old one becomes a deleted head.
+void tier__propose_off(struct tier_step *step);
+void tier__propose(struct tier_step *step, const struct remote_head *head);
 // Writes the manifest, with full pages spilled, and proposes `head` with its sums.
-int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, struct remote_manifest *m);
+int tier__propose_manifest(struct tier_step *step, struct remote_head *head, struct remote_manifest *m);
 // Lists the object for deletion after the next commit, unless it is borrowed.
-void tier__drop(struct tier_turn *turn, const struct remote_ref *ref, enum remote_kind kind);
+void tier__drop(struct tier_step *step, const struct remote_ref *ref, enum remote_kind kind);
 
-// The steps of a turn block. Each returns 0 if it had nothing to do or has made a proposal.
+// The parts of a step block. Each returns 0 if it had nothing to do or has made a proposal.
 
 // ---- tier_branch.c ----
-// What the markers of a partition show.
-struct tier_census {
-    bool shared;                  // another history uses the head's branch
-    int64_t highest;              // sequence, in any branch; 0 no markers
-    uint32_t others;              // markers and notes of other branches
-    struct tier_objects *markers; // set by the caller, or NULL: takes those of the head's branch
+// What the head copies of a partition show.
+struct tier_listing {
+    bool shared;                      // another history uses the head's branch
+    int64_t highest;                  // sequence, in any branch; 0 no head copies
+    uint32_t others;                  // head copies and notes of other branches
+    struct tier_objects *head_copies; // set by the caller, or NULL: takes those of the head's branch
 };
-int tier__census(struct tier_turn *turn, const struct remote_head *head, struct tier_census *census);
-int tier__claim(struct tier_turn *turn);
-// Puts a marker above the tombstone's, as a claim would, so that a copy which uses the branch leaves it.
-int tier__claim_tombstone(struct tier_turn *turn, const struct remote_head *last);
-int tier__publish(struct tier_turn *turn);
+int tier__list_head_copies(struct tier_step *step, const struct remote_head *head,
+                           struct tier_listing *listing);
+int tier__claim(struct tier_step *step);
+// Puts a head copy above the deleted head's, as a claim would, so that a copy which uses the branch leaves
+// it.
+int tier__claim_deleted_head(struct tier_step *step, const struct remote_head *last);
+int tier__publish(struct tier_step *step);
 // ERR_FENCED if the branch is shared; a move to a new one has been proposed then.
-int tier__check_branch(struct tier_turn *turn, struct tier_objects *markers);
-int tier__leave_branch(struct tier_turn *turn, int64_t highest); // ERR_FENCED, as above
+int tier__check_branch(struct tier_step *step, struct tier_objects *head_copies);
+int tier__leave_branch(struct tier_step *step, int64_t highest); // ERR_FENCED, as above
 // The head's manifest. If it is gone and can be replaced, that is proposed: ERR_FENCED.
-int tier__load_manifest(struct tier_turn *turn, struct remote_manifest *out);
+int tier__load_manifest(struct tier_step *step, struct remote_manifest *out);
 
 // ---- tier_upload.c, tier_retention.c ----
-int tier__upload(struct tier_turn *turn);
-int tier__expire(struct tier_turn *turn);
+int tier__upload(struct tier_step *step);
+int tier__expire(struct tier_step *step);
 
 // ---- tier_garbage.c ----
-void tier__discard_fresh(struct tier_turn *turn);
+void tier__discard_fresh(struct tier_step *step);
 void tier__set_loss(struct tier_task *task, struct tier_loss loss);
 void tier__sweep_soon(struct tier_task *task);
-int tier__clean(struct tier_turn *turn);
-int tier__bury(struct tier_turn *turn);
+int tier__clean(struct tier_step *step);
+int tier__delete(struct tier_step *step);
 
 #endif

@@ -30,60 +30,60 @@ static bool is_expired(const struct expiry *x, const struct remote_entry *e)
 }
 
 // False: the leadership has ended.
-static bool measure(struct tier_turn *turn, struct expiry *x)
+static bool measure(struct tier_step *step, struct expiry *x)
 {
-    struct partition *p = turn->p;
-    const struct remote_head *head = &turn->task->head;
-    *x = (struct expiry){.view = &turn->view,
-                         .latest = node_wall(turn->tier->broker->node) + RETENTION_AHEAD_MS_MAX,
+    struct partition *p = step->p;
+    const struct remote_head *head = &step->task->head;
+    *x = (struct expiry){.view = &step->view,
+                         .latest = node_wall(step->tier->broker->node) + RETENTION_AHEAD_MS_MAX,
                          .bytes = head->bytes};
     mutex_lock(&p->lock);
-    bool leads = partition_check_locked(p, turn->view.epoch, true) == KE_NONE;
+    bool leads = partition_check_locked(p, step->view.epoch, true) == KE_NONE;
     if (leads) {
-        x->now = replica_retention_time_locked(turn->tier->broker->replicas, p);
-        if (turn->view.retention_ms >= 0 && turn->task->oldest.objects > 0)
-            replica_retention_note_kept_locked(turn->tier->broker->replicas, p,
-                                               newest_of(x, &turn->task->oldest));
-        if (turn->view.retention_bytes >= 0 && turn->view.upload_from < plog_end_offset(p->log))
-            x->bytes += (int64_t)plog_size_from(p->log, turn->view.upload_from);
+        x->now = replica_retention_time_locked(step->tier->broker->replicas, p);
+        if (step->view.retention_ms >= 0 && step->task->oldest.objects > 0)
+            replica_retention_note_kept_locked(step->tier->broker->replicas, p,
+                                               newest_of(x, &step->task->oldest));
+        if (step->view.retention_bytes >= 0 && step->view.upload_from < plog_end_offset(p->log))
+            x->bytes += (int64_t)plog_size_from(p->log, step->view.upload_from);
     }
     mutex_unlock(&p->lock);
     return leads;
 }
 
-static void drop_expired(struct tier_turn *turn, struct expiry *x, struct remote_manifest *list)
+static void drop_expired(struct tier_step *step, struct expiry *x, struct remote_manifest *list)
 {
     uint32_t count = 0;
     for (; count < list->segments_count && is_expired(x, &list->segments[count]); count++) {
         x->bytes -= list->segments[count].bytes;
         x->dropped = list->segments[count].end;
-        tier__drop(turn, &list->segments[count].ref, REMOTE_SEGMENT);
+        tier__drop(step, &list->segments[count].ref, REMOTE_SEGMENT);
     }
     if (count == 0)
-        turn->task->oldest = list->segments[0];
+        step->task->oldest = list->segments[0];
     list->segments_count -= count;
     memmove(list->segments, list->segments + count, list->segments_count * sizeof *list->segments);
 }
 
 // One page for each commit. A page that keeps some segments stays in the store, under a narrower summary.
-static int drop_from_page(struct tier_turn *turn, struct expiry *x, struct remote_manifest *m)
+static int drop_from_page(struct tier_step *step, struct expiry *x, struct remote_manifest *m)
 {
     struct remote_manifest page;
     struct remote_ref ref = m->pages[0].ref;
     int rc =
-        remote_page_load(turn->store, &m->pages[0], turn->task->key.index, &page, &turn->call, &turn->msg);
+        remote_page_load(step->store, &m->pages[0], step->task->key.index, &page, &step->call, &step->msg);
     if (rc == ERR_NOTFOUND && m->pages[0].end <= x->view->log_start) { // a sweep finds its segments
         x->dropped = m->pages[0].end;
         rc = 0;
     } else if (rc == 0) {
-        drop_expired(turn, x, &page);
+        drop_expired(step, x, &page);
     }
     if (rc)
         return rc;
     m->pages[0] = remote_manifest_summary(&page);
     m->pages[0].ref = ref;
     if (page.segments_count == 0) {
-        tier__drop(turn, &ref, REMOTE_PAGE);
+        tier__drop(step, &ref, REMOTE_PAGE);
         memmove(m->pages, m->pages + 1, --m->pages_count * sizeof *m->pages);
     }
     remote_manifest_fini(&page);
@@ -95,33 +95,33 @@ static log_offset highest_of(log_offset a, log_offset b)
     return a > b ? a : b;
 }
 
-int tier__expire(struct tier_turn *turn)
+int tier__expire(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
-    log_offset log_start = turn->view.log_start;
+    struct tier_task *task = step->task;
+    log_offset log_start = step->view.log_start;
     struct expiry x;
-    if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(turn, &x))
+    if (task->head.objects == 0 || task->garbage.count >= TIER_GARBAGE_MAX || !measure(step, &x))
         return 0;
     if (log_start <= task->head.start && task->oldest.objects > 0 && !is_expired(&x, &task->oldest))
         return 0;
     struct remote_manifest m;
-    int rc = tier__load_manifest(turn, &m);
+    int rc = tier__load_manifest(step, &m);
     if (rc)
         return rc;
     if (m.pages_count > 0)
-        rc = drop_from_page(turn, &x, &m);
+        rc = drop_from_page(step, &x, &m);
     else
-        drop_expired(turn, &x, &m);
-    struct remote_head next = tier__next_head(turn);
+        drop_expired(step, &x, &m);
+    struct remote_head next = tier__next_head(step);
     if (m.segments_count > 0 && log_start >= next.end) // later commits drop the other pages
         log_start = next.end - 1;
     next.start = highest_of(next.start, highest_of(log_start, x.dropped));
     if (rc == 0 && x.dropped > 0) {
-        rc = tier__propose_manifest(turn, &next, &m);
+        rc = tier__propose_manifest(step, &next, &m);
     } else if (rc == 0 && next.start > task->head.start) {
-        rc = tier__check_branch(turn, NULL);
+        rc = tier__check_branch(step, NULL);
         if (rc == 0)
-            tier__propose(turn, &next);
+            tier__propose(step, &next);
     }
     remote_manifest_fini(&m);
     return rc;

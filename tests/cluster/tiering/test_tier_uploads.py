@@ -55,17 +55,17 @@ def fill(node, topic, first, end, mark=b'a'):
 
 
 def is_at_rest(store):
-    """Whether each partition has one manifest and one marker, which names it."""
+    """Whether each partition has one manifest and one head copy, which names it."""
     for partition in Path(store).glob('*/*/0'):
-        manifests, markers = names(partition, '*.manifest'), names(partition / 'head')
-        if len(manifests) != 1 or len(markers) != 1 or markers[0].name[:20] < manifests[0].name[:20]:
+        manifests, head_copies = names(partition, '*.manifest'), names(partition / 'head')
+        if len(manifests) != 1 or len(head_copies) != 1 or head_copies[0].name[:20] < manifests[0].name[:20]:
             return False
     return True
 
 
 def wait_at_rest(store):
-    """After fill: an old manifest goes only once the new one has its marker."""
-    kraft.wait_for('last marker', lambda: is_at_rest(store))
+    """After fill: an old manifest goes only once the new one has its head copy."""
+    kraft.wait_for('last head copy', lambda: is_at_rest(store))
 
 
 def read(node, topic, end):
@@ -250,25 +250,25 @@ def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
         with wire.Client(clone.port) as client:
             assert client.delete_topics(['t']) == [('t', wire.NONE)]
 
-        def is_buried():
+        def is_deleted():
             """A clone that has moved to its own branch before the deletion removes that, and then its presence object."""
             log = clone.log_tail(1000)
             return 'keeping them' in log or ('are never deleted' in log and len(names(store / cluster.cluster_id / 'presence')) == 1)
-        kraft.wait_for('the end of the burial', is_buried, 60)
+        kraft.wait_for('the end of the tier deletion', is_deleted, 60)
     check_values(first, 't', [value(offset) for offset in range(4)])
 
 
 @pytest.mark.slow
 def test_a_restore_does_not_adopt_the_head_of_a_second_cluster(cluster, tmp_path):
-    def markers():
+    def head_copies():
         return set(names(store, '0*-*-*'))
 
     def restore(node, backup):
         """Returns once the leader has committed a head."""
-        before = markers()
+        before = head_copies()
         disaster.succeed('restore', node, '--backup', backup)
         resume_cleanup(node.start())
-        kraft.wait_for('claim', lambda: markers() - before)
+        kraft.wait_for('claim', lambda: head_copies() - before)
 
     store = tmp_path / 'store'
     first = cluster.single(extra=settings(store))
@@ -287,10 +287,10 @@ def test_a_restore_does_not_adopt_the_head_of_a_second_cluster(cluster, tmp_path
         second.write_config()
         restore(second, early)
         kraft.wait_for('realignment', lambda: listed(second, 't', remote_wire.LATEST) == 3)
-        claimed = markers()
+        claimed = head_copies()
         kraft.admin(second.address, 'topics', 'alter', 't', '-c', 'retention.ms=1')
         kraft.wait_for('expiry', lambda: listed(second, 't', remote_wire.EARLIEST) == 3)
-        kraft.wait_for('its marker', lambda: markers() - claimed)
+        kraft.wait_for('its head copy', lambda: head_copies() - claimed)
         second.stop()
     disaster.lose_metadata(first)
     restore(first, late)

@@ -103,14 +103,14 @@ void remote_log_put_back(struct sim *s)
 }
 
 // ---- what is still to be done ---------------------------------------------------------------------------
-struct census {
+struct inventory {
     struct sim *sim;
     struct hmap named; // set of the hashes of the keys that the heads account for
     char *why;         // room for the result
 };
 #define WHY_BYTES (STORE_KEY_BYTES + 64)
 
-static void name_key(struct census *c, const char *key)
+static void name_key(struct inventory *c, const char *key)
 {
     (void)hmap_put_u64(&c->named, hash_bytes_seeded(key, strlen(key), 0), c);
 }
@@ -121,19 +121,19 @@ static int name_key_cb(void *data, const struct store_entry *entry)
     return 0;
 }
 
-static void name_directory(struct census *c, const char *directory)
+static void name_directory(struct inventory *c, const char *directory)
 {
     (void)store_list(sim_store_direct(c->sim->store), directory, STORE_ALL, name_key_cb, c, NULL, NULL);
 }
 
-static void name_objects(struct census *c, const struct remote_log *log, const struct image_topic *t)
+static void name_objects(struct inventory *c, const struct remote_log *log, const struct image_topic *t)
 {
     char key[REMOTE_KEY_BYTES];
-    struct remote_ref marker = {.place = {.topic = topic_id(t), .branch = log->head.branch},
-                                .id = log->head.id};
-    remote_cluster_name(SIM_CLUSTER_ID, marker.place.cluster);
-    name_key(c, remote_topic_key(&marker.place, key));
-    name_key(c, remote_key(&marker, log->partition, REMOTE_MARKER, key));
+    struct remote_ref head_copy = {.place = {.topic = topic_id(t), .branch = log->head.branch},
+                                   .id = log->head.id};
+    remote_cluster_name(SIM_CLUSTER_ID, head_copy.place.cluster);
+    name_key(c, remote_topic_key(&head_copy.place, key));
+    name_key(c, remote_key(&head_copy, log->partition, REMOTE_HEAD_COPY, key));
     if (log->head.objects > 0)
         name_key(c, remote_key(&log->head.manifest, log->partition, REMOTE_MANIFEST, key));
     for (uint32_t i = 0; i < log->manifest.pages_count; i++)
@@ -142,8 +142,8 @@ static void name_objects(struct census *c, const struct remote_log *log, const s
         name_key(c, remote_key(&log->manifest.segments[i].ref, log->partition, REMOTE_SEGMENT, key));
     // Only a leader deletes from a live tier, and a plan may remove the broker with the only replica.
     if (topic_partition(t, log->partition)->leader < 0) {
-        name_directory(c, remote_marker_directory(&marker.place, log->partition, key));
-        name_directory(c, remote_branch_directory(&marker.place, log->partition, key));
+        name_directory(c, remote_head_copy_directory(&head_copy.place, log->partition, key));
+        name_directory(c, remote_branch_directory(&head_copy.place, log->partition, key));
     }
 }
 
@@ -178,7 +178,7 @@ static bool may_be_present(const struct image *img, const char *key)
 // A broker that has not heard of a topic's deletion may write to it after the cleanup has ended.
 static int find_orphan_cb(void *data, const struct store_entry *entry)
 {
-    struct census *c = data;
+    struct inventory *c = data;
     if (hmap_get_u64(&c->named, hash_bytes_seeded(entry->key, strlen(entry->key), 0)) ||
         strstr(entry->key, "/store/") || sim_store_was_put_for_nobody(c->sim->store, entry->key) ||
         may_be_present(committed_image(c->sim), entry->key))
@@ -190,7 +190,7 @@ static int find_orphan_cb(void *data, const struct store_entry *entry)
 const char *remote_log_unsettled(struct sim *s)
 {
     static char why[WHY_BYTES];
-    struct census c = {.sim = s, .why = why};
+    struct inventory c = {.sim = s, .why = why};
     const struct image *img = committed_image(s);
     why[0] = '\0';
     hmap_init(&c.named, HMAP_U64);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Heads, keys, manifests, footers and markers: round trips, and bytes that must be refused.
+// Heads, keys, manifests, footers and head copies: round trips, and bytes that must be refused.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,7 +9,7 @@
 #include "core/base/mem.h"
 #include "storage/remote/envelope.h"
 #include "storage/remote/footer.h"
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 
 static const struct remote_ref ref = {{"my-cluster", {{1, 2, 3}}, 0xabc}, {7, 0xfedcba9876543210}};
 static struct strbuf bytes;
@@ -94,8 +94,8 @@ static void keys_are_read_back(void **state)
         "my-cluster/AQIDAAAAAAAAAAAAAAAAAA/2/0000000000000abc/00000000000000000007-fedcba9876543210.page");
     assert_true(remote_object_name_parse(key, &id, &kind) && remote_id_equal(id, ref.id) &&
                 kind == REMOTE_PAGE);
-    assert_false(remote_marker_name_parse(key, &id, &branch));
-    assert_true(remote_marker_name_parse(remote_key(&ref, 2, REMOTE_MARKER, key), &id, &branch) &&
+    assert_false(remote_head_copy_name_parse(key, &id, &branch));
+    assert_true(remote_head_copy_name_parse(remote_key(&ref, 2, REMOTE_HEAD_COPY, key), &id, &branch) &&
                 branch == 0xabc);
     assert_false(remote_object_name_parse("a/00000000000000000007-fedcba9876543210.page.bak", &id, &kind));
     remote_cluster_name("../other", cluster);
@@ -144,16 +144,16 @@ static void a_footer_must_cover_its_segment(void **state)
 
 static void a_later_format_is_not_taken_for_damage(void **state)
 {
-    struct remote_marker marker = {.head = {.id = {1, 1}, .branch = 1, .last_epoch = -1}};
-    remote_marker_encode(&marker, &bytes);
+    struct remote_head_copy head_copy = {.head = {.id = {1, 1}, .branch = 1, .last_epoch = -1}};
+    remote_head_copy_encode(&head_copy, &bytes);
     bytes.len -= 4;
     envelope_put64(&bytes, 1);
     envelope_end(&bytes);
-    assert_int_equal(remote_marker_decode(strbuf_slice(&bytes), &marker, NULL), 0);
+    assert_int_equal(remote_head_copy_decode(strbuf_slice(&bytes), &head_copy, NULL), 0);
     bytes.data[5] = 2;
     bytes.len -= 4;
     envelope_end(&bytes);
-    assert_int_equal(remote_marker_decode(strbuf_slice(&bytes), &marker, NULL), ERR_UNSUPPORTED);
+    assert_int_equal(remote_head_copy_decode(strbuf_slice(&bytes), &head_copy, NULL), ERR_UNSUPPORTED);
 }
 
 static void a_hundred_thousand_segments_have_a_small_manifest(void **state)

@@ -83,9 +83,9 @@ static void tell_partition(struct request *rq, const struct item *item, partitio
     a->error_message = problem_of(rq, item);
     if (item->err != 0 || !p->found)
         return;
-    a->head = remote_head_format(&p->marker.head, arena_alloc(&rq->arena, REMOTE_HEAD_TEXT_BYTES));
-    a->written = p->marker.written;
-    a->next_producer_id = p->marker.next_producer_id;
+    a->head = remote_head_format(&p->head_copy.head, arena_alloc(&rq->arena, REMOTE_HEAD_TEXT_BYTES));
+    a->written = p->head_copy.written;
+    a->next_producer_id = p->head_copy.next_producer_id;
     a->oldest_timestamp = p->oldest_timestamp;
     a->cut_transactions = p->cut_transactions;
 }

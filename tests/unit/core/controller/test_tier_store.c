@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Commits of remote heads: fencing, tombstones, the gate, and the configs and brokers that heads rule out.
+// Commits of remote heads: fencing, deleted heads, the gate, and the configs and brokers that heads rule out.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -168,18 +168,18 @@ static void bad_commits_change_nothing(void **state)
     assert_int_equal(current().id.nonce, 11);
 }
 
-// However many commits there were, the metadata holds one head and the tombstones that are not released.
-static void tombstones_stay_until_they_are_released(void **state)
+// However many commits there were, the metadata holds one head and the deleted heads that are not released.
+static void deleted_heads_stay_until_they_are_released(void **state)
 {
     struct remote_head last;
     for (int64_t sequence = 1; sequence <= 20; sequence++)
         assert_int_equal(commit(head_at(sequence, 1)), KE_NONE);
     release(current());
     assert_int_equal(tier_section(k.img, topic, 0)->entries_count, 1);
-    assert_false(tier_tombstone_of(k.img, topic, 0, &last));
+    assert_false(tier_deleted_head_of(k.img, topic, 0, &last));
 
     assert_int_equal(commit((struct remote_head){.id = {21, 1}, .last_epoch = -1}), KE_NONE);
-    assert_true(tier_tombstone_of(k.img, topic, 0, &last) && last.id.sequence == 20);
+    assert_true(tier_deleted_head_of(k.img, topic, 0, &last) && last.id.sequence == 20);
     struct slice name = SLICE_LIT("t");
     struct kp_delete_topics_response out;
     controller_delete_topics(cluster_op(&k),
@@ -188,7 +188,7 @@ static void tombstones_stay_until_they_are_released(void **state)
     cluster_commit(&k);
     assert_int_equal(commit(head_at(22, 1)), KE_UNKNOWN_TOPIC_ID);
     release(last);
-    assert_true(tier_tombstone_of(k.img, topic, 0, &last) && last.id.sequence == 21);
+    assert_true(tier_deleted_head_of(k.img, topic, 0, &last) && last.id.sequence == 21);
     release(last);
     assert_null(tier_section(k.img, topic, 0));
 }
@@ -250,7 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_the_current_leader_replaces_the_current_head),
         TEST(bad_commits_change_nothing),
-        TEST(tombstones_stay_until_they_are_released),
+        TEST(deleted_heads_stay_until_they_are_released),
         TEST(older_brokers_and_remote_records_exclude_each_other),
         TEST(the_keys_of_a_tiered_topic_must_agree),
         TEST(remote_records_go_only_by_consent),

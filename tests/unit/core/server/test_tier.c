@@ -8,7 +8,7 @@
 
 #include "core/metadata/tier_heads.h"
 #include "storage/format/producer_state.h"
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
@@ -266,7 +266,8 @@ static void a_late_put_is_swept_up(void **state)
     int64_t sequence = tier_head().id.sequence;
     bucket_put(remote_key(&(struct remote_ref){tier_place(), {sequence + 1, 5}}, 0, REMOTE_SEGMENT, key),
                SLICE_LIT("x"));
-    bucket_put(remote_key(&(struct remote_ref){tier_place(), {1, 5}}, 0, REMOTE_MARKER, key), SLICE_LIT("x"));
+    bucket_put(remote_key(&(struct remote_ref){tier_place(), {1, 5}}, 0, REMOTE_HEAD_COPY, key),
+               SLICE_LIT("x"));
     tier_run(TIER_SETTLE_MS);
     tier_check_exact();
 }
@@ -430,7 +431,7 @@ static void a_deleted_topic_leaves_nothing_even_after_an_outage(void **state)
         node_crash(nodes_get(&nodes, id), true);
         restart(nodes_get(&nodes, id));
     }
-    assert_int_equal(tier_head().objects, 3); // the tombstone
+    assert_int_equal(tier_head().objects, 3); // the deleted head
     bucket.down = false;
     for (int waited = 0; bucket_count(".segment") > 0 && waited < TIER_SETTLE_MS; waited += 100)
         tier_run(100);
@@ -536,14 +537,14 @@ static void two_copies_of_a_cluster_cannot_harm_each_other(void **state)
     world_disk_free(nodes.world, other);
 }
 
-static void a_tombstone_spares_a_branch_that_a_copy_has_claimed(void **state)
+static void a_deleted_head_spares_a_branch_that_a_copy_has_claimed(void **state)
 {
     tier_start(0, "", "");
     produce_and_settle(5);
-    struct remote_marker theirs = {.head = tier_head()};
+    struct remote_head_copy theirs = {.head = tier_head()};
     struct remote_place place = tier_place();
     theirs.head.id = (struct remote_id){theirs.head.id.sequence + 1, 5};
-    assert_int_equal(remote_marker_put(&bucket.store, &place, 0, &theirs, NULL, NULL), 0);
+    assert_int_equal(remote_head_copy_put(&bucket.store, &place, 0, &theirs, NULL, NULL), 0);
     unsigned objects = bucket.count - bucket_count("/presence/");
     tier_delete_topic();
     tier_run(TIER_SETTLE_MS);
@@ -581,7 +582,7 @@ int main(void)
         TEST(a_segment_stays_while_its_object_is_not_whole),
         TEST(turning_off_and_on_gets_past_a_lost_manifest),
         TEST(two_copies_of_a_cluster_cannot_harm_each_other),
-        TEST(a_tombstone_spares_a_branch_that_a_copy_has_claimed),
+        TEST(a_deleted_head_spares_a_branch_that_a_copy_has_claimed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

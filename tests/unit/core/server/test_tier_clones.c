@@ -402,7 +402,7 @@ static struct status read_status(void)
     return status;
 }
 
-static void a_lasting_hold_of_a_tombstone_is_reported(void **state)
+static void a_lasting_hold_of_a_deleted_head_is_reported(void **state)
 {
     char key[REMOTE_KEY_BYTES];
     struct tier_counters counters;
@@ -443,7 +443,7 @@ int main(void)
         TEST(a_lasting_hold_is_reported_and_uploads_go_on),
         TEST(an_unreadable_presence_object_holds_while_it_changes),
         TEST(a_former_peer_that_keeps_writing_holds_its_branches),
-        TEST(a_lasting_hold_of_a_tombstone_is_reported),
+        TEST(a_lasting_hold_of_a_deleted_head_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -209,7 +209,7 @@ static void an_emptied_store_is_left_alone_until_it_is_adopted(void **state)
     assert_int_equal(bucket.count, 0);
 }
 
-static void a_tombstone_outlasts_a_store_that_only_looks_empty(void **state)
+static void a_deleted_head_outlasts_a_store_that_only_looks_empty(void **state)
 {
     char identity[REMOTE_KEY_BYTES];
     tier_start(0, "", "");
@@ -304,7 +304,7 @@ int main(void)
         TEST(no_replica_deletes_without_the_manifest),
         TEST(a_trim_gets_past_a_lost_page),
         TEST(an_emptied_store_is_left_alone_until_it_is_adopted),
-        TEST(a_tombstone_outlasts_a_store_that_only_looks_empty),
+        TEST(a_deleted_head_outlasts_a_store_that_only_looks_empty),
         TEST(paused_cleanup_deletes_in_neither_tier),
         TEST(paused_cleanup_compacts_nothing),
         TEST(a_compacted_topic_without_a_cleaner_is_reported),

@@ -25,7 +25,7 @@
 #include "core/record/builder.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
 
@@ -472,9 +472,9 @@ void tier_check_exact(void)
 {
     struct remote_head head = tier_head();
     struct remote_place place = tier_place();
-    struct remote_marker marker;
+    struct remote_head_copy marker;
     (void)tier_segments();
-    assert_int_equal(remote_marker_load_latest(&bucket.store, &place, 0, &marker, NULL, NULL), 0);
+    assert_int_equal(remote_head_copy_load_latest(&bucket.store, &place, 0, &marker, NULL, NULL), 0);
     assert_true(remote_id_equal(marker.head.id, head.id));
     assert_int_equal(bucket_count("/topic"), 1);
     assert_int_equal(bucket.count - bucket_count("/presence/") - bucket_count("/store/"),

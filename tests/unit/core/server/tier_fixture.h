@@ -65,8 +65,8 @@ struct tier_figures tier_figures(void);
 // All segments of the head, read and checked: they follow each other, and hold every offset once.
 const struct remote_entry *tier_segments(void);
 struct remote_footer tier_footer(const struct remote_entry *segment);
-// The same, and the bucket holds nothing but the head's objects, its marker, the topic object, its identity
-// and presence objects.
+// The same, and the bucket holds nothing but the head's objects, its head copy, the topic object, its
+// identity and presence objects.
 void tier_check_exact(void);
 
 #endif

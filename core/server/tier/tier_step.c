@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// A leader's turn, and the life of a proposal.
+// A leader's step, and the life of a proposal.
 //
-// A turn ends at its first proposal. In order: turn the tier off, claim it, publish the head's marker, delete
-// what is due, apply retention, upload.
+// A step ends at its first proposal. In order: turn the tier off, claim it, publish the head copy,
+// delete what is due, apply retention, upload.
 #include "core/server/tier/tier_priv.h"
 
 #include "core/base/backoff.h"
@@ -35,9 +35,9 @@ static void log_about(struct tier_task *task, enum log_level level, const char *
     image_unref(image);
 }
 
-void tier__log(struct tier_turn *turn, enum log_level level, const char *message)
+void tier__log(struct tier_step *step, enum log_level level, const char *message)
 {
-    log_about(turn->task, level, message, NULL);
+    log_about(step->task, level, message, NULL);
 }
 
 static void set_error(struct tier *t, struct tier_retry *retry, const char *error)
@@ -59,7 +59,7 @@ bool tier__may_warn(struct tier *t)
 void tier__failed(struct tier_task *task, struct tier_retry *retry, const char *error)
 {
     struct tier *t = task->tier;
-    bool deleting = retry == &task->cleanup || task->key.burial;
+    bool deleting = retry == &task->cleanup || task->key.deletion;
     int64_t pause = (int64_t)backoff_ms(t->backoff_ms, t->backoff_ms_max, ++retry->failures);
     retry->at =
         tier_after(t, pause - (int64_t)(node_random_u64(t->broker->node) % (uint64_t)(pause / 4 + 1)));
@@ -91,57 +91,57 @@ void tier__forget_head(struct tier_task *task)
     tier_objects_clear(&task->garbage);
 }
 
-struct remote_id tier__next_id(const struct tier_turn *turn)
+struct remote_id tier__next_id(const struct tier_step *step)
 {
-    return (struct remote_id){turn->task->head.id.sequence + 1, node_random_u64(turn->tier->broker->node)};
+    return (struct remote_id){step->task->head.id.sequence + 1, node_random_u64(step->tier->broker->node)};
 }
 
-struct remote_head tier__next_head(const struct tier_turn *turn)
+struct remote_head tier__next_head(const struct tier_step *step)
 {
-    struct remote_head next = turn->task->head;
-    next.id = tier__next_id(turn);
-    next.generation = generation_of(turn->image);
+    struct remote_head next = step->task->head;
+    next.id = tier__next_id(step);
+    next.generation = generation_of(step->image);
     return next;
 }
 
-void tier__propose(struct tier_turn *turn, const struct remote_head *head)
+void tier__propose(struct tier_step *step, const struct remote_head *head)
 {
-    struct tier_proposal *proposal = &turn->task->proposal;
+    struct tier_proposal *proposal = &step->task->proposal;
     proposal->pending = true;
-    proposal->epoch = turn->view.epoch;
+    proposal->epoch = step->view.epoch;
     proposal->head = *head;
-    turn->task->work.at = 0;
+    step->task->work.at = 0;
 }
 
-void tier__drop(struct tier_turn *turn, const struct remote_ref *ref, enum remote_kind kind)
+void tier__drop(struct tier_step *step, const struct remote_ref *ref, enum remote_kind kind)
 {
-    if (remote_place_equal(&ref->place, &turn->place))
-        tier_objects_add(&turn->task->proposal.dropped, ref->id, kind, 0);
+    if (remote_place_equal(&ref->place, &step->place))
+        tier_objects_add(&step->task->proposal.dropped, ref->id, kind, 0);
 }
 
-static int put_list(struct tier_turn *turn, const struct remote_manifest *m, enum remote_kind kind,
+static int put_list(struct tier_step *step, const struct remote_manifest *m, enum remote_kind kind,
                     struct remote_ref *out)
 {
     char key[REMOTE_KEY_BYTES];
     struct strbuf bytes;
     strbuf_init(&bytes);
-    *out = (struct remote_ref){turn->place, tier__next_id(turn)};
+    *out = (struct remote_ref){step->place, tier__next_id(step)};
     remote_manifest_encode(m, kind, out->id, &bytes);
-    tier_objects_add(&turn->task->proposal.fresh, out->id, kind, 0);
-    int rc = store_put_bytes(turn->store, remote_key(out, turn->task->key.index, kind, key),
-                             strbuf_slice(&bytes), &turn->call, &turn->msg);
+    tier_objects_add(&step->task->proposal.fresh, out->id, kind, 0);
+    int rc = store_put_bytes(step->store, remote_key(out, step->task->key.index, kind, key),
+                             strbuf_slice(&bytes), &step->call, &step->msg);
     strbuf_fini(&bytes);
     return rc;
 }
 
-static int spill_page(struct tier_turn *turn, struct remote_manifest *m)
+static int spill_page(struct tier_step *step, struct remote_manifest *m)
 {
     if (m->pages_count == REMOTE_PAGES_MAX)
-        return err_set(&turn->msg, ERR_TOO_LARGE,
+        return err_set(&step->msg, ERR_TOO_LARGE,
                        "the partition has too many remote segments: lower its retention");
     struct remote_manifest page = {.segments = m->segments, .segments_count = REMOTE_PAGE_ENTRIES};
     struct remote_entry summary = remote_manifest_summary(&page);
-    int rc = put_list(turn, &page, REMOTE_PAGE, &summary.ref);
+    int rc = put_list(step, &page, REMOTE_PAGE, &summary.ref);
     m->pages = mem_realloc(m->pages, (m->pages_count + 1) * sizeof *m->pages);
     m->pages[m->pages_count++] = summary;
     m->segments_count -= REMOTE_PAGE_ENTRIES;
@@ -149,11 +149,11 @@ static int spill_page(struct tier_turn *turn, struct remote_manifest *m)
     return rc;
 }
 
-int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, struct remote_manifest *m)
+int tier__propose_manifest(struct tier_step *step, struct remote_head *head, struct remote_manifest *m)
 {
     struct remote_entry sum = remote_manifest_summary(m);
     if (head->objects > 0)
-        tier__drop(turn, &head->manifest, REMOTE_MANIFEST);
+        tier__drop(step, &head->manifest, REMOTE_MANIFEST);
     head->bytes = sum.bytes;
     head->objects = sum.objects;
     head->manifest = (struct remote_ref){0};
@@ -164,13 +164,13 @@ int tier__propose_manifest(struct tier_turn *turn, struct remote_head *head, str
     } else {
         head->end = sum.end;
         while (rc == 0 && m->segments_count > REMOTE_PAGE_ENTRIES)
-            rc = spill_page(turn, m);
-        rc = rc ? rc : put_list(turn, m, REMOTE_MANIFEST, &head->manifest);
+            rc = spill_page(step, m);
+        rc = rc ? rc : put_list(step, m, REMOTE_MANIFEST, &head->manifest);
     }
     // Last, so that another history has the least time to take the new objects for its own orphans.
-    rc = rc ? rc : tier__check_branch(turn, NULL);
+    rc = rc ? rc : tier__check_branch(step, NULL);
     if (rc == 0)
-        tier__propose(turn, head);
+        tier__propose(step, head);
     return rc;
 }
 
@@ -179,7 +179,7 @@ void tier__committed(struct tier_task *task)
     struct tier *t = task->tier;
     struct tier_proposal *proposal = &task->proposal;
     tier__succeeded(task, &task->work);
-    if (task->key.burial) { // the image without the tombstone wakes it
+    if (task->key.deletion) { // the image without the deleted head wakes it
         task->wake_at = tier_after(t, t->interval_ms);
         task->work.at = tier_after(t, TIER_TICK_MS);
         return;
@@ -190,7 +190,7 @@ void tier__committed(struct tier_task *task)
         tier__set_loss(task, (struct tier_loss){0});
         tier_objects_clear(&task->garbage);
     } else if (task->garbage.count < 2 * TIER_GARBAGE_MAX) { // else a sweep finds them
-        tier_objects_add(&task->garbage, task->head.id, REMOTE_MARKER, due);
+        tier_objects_add(&task->garbage, task->head.id, REMOTE_HEAD_COPY, due);
         for (uint32_t i = 0; i < proposal->dropped.count; i++)
             tier_objects_add(&task->garbage, proposal->dropped.list[i].id, proposal->dropped.list[i].kind,
                              due);
@@ -212,7 +212,7 @@ void tier__committed(struct tier_task *task)
     task->wake_at = 0;
 }
 
-// ---- the turn -------------------------------------------------------------------------------------------
+// ---- the step -------------------------------------------------------------------------------------------
 struct tier_view tier__view_locked(const struct tier *t, struct partition *p, log_offset remote_end)
 {
     MUST_HOLD(&p->lock);
@@ -248,60 +248,60 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
     return v;
 }
 
-static void look(struct tier_turn *turn)
+static void look(struct tier_step *step)
 {
-    mutex_lock(&turn->p->lock);
-    turn->view = tier__view_locked(turn->tier, turn->p, turn->task->head.end);
-    mutex_unlock(&turn->p->lock);
+    mutex_lock(&step->p->lock);
+    step->view = tier__view_locked(step->tier, step->p, step->task->head.end);
+    mutex_unlock(&step->p->lock);
 }
 
 // The image may lag behind this task's own commits.
-static int follow_head(struct tier_turn *turn)
+static int follow_head(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
+    struct tier_task *task = step->task;
     struct remote_head head;
-    if (tier_head_of(turn->image, task->key.topic, task->key.index, &head) == ERR_UNSUPPORTED)
-        return err_set(&turn->msg, ERR_UNSUPPORTED,
+    if (tier_head_of(step->image, task->key.topic, task->key.index, &head) == ERR_UNSUPPORTED)
+        return err_set(&step->msg, ERR_UNSUPPORTED,
                        "a later release has written the partition's head: upgrade");
     if (!task->claimed || head.id.sequence > task->head.id.sequence ||
-        task->head.generation < generation_of(turn->image)) {
+        task->head.generation < generation_of(step->image)) {
         tier__forget_head(task);
         task->head = head;
     }
-    turn->has_claim = head.id.sequence >= task->claim_sequence;
-    turn->place.branch = task->proposal.branch = task->head.branch;
+    step->has_claim = head.id.sequence >= task->claim_sequence;
+    step->place.branch = task->proposal.branch = task->head.branch;
     return 0;
 }
 
-void tier__propose_off(struct tier_turn *turn)
+void tier__propose_off(struct tier_step *step)
 {
-    struct remote_head next = tier__next_head(turn);
-    log_offset start = turn->view.kept_from > next.start ? turn->view.kept_from : next.start;
+    struct remote_head next = tier__next_head(step);
+    log_offset start = step->view.kept_from > next.start ? step->view.kept_from : next.start;
     tier__propose(
-        turn,
+        step,
         &(struct remote_head){
             .id = next.id, .generation = next.generation, .last_epoch = -1, .start = start, .end = start});
 }
 
 // Whether a partition that is not tiered may have been, in metadata that a restore has lost.
-static bool may_have_lost_head(const struct tier_turn *turn)
+static bool may_have_lost_head(const struct tier_step *step)
 {
-    leader_epoch generation = generation_of(turn->image);
-    return generation > turn->task->head.generation && turn->view.local_start > 0 &&
-           !turn->view.config.delete_on_disable && !turn->view.compacted;
+    leader_epoch generation = generation_of(step->image);
+    return generation > step->task->head.generation && step->view.local_start > 0 &&
+           !step->view.config.delete_on_disable && !step->view.compacted;
 }
 
-// A failure has its own retries, and does not end the turn.
-static int clean(struct tier_turn *turn)
+// A failure has its own retries, and does not end the step.
+static int clean(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
+    struct tier_task *task = step->task;
     int rc = 0;
-    if (tier_now(turn->tier) >= task->cleanup.at) {
-        rc = tier__clean(turn);
+    if (tier_now(step->tier) >= task->cleanup.at) {
+        rc = tier__clean(step);
         if (rc == 0)
             tier__succeeded(task, &task->cleanup);
         else if (rc != ERR_CANCELED && !task->proposal.pending)
-            tier__failed(task, &task->cleanup, turn->msg.text);
+            tier__failed(task, &task->cleanup, step->msg.text);
     }
     mono_us next = task->garbage.count > 0 ? task->garbage.list[0].due : task->sweep_at;
     next = next > task->held_until ? next : task->held_until;
@@ -311,105 +311,105 @@ static int clean(struct tier_turn *turn)
     return rc == ERR_CANCELED ? rc : 0;
 }
 
-static int serve(struct tier_turn *turn)
+static int serve(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
+    struct tier_task *task = step->task;
     if (!task->claimed || remote_head_is_off(&task->head))
-        return tier__claim(turn);
-    int rc = tier__publish(turn);
-    if (rc || !turn->has_claim) // a claim may adopt a head that moves the log's start or end
+        return tier__claim(step);
+    int rc = tier__publish(step);
+    if (rc || !step->has_claim) // a claim may adopt a head that moves the log's start or end
         return rc;
-    if (turn->view.realigning) { // which needs the manifest, and another history may have deleted that
+    if (step->view.realigning) { // which needs the manifest, and another history may have deleted that
         struct remote_manifest m;
-        task->wake_at = tier_after(turn->tier, TIER_TICK_MS);
-        rc = tier__load_manifest(turn, &m);
+        task->wake_at = tier_after(step->tier, TIER_TICK_MS);
+        rc = tier__load_manifest(step, &m);
         remote_manifest_fini(&m);
         return rc;
     }
-    rc = clean(turn);
+    rc = clean(step);
     if (rc == 0 && !task->proposal.pending)
-        rc = tier__expire(turn);
+        rc = tier__expire(step);
     if (rc == 0 && !task->proposal.pending)
-        rc = tier__upload(turn);
+        rc = tier__upload(step);
     return rc;
 }
 
-static int lead(struct tier_turn *turn)
+static int lead(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
-    int rc = follow_head(turn);
+    struct tier_task *task = step->task;
+    int rc = follow_head(step);
     if (rc)
         return rc;
-    look(turn);
-    if (!turn->view.leads) { // its log is damaged or offline
-        task->wake_at = tier_after(turn->tier, TIER_TICK_MS);
+    look(step);
+    if (!step->view.leads) { // its log is damaged or offline
+        task->wake_at = tier_after(step->tier, TIER_TICK_MS);
         return 0;
     }
-    task->delete_delay_ms = turn->view.delete_delay_ms;
+    task->delete_delay_ms = step->view.delete_delay_ms;
     bool is_off = remote_head_is_off(&task->head);
-    if (is_off && !turn->view.config.enabled && !may_have_lost_head(turn)) {
+    if (is_off && !step->view.config.enabled && !may_have_lost_head(step)) {
         task->finished = true;
         return 0;
     }
-    if (!release_cluster_can(turn->image, CAPABILITY_TIERING, &turn->msg))
+    if (!release_cluster_can(step->image, CAPABILITY_TIERING, &step->msg))
         return ERR_UNSUPPORTED;
-    if (!is_off && turn->view.config.delete_on_disable) {
-        tier__log(turn, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
-        tier__propose_off(turn);
+    if (!is_off && step->view.config.delete_on_disable) {
+        tier__log(step, LOG_LEVEL_INFO, "tiering was turned off; deleting the remote records");
+        tier__propose_off(step);
         return 0;
     }
-    if (turn->view.config.enabled || !is_off) {
-        int16_t error = partition_load(turn->p);
+    if (step->view.config.enabled || !is_off) {
+        int16_t error = partition_load(step->p);
         if (error != KE_NONE)
-            return err_set(&turn->msg, ERR_IO, "the log cannot be loaded: %s", kafka_error_name(error));
-        look(turn);
+            return err_set(&step->msg, ERR_IO, "the log cannot be loaded: %s", kafka_error_name(error));
+        look(step);
     }
-    return turn->view.leads ? serve(turn) : 0;
+    return step->view.leads ? serve(step) : 0;
 }
 
-static bool leads_in_image(const struct tier_turn *turn)
+static bool leads_in_image(const struct tier_step *step)
 {
     const struct image_partition *p =
-        image_partition(turn->image, turn->task->key.topic, turn->task->key.index);
-    return p && p->leader == turn->tier->broker->settings.id;
+        image_partition(step->image, step->task->key.topic, step->task->key.index);
+    return p && p->leader == step->tier->broker->settings.id;
 }
 
-static int run(struct tier_turn *turn)
+static int run(struct tier_step *step)
 {
-    struct tier_task *task = turn->task;
-    if (task->key.burial)
-        return tier__bury(turn);
-    if (leads_in_image(turn))
-        turn->p = replica_manager_find(turn->tier->broker->replicas, &task->key.topic, task->key.index);
-    return turn->p ? lead(turn) : 0;
+    struct tier_task *task = step->task;
+    if (task->key.deletion)
+        return tier__delete(step);
+    if (leads_in_image(step))
+        step->p = replica_manager_find(step->tier->broker->replicas, &task->key.topic, task->key.index);
+    return step->p ? lead(step) : 0;
 }
 
-void tier__take_turn(struct tier_task *task)
+void tier__step(struct tier_task *task)
 {
     struct tier *t = task->tier;
-    struct tier_turn turn = {.task = task,
+    struct tier_step step = {.task = task,
                              .tier = t,
                              .store = t->broker->store,
                              .call = {.canceled = &task->canceled},
                              .image = broker_image(t->broker),
                              .place = {.topic = task->key.topic}};
-    memcpy(turn.place.cluster, t->cluster, sizeof t->cluster);
-    task->finished = !task->key.burial && !leads_in_image(&turn);
+    memcpy(step.place.cluster, t->cluster, sizeof t->cluster);
+    task->finished = !task->key.deletion && !leads_in_image(&step);
     task->wake_at = tier_after(t, t->interval_ms);
     if (task->finished) {
-        tier__discard_fresh(&turn);
+        tier__discard_fresh(&step);
         tier__forget_head(task);
         tier__succeeded(task, &task->work);
         tier__succeeded(task, &task->cleanup);
     } else if (tier_now(t) >= task->work.at) {
-        tier__discard_fresh(&turn);
+        tier__discard_fresh(&step);
         tier_objects_clear(&task->proposal.dropped);
         task->proposal.copied_bytes = task->proposal.copied_segments = 0;
-        int rc = run(&turn);
+        int rc = run(&step);
         if (rc == ERR_CANCELED) {
             task->work.at = tier_after(t, t->backoff_ms);
         } else if (rc && !task->proposal.pending) {
-            tier__failed(task, &task->work, turn.msg.text);
+            tier__failed(task, &task->work, step.msg.text);
             tier__sweep_soon(task); // a put that failed may still land
         } else if (!task->proposal.pending) {
             tier__succeeded(task, &task->work);
@@ -419,6 +419,6 @@ void tier__take_turn(struct tier_task *task)
     }
     if (task->wake_at < task->work.at || task->work.failures > 0)
         task->wake_at = task->work.at;
-    partition_unref(turn.p);
-    image_unref(turn.image);
+    partition_unref(step.p);
+    image_unref(step.image);
 }

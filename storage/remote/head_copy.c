@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-// Markers ("KRHD") and topic objects ("KRTP") as bytes, in an envelope. A text is its length in 4 bytes,
+// Head copies ("KRHD") and topic objects ("KRTP") as bytes, in an envelope. A text is its length in 4 bytes,
 // followed by its bytes.
 //
-//   marker: 8 time written, 8 next producer id, text: the head (core/protocol/remote_head.c)
+//   head copy: 8 time written, 8 next producer id, text: the head (core/protocol/remote_head.c)
 //   topic:  16 topic id, 8 time written, 4 partitions, 4 replication factor, text: name,
 //           4 number of configs; each: text: key, text: value
-#include "storage/remote/marker.h"
+#include "storage/remote/head_copy.h"
 
 #include "storage/remote/envelope.h"
 
-#define MARKER_MAGIC "KRHD"
+#define HEAD_COPY_MAGIC "KRHD"
 #define TOPIC_MAGIC "KRTP"
 #define MARKER_BYTES_MAX 4096
 #define TOPIC_BYTES_MAX ((size_t)4 << 20) // a hundred configs of the longest kind
-#define LOAD_TRIES 3                      // a running leader removes the markers that it has replaced
+#define LOAD_TRIES 3                      // a running leader removes the head copies that it has replaced
 
-void remote_marker_encode(const struct remote_marker *marker, struct strbuf *out)
+void remote_head_copy_encode(const struct remote_head_copy *head_copy, struct strbuf *out)
 {
     char text[REMOTE_HEAD_TEXT_BYTES];
-    envelope_begin(out, MARKER_MAGIC);
-    envelope_put64(out, marker->written);
-    envelope_put64(out, marker->next_producer_id);
-    envelope_put_bytes(out, remote_head_format(&marker->head, text));
+    envelope_begin(out, HEAD_COPY_MAGIC);
+    envelope_put64(out, head_copy->written);
+    envelope_put64(out, head_copy->next_producer_id);
+    envelope_put_bytes(out, remote_head_format(&head_copy->head, text));
     envelope_end(out);
 }
 
-int remote_marker_decode(struct slice bytes, struct remote_marker *out, struct errmsg *msg)
+int remote_head_copy_decode(struct slice bytes, struct remote_head_copy *out, struct errmsg *msg)
 {
     struct envelope in;
-    int rc = envelope_open(&in, bytes, MARKER_MAGIC, msg);
+    int rc = envelope_open(&in, bytes, HEAD_COPY_MAGIC, msg);
     if (rc)
         return rc;
     out->written = envelope_get64(&in, 0, INT64_MAX);
@@ -37,17 +37,18 @@ int remote_marker_decode(struct slice bytes, struct remote_marker *out, struct e
     return envelope_close(&in, msg);
 }
 
-int remote_marker_put(struct object_store *s, const struct remote_place *at, partition_id partition,
-                      const struct remote_marker *marker, const struct store_call *call, struct errmsg *msg)
+int remote_head_copy_put(struct object_store *s, const struct remote_place *at, partition_id partition,
+                         const struct remote_head_copy *head_copy, const struct store_call *call,
+                         struct errmsg *msg)
 {
     char key[REMOTE_KEY_BYTES];
-    struct remote_ref ref = {*at, marker->head.id};
-    ref.place.branch = marker->head.branch;
+    struct remote_ref ref = {*at, head_copy->head.id};
+    ref.place.branch = head_copy->head.branch;
     struct strbuf bytes;
     strbuf_init(&bytes);
-    remote_marker_encode(marker, &bytes);
-    int rc =
-        store_put_bytes(s, remote_key(&ref, partition, REMOTE_MARKER, key), strbuf_slice(&bytes), call, msg);
+    remote_head_copy_encode(head_copy, &bytes);
+    int rc = store_put_bytes(s, remote_key(&ref, partition, REMOTE_HEAD_COPY, key), strbuf_slice(&bytes),
+                             call, msg);
     strbuf_fini(&bytes);
     return rc;
 }
@@ -62,7 +63,7 @@ static int note_latest_cb(void *data, const struct store_entry *entry)
     struct latest *l = data;
     struct remote_id id;
     uint64_t branch;
-    if (!remote_marker_name_parse(entry->key, &id, &branch) || (l->branch != 0 && branch != l->branch))
+    if (!remote_head_copy_name_parse(entry->key, &id, &branch) || (l->branch != 0 && branch != l->branch))
         return 0;
     if (id.sequence > l->ref.id.sequence ||
         (id.sequence == l->ref.id.sequence && id.nonce > l->ref.id.nonce)) {
@@ -72,16 +73,16 @@ static int note_latest_cb(void *data, const struct store_entry *entry)
     return 0;
 }
 
-static int load_marker(struct object_store *s, const struct remote_ref *ref, partition_id partition,
-                       struct remote_marker *out, const struct store_call *call, struct errmsg *msg)
+static int load_head_copy(struct object_store *s, const struct remote_ref *ref, partition_id partition,
+                          struct remote_head_copy *out, const struct store_call *call, struct errmsg *msg)
 {
     char key[REMOTE_KEY_BYTES];
     struct strbuf bytes;
     strbuf_init(&bytes);
     int rc =
-        store_get(s, remote_key(ref, partition, REMOTE_MARKER, key), MARKER_BYTES_MAX, &bytes, call, msg);
+        store_get(s, remote_key(ref, partition, REMOTE_HEAD_COPY, key), MARKER_BYTES_MAX, &bytes, call, msg);
     if (rc == 0) {
-        rc = remote_marker_decode(strbuf_slice(&bytes), out, msg);
+        rc = remote_head_copy_decode(strbuf_slice(&bytes), out, msg);
         if (rc == 0 && (!remote_id_equal(out->head.id, ref->id) || out->head.branch != ref->place.branch))
             rc = err_set(msg, ERR_CORRUPT, "the marker holds another head");
         if (rc)
@@ -91,11 +92,12 @@ static int load_marker(struct object_store *s, const struct remote_ref *ref, par
     return rc;
 }
 
-int remote_marker_load_latest(struct object_store *s, const struct remote_place *at, partition_id partition,
-                              struct remote_marker *out, const struct store_call *call, struct errmsg *msg)
+int remote_head_copy_load_latest(struct object_store *s, const struct remote_place *at,
+                                 partition_id partition, struct remote_head_copy *out,
+                                 const struct store_call *call, struct errmsg *msg)
 {
     char directory[REMOTE_KEY_BYTES];
-    (void)remote_marker_directory(at, partition, directory);
+    (void)remote_head_copy_directory(at, partition, directory);
     for (int i = 0; i < LOAD_TRIES; i++) {
         struct latest l = {at->branch, {.place = *at}};
         int rc = store_list(s, directory, STORE_ALL, note_latest_cb, &l, call, msg);
@@ -103,7 +105,7 @@ int remote_marker_load_latest(struct object_store *s, const struct remote_place 
             return rc;
         if (l.ref.id.sequence == 0)
             return err_set(msg, ERR_NOTFOUND, "there is no marker in %s", directory);
-        rc = load_marker(s, &l.ref, partition, out, call, msg);
+        rc = load_head_copy(s, &l.ref, partition, out, call, msg);
         if (rc != ERR_NOTFOUND)
             return rc;
     }

@@ -1,30 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-// Markers and the topic object: what lets a topic be found in the store without the cluster's metadata.
+// Head copies and the topic object: what lets a topic be found in the store without the cluster's metadata.
 //
-// A leader writes a marker after each commit, and removes an older one only after that. All calls that take a
-// store block; errors are as in manifest.h.
-#ifndef KRAFT_STORAGE_REMOTE_MARKER_H
-#define KRAFT_STORAGE_REMOTE_MARKER_H
+// A leader writes a head copy after each commit, and removes an older one only after that. All calls that
+// take a store block; errors are as in manifest.h.
+#ifndef KRAFT_STORAGE_REMOTE_HEAD_COPY_H
+#define KRAFT_STORAGE_REMOTE_HEAD_COPY_H
 
 #include "core/base/arena.h"
 #include "storage/remote/keys.h"
 #include "storage/remote/store.h"
 
-struct remote_marker {
+struct remote_head_copy {
     struct remote_head head;  // as committed
     time_ms written;          // by the leader's clock
     int64_t next_producer_id; // the cluster had given out none at or above it
 };
 
 // `at` gives the cluster and the topic; the branch is the head's.
-int remote_marker_put(struct object_store *s, const struct remote_place *at, partition_id partition,
-                      const struct remote_marker *marker, const struct store_call *call, struct errmsg *msg);
-// The marker with the highest sequence in the branch of `at`, or in any branch if that is 0. ERR_NOTFOUND:
+int remote_head_copy_put(struct object_store *s, const struct remote_place *at, partition_id partition,
+                         const struct remote_head_copy *head_copy, const struct store_call *call,
+                         struct errmsg *msg);
+// The head copy with the highest sequence in the branch of `at`, or in any branch if that is 0. ERR_NOTFOUND:
 // there is none.
-int remote_marker_load_latest(struct object_store *s, const struct remote_place *at, partition_id partition,
-                              struct remote_marker *out, const struct store_call *call, struct errmsg *msg);
-void remote_marker_encode(const struct remote_marker *marker, struct strbuf *out);
-int remote_marker_decode(struct slice bytes, struct remote_marker *out, struct errmsg *msg);
+int remote_head_copy_load_latest(struct object_store *s, const struct remote_place *at,
+                                 partition_id partition, struct remote_head_copy *out,
+                                 const struct store_call *call, struct errmsg *msg);
+void remote_head_copy_encode(const struct remote_head_copy *head_copy, struct strbuf *out);
+int remote_head_copy_decode(struct slice bytes, struct remote_head_copy *out, struct errmsg *msg);
 
 struct remote_config {
     struct slice key, value; // as set on the topic
