@@ -66,7 +66,7 @@ static bool is_idle(struct tier_task *task)
 
 static bool is_due(const struct tier_task *task)
 {
-    return !task->finished && tier_now(task->tier) >= task->wake_at;
+    return task->state != TIER_FINISHED && tier_now(task->tier) >= task->wake_at;
 }
 
 static uint64_t tick_ms(const struct tier *t)
@@ -81,7 +81,7 @@ static struct task_next step_prepare(struct task *scheduled)
     if (task->reconfigured)
         task->work.at = 0;
     task->reconfigured = false;
-    if (!task->proposal.pending) {
+    if (task->state != TIER_COMMITTING) {
         atomic_store(&task->canceled, false);
         return task_next(TASK_AGAIN);
     }
@@ -101,12 +101,29 @@ static struct task_next step_run(struct task *scheduled)
     return task_next(TASK_DONE);
 }
 
+static void check_invariants(const struct tier_task *task)
+{
+    if (task->key.deletion)
+        MUST(task->claim == TIER_UNCLAIMED);
+    if (task->claim == TIER_UNCLAIMED)
+        MUST(task->garbage.count == 0);
+    else
+        MUST(task->claim_sequence <= task->head.id.sequence);
+    if (task->state == TIER_FINISHED || task->key.deletion)
+        MUST(task->proposal.fresh.count == 0);
+    if (task->state == TIER_COMMITTING && task->key.deletion)
+        MUST(remote_id_equal(task->proposal.head.id, task->head.id));
+    else if (task->state == TIER_COMMITTING)
+        MUST(task->proposal.head.id.sequence > task->head.id.sequence);
+}
+
 struct task_next tier__settle(struct tier_task *task)
 {
+    check_invariants(task);
     task->upload_from = task->head.end;
     task->start = task->head.objects > 0 ? task->head.start : INT64_MAX;
     report_backlog(task, task->garbage.count + (uint32_t)task->key.deletion);
-    return task_next(task->proposal.pending ? TASK_AGAIN : is_due(task) ? TASK_LATER : TASK_DONE);
+    return task_next(task->state == TIER_COMMITTING ? TASK_AGAIN : is_due(task) ? TASK_LATER : TASK_DONE);
 }
 
 static struct task_next step_finish(struct task *scheduled, struct task_next next)
@@ -178,7 +195,7 @@ static struct task_next tick(struct task *scheduled)
         struct tier_task *task = slot->value;
         if (is_idle(task) && is_due(task))
             task_wake(&t->steps, &task->scheduled);
-        if (!is_idle(task) || !task->finished || t->scan)
+        if (!is_idle(task) || task->state != TIER_FINISHED || t->scan)
             continue;
         mutex_lock(&t->lock);
         (void)hmap_remove(&t->tasks, key_bytes(&task->key));

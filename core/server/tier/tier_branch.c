@@ -144,14 +144,14 @@ int tier__claim(struct tier_step *step)
     bool has_gap = v->local_start > task->head.end && v->log_start < v->local_start;
     if (rc == 0 && (rebuilt || has_gap) && listing.highest > task->head.id.sequence)
         rc = claim_lost_head(step, has_gap, &next);
-    if (rc || task->proposal.pending)
+    if (rc || task->state == TIER_COMMITTING)
         return rc;
     if (!remote_head_is_off(&next)) {
         pass_head_copies(&next, listing.highest);
         if (listing.shared || (rebuilt && has_gap)) // the gap may be a lost commit that has no head copy
             move_to_new_branch(step, &next, listing.highest);
     } else if (!v->config.enabled) {
-        task->finished = true;
+        task->state = TIER_FINISHED;
         return 0;
     } else if (has_gap && task->head.id.sequence == 0) {
         return err_set(
@@ -220,8 +220,9 @@ static int announce(struct tier_step *step)
                                    SLICE_LIT("More than one cluster uses this branch.\n"), &step->call,
                                    &step->msg);
     rc = rc ? rc : tier__check_branch(step, NULL);
-    task->announced = rc == 0;
-    if (task->announced && parent.branch != 0)
+    if (rc == 0)
+        task->claim = TIER_PUBLISHED;
+    if (rc == 0 && parent.branch != 0)
         tier__log(step, LOG_LEVEL_WARN,
                   "older remote objects are shared with another copy of this cluster, and are never deleted");
     return rc;
@@ -233,11 +234,14 @@ int tier__publish(struct tier_step *step)
     struct remote_head_copy head_copy = {task->head, node_wall(step->tier->broker->node),
                                          image_next_producer_id(step->image)};
     int rc = task->key.index == 0 ? publish_topic(step) : 0;
-    if (rc == 0 && !task->published)
+    if (rc == 0 && (task->claim == TIER_CLAIMED || task->claim == TIER_COMMITTED))
         rc = remote_head_copy_put(step->store, &step->place, task->key.index, &head_copy, &step->call,
                                   &step->msg);
-    task->published = task->published || rc == 0;
-    return rc || task->announced ? rc : announce(step);
+    if (rc)
+        return rc;
+    task->claim =
+        task->claim == TIER_CLAIMED || task->claim == TIER_CHECKING ? TIER_CHECKING : TIER_PUBLISHED;
+    return task->claim == TIER_CHECKING ? announce(step) : 0;
 }
 
 // ---- a manifest that is gone ----------------------------------------------------------------------------

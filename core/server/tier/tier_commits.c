@@ -46,7 +46,7 @@ static void take_silence(struct tier_task *task, const char *why)
     (void)err_set(&msg, 0, "the controller has not taken the commit: %s", why);
     tier__failed(task, &task->work, msg.text);
     if (!task->leads) {
-        task->proposal.pending = false;
+        task->state = TIER_WORKING;
         tier_objects_clear(&task->proposal.fresh);
         tier__forget_head(task);
     }
@@ -54,7 +54,7 @@ static void take_silence(struct tier_task *task, const char *why)
 
 static void take_result(struct tier_task *task, const struct kp_commit_remote_heads_response_result *result)
 {
-    task->proposal.pending = false;
+    task->state = TIER_WORKING;
     if (result->error_code == KE_NONE) {
         tier__committed(task);
         return;

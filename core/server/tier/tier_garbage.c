@@ -75,7 +75,8 @@ void tier__sweep_soon(struct tier_task *task)
 {
     mono_us planned = task->sweep_at;
     plan_sweep(task, task->delete_delay_ms > TIER_TICK_MS ? task->delete_delay_ms : TIER_TICK_MS);
-    if (task->claimed && planned < task->sweep_at) // steady failures must not put it off for ever
+    if (task->claim != TIER_UNCLAIMED &&
+        planned < task->sweep_at) // steady failures must not put it off for ever
         task->sweep_at = planned;
 }
 
@@ -331,9 +332,10 @@ int tier__delete(struct tier_step *step)
 {
     struct tier_task *task = step->task;
     struct remote_head last;
-    task->finished = !tier_deleted_head_of(step->image, task->key.topic, task->key.index, &last);
-    if (task->finished)
+    if (!tier_deleted_head_of(step->image, task->key.topic, task->key.index, &last)) {
+        task->state = TIER_FINISHED;
         return 0;
+    }
     mono_us later = tier_after(step->tier, step->tier->deletion_delay_ms);
     if (!remote_id_equal(task->head.id, last.id)) {
         task->head = last;

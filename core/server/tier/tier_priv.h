@@ -7,6 +7,17 @@
 //
 // The loop owns a task except during its step. A commit without a definite answer is sent again, and the task
 // takes no step meanwhile, so a partition never has two changes under way.
+//
+// Terms:
+//   head          a partition's remote tier as the metadata has it; each commit raises its sequence
+//   proposal      the next head, with the objects written for it, until the controller has decided
+//   branch        the directory that one history of the metadata writes to; its parent is the one it left
+//   head copy     a committed head in the store, which a restore or another copy of the cluster can find
+//   claim         a leader's first commit in a branch
+//   note          an object in a parent branch that says that more than one cluster uses it
+//   deleted head  the last head of a tier that is gone; a tier deletion empties its branch and releases it
+//   sweep         a listing of the branch that finds orphans and lost segments
+//   hold          a pause of all deletions while another copy of the cluster may use the branch
 #ifndef KRAFT_SERVER_TIER_PRIV_H
 #define KRAFT_SERVER_TIER_PRIV_H
 
@@ -53,13 +64,28 @@ struct tier_key {
 };
 
 struct tier_proposal {
-    bool pending;                // the controller may have it
     leader_epoch epoch;          // in which it was made
     struct remote_head head;     // the new one, or the deleted head to release
     uint64_t branch;             // of `fresh`
-    struct tier_objects fresh;   // written for it. While it is not pending they can never be committed
+    struct tier_objects fresh;   // written for it. Unless the task is COMMITTING they can never be committed
     struct tier_objects dropped; // unused once it is committed
     int64_t copied_bytes, copied_segments;
+};
+
+enum tier_state {
+    TIER_WORKING,    // takes steps
+    TIER_COMMITTING, // the controller may have the proposal
+    TIER_FINISHED,   // nothing is left to do; freed unless an image wakes it first
+};
+
+// How far this process has made `head` its own. A commit leads to CLAIMED, or to COMMITTED if the branch is
+// already checked; forgetting the head leads to UNCLAIMED.
+enum tier_claim {
+    TIER_UNCLAIMED, // `head` is the image's
+    TIER_CLAIMED,   // committed by this process; the head copy is to be put
+    TIER_CHECKING,  // the head copy is put; the parent's note and the check of the branch are due
+    TIER_COMMITTED, // a later head of a checked branch; the head copy is to be put
+    TIER_PUBLISHED, // the branch is checked, and the store has the head copy
 };
 
 struct tier_task {
@@ -82,27 +108,25 @@ struct tier_task {
     } loss;
 
     // The step's while it runs.
-    bool finished;                 // nothing is left to do
+    enum tier_state state;
     mono_us wake_at;               // of the next step
     struct tier_retry work;        // uploads, commits and tier deletions
     struct tier_retry cleanup;     // deletions and sweeps, which must not hold up the others
     struct remote_head head;       // the newest that is known to be committed; zero: none
     struct tier_proposal proposal; // the next
-    bool claimed;                  // this process has committed `head`
-    int64_t claim_sequence;        // of its first commit in this branch
-    bool published;                // its head copy is in the store
-    bool announced;                // the branch was checked since the claim, and its parent has a note
-    uint64_t topic_hash;           // of the topic object as last written; 0: write it
-    struct remote_entry oldest;    // first segment of `head`; `objects` is 0 if it is not known
-    struct tier_objects garbage;   // in the order of their deletion
-    int64_t delete_delay_ms;       // file.delete.delay.ms
-    mono_us held_until;            // no deletion and no look at a contested branch before then
-    mono_us hold_lasts_at;         // from then on the present hold is reported; 0 none
-    mono_us sweep_at;              // next search for orphans; in a tier deletion, the next pass
-    int64_t sweep_gap_ms;          // before that; grows
-    mono_us copy_at;               // reserved for the next upload under the byte rate; 0 none
-    int64_t copy_rate;             // the rate of that reservation
-    mono_us created;               // of the task
+    enum tier_claim claim;
+    int64_t claim_sequence;      // of its first commit in this branch
+    uint64_t topic_hash;         // of the topic object as last written; 0: write it
+    struct remote_entry oldest;  // first segment of `head`; `objects` is 0 if it is not known
+    struct tier_objects garbage; // in the order of their deletion
+    int64_t delete_delay_ms;     // file.delete.delay.ms
+    mono_us held_until;          // no deletion and no look at a contested branch before then
+    mono_us hold_lasts_at;       // from then on the present hold is reported; 0 none
+    mono_us sweep_at;            // next search for orphans; in a tier deletion, the next pass
+    int64_t sweep_gap_ms;        // before that; grows
+    mono_us copy_at;             // reserved for the next upload under the byte rate; 0 none
+    int64_t copy_rate;           // the rate of that reservation
+    mono_us created;             // of the task
 };
 
 struct tier {

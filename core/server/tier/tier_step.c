@@ -84,7 +84,7 @@ void tier__succeeded(struct tier_task *task, struct tier_retry *retry)
 void tier__forget_head(struct tier_task *task)
 {
     task->head = (struct remote_head){0};
-    task->claimed = task->published = task->announced = false;
+    task->claim = TIER_UNCLAIMED;
     task->oldest.objects = 0;
     task->hold_lasts_at = 0;
     tier__set_loss(task, (struct tier_loss){0});
@@ -107,7 +107,7 @@ struct remote_head tier__next_head(const struct tier_step *step)
 void tier__propose(struct tier_step *step, const struct remote_head *head)
 {
     struct tier_proposal *proposal = &step->task->proposal;
-    proposal->pending = true;
+    step->task->state = TIER_COMMITTING;
     proposal->epoch = step->view.epoch;
     proposal->head = *head;
     step->task->work.at = 0;
@@ -195,9 +195,8 @@ void tier__committed(struct tier_task *task)
             tier_objects_add(&task->garbage, proposal->dropped.list[i].id, proposal->dropped.list[i].kind,
                              due);
     }
-    if (!task->claimed || !same_branch) {
+    if (task->claim == TIER_UNCLAIMED || !same_branch) {
         task->claim_sequence = proposal->head.id.sequence;
-        task->announced = false;
         task->topic_hash = 0;
         tier__sweep_soon(task);
     }
@@ -207,8 +206,8 @@ void tier__committed(struct tier_task *task)
     atomic_fetch_add(&t->copied_segments, (uint64_t)proposal->copied_segments);
     tier_objects_clear(&proposal->fresh);
     task->head = proposal->head;
-    task->claimed = true;
-    task->published = false;
+    bool checked = same_branch && (task->claim == TIER_COMMITTED || task->claim == TIER_PUBLISHED);
+    task->claim = checked ? TIER_COMMITTED : TIER_CLAIMED;
     task->wake_at = 0;
 }
 
@@ -263,7 +262,7 @@ static int follow_head(struct tier_step *step)
     if (tier_head_of(step->image, task->key.topic, task->key.index, &head) == ERR_UNSUPPORTED)
         return err_set(&step->msg, ERR_UNSUPPORTED,
                        "a later release has written the partition's head: upgrade");
-    if (!task->claimed || head.id.sequence > task->head.id.sequence ||
+    if (task->claim == TIER_UNCLAIMED || head.id.sequence > task->head.id.sequence ||
         task->head.generation < generation_of(step->image)) {
         tier__forget_head(task);
         task->head = head;
@@ -300,7 +299,7 @@ static int clean(struct tier_step *step)
         rc = tier__clean(step);
         if (rc == 0)
             tier__succeeded(task, &task->cleanup);
-        else if (rc != ERR_CANCELED && !task->proposal.pending)
+        else if (rc != ERR_CANCELED && task->state != TIER_COMMITTING)
             tier__failed(task, &task->cleanup, step->msg.text);
     }
     mono_us next = task->garbage.count > 0 ? task->garbage.list[0].due : task->sweep_at;
@@ -314,7 +313,7 @@ static int clean(struct tier_step *step)
 static int serve(struct tier_step *step)
 {
     struct tier_task *task = step->task;
-    if (!task->claimed || remote_head_is_off(&task->head))
+    if (task->claim == TIER_UNCLAIMED || remote_head_is_off(&task->head))
         return tier__claim(step);
     int rc = tier__publish(step);
     if (rc || !step->has_claim) // a claim may adopt a head that moves the log's start or end
@@ -327,9 +326,9 @@ static int serve(struct tier_step *step)
         return rc;
     }
     rc = clean(step);
-    if (rc == 0 && !task->proposal.pending)
+    if (rc == 0 && task->state != TIER_COMMITTING)
         rc = tier__expire(step);
-    if (rc == 0 && !task->proposal.pending)
+    if (rc == 0 && task->state != TIER_COMMITTING)
         rc = tier__upload(step);
     return rc;
 }
@@ -348,7 +347,7 @@ static int lead(struct tier_step *step)
     task->delete_delay_ms = step->view.delete_delay_ms;
     bool is_off = remote_head_is_off(&task->head);
     if (is_off && !step->view.config.enabled && !may_have_lost_head(step)) {
-        task->finished = true;
+        task->state = TIER_FINISHED;
         return 0;
     }
     if (!release_cluster_can(step->image, CAPABILITY_TIERING, &step->msg))
@@ -386,6 +385,7 @@ static int run(struct tier_step *step)
 
 void tier__step(struct tier_task *task)
 {
+    MUST(task->state != TIER_COMMITTING);
     struct tier *t = task->tier;
     struct tier_step step = {.task = task,
                              .tier = t,
@@ -394,9 +394,9 @@ void tier__step(struct tier_task *task)
                              .image = broker_image(t->broker),
                              .place = {.topic = task->key.topic}};
     memcpy(step.place.cluster, t->cluster, sizeof t->cluster);
-    task->finished = !task->key.deletion && !leads_in_image(&step);
+    task->state = task->key.deletion || leads_in_image(&step) ? TIER_WORKING : TIER_FINISHED;
     task->wake_at = tier_after(t, t->interval_ms);
-    if (task->finished) {
+    if (task->state == TIER_FINISHED) {
         tier__discard_fresh(&step);
         tier__forget_head(task);
         tier__succeeded(task, &task->work);
@@ -408,10 +408,10 @@ void tier__step(struct tier_task *task)
         int rc = run(&step);
         if (rc == ERR_CANCELED) {
             task->work.at = tier_after(t, t->backoff_ms);
-        } else if (rc && !task->proposal.pending) {
+        } else if (rc && task->state != TIER_COMMITTING) {
             tier__failed(task, &task->work, step.msg.text);
             tier__sweep_soon(task); // a put that failed may still land
-        } else if (!task->proposal.pending) {
+        } else if (task->state != TIER_COMMITTING) {
             tier__succeeded(task, &task->work);
         }
     } else {
