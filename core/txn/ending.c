@@ -59,6 +59,7 @@ static void complete(struct shard *s, struct txn *t)
         t->next_id = TXN_NONE;
         t->epoch = 0;
     }
+    t->defers = false;
     txn_enter(s, t, t->state == TXN_PREPARE_COMMIT ? TXN_COMPLETE_COMMIT : TXN_COMPLETE_ABORT, producer_id);
 }
 

@@ -2,6 +2,7 @@
 // The table of transactional ids: their records, loading, expiry and the supply of producer ids.
 #include "core/txn/state.h"
 
+#include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/metadata/image.h"
@@ -105,8 +106,38 @@ static void schedule(struct shard *s, struct txn *t)
                           expire);
 }
 
+static bool may_enter(const struct txn *t, enum txn_state state)
+{
+    switch (state) {
+    case TXN_EMPTY:
+        return t->state != TXN_ONGOING && !txn_is_ending(t);
+    case TXN_ONGOING:
+    case TXN_PREPARE_ABORT:
+        return !txn_is_ending(t);
+    case TXN_PREPARE_COMMIT:
+        return t->state == TXN_ONGOING;
+    case TXN_COMPLETE_COMMIT:
+        return t->state == TXN_PREPARE_COMMIT;
+    case TXN_COMPLETE_ABORT:
+        return t->state == TXN_PREPARE_ABORT;
+    default:
+        return false;
+    }
+}
+
+// Ids, epochs and times are loaded as they were stored, so nothing is asserted about them.
+static void check_invariants(const struct txn *t)
+{
+    if (txn_is_ending(t))
+        return;
+    MUST(!t->defers);
+    if (t->state != TXN_ONGOING)
+        MUST(t->partitions.count == 0);
+}
+
 void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t producer_id)
 {
+    MUST(may_enter(t, state));
     bool continues = state == TXN_ONGOING && t->state == TXN_ONGOING;
     t->state = (uint8_t)state;
     t->previous_id = t->producer_id;
@@ -130,6 +161,7 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
     account(s, t);
     if (!continues)
         schedule(s, t);
+    check_invariants(t);
 }
 
 // ---- producer ids

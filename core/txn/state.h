@@ -1,5 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // The transactional ids of one shard. Private to core/txn.
+//
+//   Empty or Complete* --partitions--> Ongoing --decision--> Prepare* --all markers written--> Complete*
+//
+// InitProducerId leads from Complete* to Empty, and version 2 may abort without an open transaction.
+// txn_enter asserts each move.
 #ifndef KRAFT_TXN_STATE_H
 #define KRAFT_TXN_STATE_H
 

@@ -139,7 +139,7 @@ void share_partition__leave_table(struct share_partition *sp)
 
 void share_partition__free(struct share_partition *sp)
 {
-    if (sp->epoch >= 0)
+    if (sp->phase >= SHARE_READING)
         partition_watch_remove(sp->partition, &sp->watch);
     watch_set_fini(&sp->watches);
     partition_unref(sp->partition);
@@ -203,8 +203,27 @@ void share_partition_leave_queue(struct fetch_waiter *waiter)
     share_partition__unlock(sp, &wl);
 }
 
+static void check_invariants(const struct share_partition *sp)
+{
+    if (sp->phase < SHARE_READING)
+        MUST(!sp->calling);
+    if (sp->phase != SHARE_RUNNING)
+        MUST(sp->stored_start == SHARE_UNSET);
+    if (sp->retired) {
+        MUST(list_is_empty(&sp->unsent));
+    } else {
+        MUST(sp->error == KE_NONE);
+        MUST(!sp->superseded);
+    }
+    if (!sp->calling || sp->call.op != SHARE_STATE_WRITE) {
+        MUST(list_is_empty(&sp->sent));
+        MUST(!sp->written);
+    }
+}
+
 void share_partition__unlock(struct share_partition *sp, struct wake_list *wl)
 {
+    check_invariants(sp);
     wake_next(sp, wl);
     int64_t bytes = (int64_t)(share_partition_bytes(sp->key.group) + share_reader_memory(sp->reader) +
                               sp->window.runs_cap * sizeof *sp->window.runs);
@@ -280,13 +299,13 @@ void share_partition__set_rules(struct share_partition *sp, const struct share_s
 void share_partition__look(struct share_partition *sp, bool watch, struct wake_list *wl)
 {
     struct partition *p = sp->partition;
-    if (sp->retired || (sp->epoch < 0 && !sp->load_tried && partition_needs_load(p)))
+    if (sp->retired || (sp->phase == SHARE_NEW && partition_needs_load(p)))
         return;
     struct partition_snapshot s;
     log_offset stable;
     bool leads_on = partition_watch_end(p, sp->epoch, watch ? &sp->watch : NULL, &sp->waiter, &s, &stable);
     if (!leads_on) {
-        sp->superseded = sp->epoch >= 0 && s.epoch != sp->epoch;
+        sp->superseded = sp->phase >= SHARE_READING && s.epoch != sp->epoch;
         share_partition__retire(sp, s.error, NULL, wl);
         return;
     }
@@ -294,6 +313,8 @@ void share_partition__look(struct share_partition *sp, bool watch, struct wake_l
     sp->changes += end != sp->readable_end;
     sp->readable_end = end;
     sp->epoch = s.epoch;
+    if (sp->phase < SHARE_READING)
+        sp->phase = SHARE_READING;
     sp->log_start = s.log_start;
     sp->high_watermark = s.high_watermark;
     sp->knows_end = s.knows_end;

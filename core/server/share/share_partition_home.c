@@ -277,7 +277,7 @@ static void wind_up(struct share_partition *sp)
 {
     node_timer_stop(share_partition__loop(sp), &sp->timer);
     if (!sp->counted) {
-        if (sp->epoch >= 0)
+        if (sp->phase >= SHARE_READING)
             partition_watch_remove(sp->partition, &sp->watch);
         share_partition__leave_table(sp);
     }
@@ -306,9 +306,9 @@ void share_partition__run(struct share_partition *sp)
     share_partition__look(sp, !list_is_empty(&sp->queue), &wl);
     end_waits(sp, &wl);
     bool retired = sp->retired;
-    if (!retired && sp->epoch < 0 && !sp->job) {
+    if (!retired && sp->phase < SHARE_READING && !sp->job) {
         share_partition__load_log(sp);
-    } else if (!retired && sp->epoch >= 0) {
+    } else if (!retired && sp->phase >= SHARE_READING) {
         if (sp->phase == SHARE_STARTING && !sp->job && sp->retry_at == 0)
             choose_start(sp, &settings);
         mono_us lock_deadline = window_expire(&sp->window, &sp->rules, now_of(sp));

@@ -58,7 +58,8 @@ static void load_work(struct node_job *job)
 
 static void loaded(struct share_job *j, struct wake_list *wl)
 {
-    j->owner->load_tried = true;
+    if (j->owner->phase == SHARE_NEW)
+        j->owner->phase = SHARE_LOADED;
 }
 
 void share_partition__load_log(struct share_partition *sp)

@@ -11,8 +11,11 @@
 #define SHARE_RETRY_US 100000        // after a failed state call, or while the log's end is unknown
 #define SHARE_LOCKS_PRESSED 100      // the lock limit while the memory budget is used up
 
+// The phase only rises, and may skip LOADED and STARTING. A share partition can be retired in any of them.
 enum share_phase {
-    SHARE_READING,  // the stored state
+    SHARE_NEW,      // the log may have to be loaded first
+    SHARE_LOADED,   // it has been, or that has failed; the next look tells
+    SHARE_READING,  // this broker leads, and reads the stored state
     SHARE_STARTING, // it has no start offset, so share.auto.offset.reset decides
     SHARE_RUNNING,  // the window is valid
 };
@@ -41,12 +44,11 @@ struct share_partition {
     bool committed;            // read_committed
     mono_us used_at;           // of the last visit
 
-    leader_epoch epoch;   // -1 until the partition has been looked at
+    leader_epoch epoch;   // -1 before READING
     log_offset log_start; // these three as of the last look
     log_offset high_watermark;
     log_offset readable_end;     // the high watermark, or the last stable offset
     bool knows_end;              // the high watermark has caught up with the previous leader's
-    bool load_tried;             // the log has been loaded, or that has failed
     bool large_batches;          // in the last reader
     bool read_ahead;             // the next read follows a read ahead
     mono_us dry_until;           // a read gave nothing, as during a download; 0 not
