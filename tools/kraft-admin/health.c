@@ -287,10 +287,10 @@ static int health(struct admin *a)
     int status = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
     if (h.report)
         print_report(a, h.report);
-    if (h.report && h.warning)
-        (void)admin_refused(a, "warning: %s", h.warning);
     else
         (void)admin_refused(a, "%s", a->said.text);
+    if (h.report && h.warning)
+        (void)admin_refused(a, "warning: %s", h.warning);
     json_decref(h.report);
     json_decref(h.moving);
     return status;

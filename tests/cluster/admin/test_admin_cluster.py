@@ -74,6 +74,7 @@ def test_health_names_what_is_wrong(cluster):
     brokers.create_topic('single', [[3]])
     report = admin_json(brokers[1].address, 'health')
     assert (report['healthy'], report['brokers_up'], report['partitions'], report['controller']) == (True, 3, 2, quorum.leader_of(brokers[1]))
+    assert admin(brokers[1].address, 'health').stderr == ''
     assert problems(brokers[1].address, '--brokers', '4') == {'too_few_brokers'}
     brokers[3].stop()
     assert admin(brokers[3].address, 'health', status=3).stdout == ''
