@@ -25,6 +25,7 @@ new_certificate() {
 }
 
 [ $# -gt 0 ] || set -- kafka-1 kafka-2 kafka-3
+for host; do alternative_name "$host" >/dev/null; done
 common=DNS:localhost,IP:127.0.0.1${KRAFT_HOST:+,$(alternative_name "$KRAFT_HOST")}
 secrets=${KRAFT_SECRETS:-$(dirname "$0")/secrets}
 mkdir -p "$secrets"
@@ -32,6 +33,7 @@ cd "$secrets"
 chmod 700 . # this alone protects the nodes' folders, which a container's user must be able to read
 
 [ -e ca.crt ] || new_certificate -days 3650 -subj '/CN=Kraft cluster CA' -addext keyUsage=critical,keyCertSign -keyout ca.key -out ca.crt
+chmod a+r ca.crt
 
 for host; do
     names=$(alternative_name "$host"),$common
