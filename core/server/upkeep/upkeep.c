@@ -285,6 +285,7 @@ void upkeep_stop(struct broker *b)
 void upkeep_destroy(struct broker *b)
 {
     struct upkeep *u = b->upkeep;
+    b->env.ops = NULL; // abandoned work removes files, and no loop is left to hear of a failure
     scheduler_fini(&u->scheduler);
     cleaner_destroy(u->cleaner);
     scrubber_destroy(u->scrubber);

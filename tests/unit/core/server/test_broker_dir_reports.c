@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
+#include "core/server/scheduler/scheduler.h"
 #include "storage/log/log_dir_losses.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
@@ -174,6 +175,39 @@ static void the_loss_of_a_deleted_topic_does_not_pass_to_its_successor(void **st
     assert_int_equal(losses, 1);
 }
 
+static unsigned offline_reports, releases;
+
+static void on_offline(struct broker *b, const struct uuid *dir)
+{
+    offline_reports++;
+}
+
+// As a compaction pass does that cannot remove its files.
+static void release_and_fail(struct task *t)
+{
+    releases++;
+    log_dir_offline(replica_manager_dir(f.broker.replicas, 0), "cannot remove a file");
+}
+
+static void add_unfinished_task(void *data)
+{
+    static struct task_class class;
+    static struct task task;
+    task_class_init(&class, f.broker.env.scheduler, (struct task_class){.release = release_and_fail});
+    task_class_set_slots(&class, 0);
+    task_wake(&class, &task);
+}
+
+static void a_failure_after_the_loops_have_ended_is_not_reported(void **state)
+{
+    f.ops.log_dir_offline = on_offline;
+    f.disk_failed = true;
+    (void)world_call(world_host_node(f.host), add_unfinished_task, NULL);
+    fixture_restart(&f, true);
+    assert_int_equal(releases, 1);
+    assert_int_equal(offline_reports, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +221,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(so_is_one_that_ends_below_its_high_watermark, setup, teardown),
         cmocka_unit_test_setup_teardown(a_leader_with_a_pending_loss_serves_nobody, setup, teardown),
         cmocka_unit_test_setup_teardown(the_loss_of_a_deleted_topic_does_not_pass_to_its_successor, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_failure_after_the_loops_have_ended_is_not_reported, setup,
                                         teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
