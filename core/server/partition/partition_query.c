@@ -152,7 +152,7 @@ bool partition_watch_end(struct partition *p, leader_epoch since, struct partiti
         error = partition_know_end_locked(p);
     *out = snapshot_locked(p, error);
     bool leads_on = error == KE_NONE && (since < 0 || out->epoch == since || out->epoch - 1 == since);
-    if (leads_on)
+    if (leads_on && last_stable)
         *last_stable = plog_last_stable(p->log, out->high_watermark);
     if (leads_on && watch && !list_is_linked(&watch->link)) {
         watch_set_collect(watch->set, ignore_change, NULL);

@@ -64,7 +64,8 @@ int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plo
                              struct plog_range *range, struct errmsg *why);
 
 // For a reader that follows a leader's log by itself. True if the replica has led without a break since the
-// epoch `since` (-1: any). Only then is *last_stable set, and `watch` (may be NULL) armed to wake `waiter`.
+// epoch `since` (-1: any). Only then is *last_stable set, and `watch` armed to wake `waiter`. Both may be
+// NULL; the last stable offset needs even an empty log loaded.
 bool partition_watch_end(struct partition *p, leader_epoch since, struct partition_watch *watch,
                          struct waiter *waiter, struct partition_snapshot *out, log_offset *last_stable);
 

@@ -302,8 +302,9 @@ void share_partition__look(struct share_partition *sp, bool watch, struct wake_l
     if (sp->retired || (sp->phase == SHARE_NEW && partition_needs_load(p)))
         return;
     struct partition_snapshot s;
-    log_offset stable;
-    bool leads_on = partition_watch_end(p, sp->epoch, watch ? &sp->watch : NULL, &sp->waiter, &s, &stable);
+    log_offset stable = -1;
+    bool leads_on = partition_watch_end(p, sp->epoch, watch ? &sp->watch : NULL, &sp->waiter, &s,
+                                        sp->committed ? &stable : NULL);
     if (!leads_on) {
         sp->superseded = sp->phase >= SHARE_READING && s.epoch != sp->epoch;
         share_partition__retire(sp, s.error, NULL, wl);

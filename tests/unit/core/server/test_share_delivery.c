@@ -12,7 +12,7 @@
 #include "core/controller/tier_store.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/builder.h"
-#include "core/server/partition/partition.h"
+#include "core/server/partition/partition_priv.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 #include "tests/unit/core/server/share_fixture.h"
@@ -488,6 +488,14 @@ static void records_in_the_object_store_are_found_by_time_and_delivered(void **u
     assert_string_equal(member_fetch(m), "3-3x2 8-8x2");
 }
 
+static void an_empty_log_stays_idle_while_members_wait(void **unused)
+{
+    share_restart(NULL);
+    assert_false(plog_is_loaded(share_replica(0)->log));
+    assert_string_equal(member_fetch(member_connect(0, 1)), "");
+    assert_false(plog_is_loaded(share_replica(0)->log));
+}
+
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_start, share_stop)
 
 int main(void)
@@ -515,6 +523,7 @@ int main(void)
         SHARE_TEST(a_reset_is_noticed_when_a_member_joins),
         SHARE_TEST(a_reset_fences_the_acknowledgements_of_an_old_member),
         SHARE_TEST(a_log_that_was_stopped_cleanly_is_loaded_first),
+        SHARE_TEST(an_empty_log_stays_idle_while_members_wait),
         SHARE_TEST(a_damaged_base_offset_is_not_taken_for_a_gap),
         SHARE_TEST(a_raised_base_offset_of_a_large_batch_archives_nothing),
         SHARE_TEST(a_lowered_base_offset_archives_nothing),
