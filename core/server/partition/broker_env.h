@@ -77,7 +77,7 @@ struct broker_ops {
     // A log directory has become full or has room again: tells the controller now. Any thread.
     void (*log_dir_space_changed)(struct broker *b);
     // A partition has a directory that the controller does not know of: AssignReplicasToDirs (KIP-858). Any
-    // thread.
+    // thread, with or without the partition's lock.
     void (*assign_replica_dir)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                                const struct uuid *dir);
     // A replica has lost committed records (partition_loss.h). Any thread, with the partition's lock held.
