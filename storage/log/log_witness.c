@@ -3,16 +3,18 @@
 #include "storage/log/log_witness.h"
 
 #include <stdio.h>
+#include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "storage/log/log_impl.h"
 #include "storage/vfs_memory.h"
 
-#define WITNESS_MAGIC 0x315449574652414bULL // a new layout needs a new one
+#define WITNESS_MAGIC 0x325449574652414bULL // a new layout needs a new one
 #define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
 
 // The process can die between any two stores, so their order matters and each is atomic.
 struct witness_slot {
     _Atomic uint64_t key;       // of the log; 0: the slot is free
+    _Atomic uint64_t topic;     // digest of its topic id; 0 not known
     _Atomic int64_t end;        // log end offset
     _Atomic leader_epoch epoch; // of the last batch; -1 not known
     uint32_t next_free;         // number of the next free slot, from 1; 0 none
@@ -43,13 +45,19 @@ static uint64_t key_of(const struct partition_log *log)
     return hash_bytes_seeded(log->topic, strlen(log->topic), (uint64_t)log->partition) | 1;
 }
 
-// ---- the previous process
-// ----------------------------------------------------------------------------------- Two logs that have the
-// same leader epoch at an offset have the same records up to it.
+static uint64_t topic_of(const struct partition_log *log)
+{
+    return bytes_load_be64(log->topic_id.b) ^ bytes_load_be64(log->topic_id.b + 8);
+}
+
+// ---- the previous process ----
+// Two logs of one topic that have the same leader epoch at an offset have the same records up to it.
 static bool reaches(const struct partition_log *log, const struct witness_slot *noted)
 {
     if (!log)
         return noted->end == 0;
+    if (noted->end > 0 && noted->topic != 0 && noted->topic != topic_of(log))
+        return false;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
@@ -180,6 +188,7 @@ void log_witness__note(struct partition_log *log, leader_epoch last)
 {
     if (!log->witness)
         return;
+    atomic_store_explicit(&log->witness->topic, topic_of(log), memory_order_release);
     atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
     atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
 }

@@ -74,3 +74,20 @@ def test_brokers_without_a_proof_wait_for_the_third(cluster, lose, reason):
     for index in range(3):
         brokers.wait_isr('t', [1, 2, 3], index)
         assert brokers.produce('t', wire.batch(), index) == 2
+
+
+def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    node = brokers[11]
+    brokers.create_topic('t', [[11]])
+    brokers.produce('t', wire.batch())
+    with kraft.frozen(node):
+        shutil.copytree(node.data, node.data + '.copy')
+    kraft.admin(node.address, 'topics', 'delete', '--topic', 't')
+    brokers.create_topic('t', [[11]])
+    assert brokers.produce('t', wire.batch()) == 0
+    node.kill()
+    shutil.rmtree(node.data)
+    shutil.move(node.data + '.copy', node.data)
+    node.start()
+    assert 'differs from what the last process wrote' in Path(node.log_path).read_text()
