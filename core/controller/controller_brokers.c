@@ -157,7 +157,7 @@ static bool is_vacant(struct controller *c, const struct kp_broker_registration_
         return false;
     if (in->previous_broker_epoch == old->epoch)
         return true; // only its end makes that epoch known to a successor
-    return same_endpoints(old, in) && (session->contacted ? session->disconnected >= session->heard
+    return same_endpoints(old, in) && (session->contacted ? session->disconnected >= session->heartbeat
                                                           : c->now >= c->sessions->started + SIGN_OF_LIFE_US);
 }
 
@@ -168,8 +168,8 @@ static bool outlives_contest(struct controller *c, struct uuid newcomer, struct 
         session->contender = newcomer;
         session->contested = c->now;
     }
-    return session->contacted && session->heard > session->contested + SIGN_OF_LIFE_US &&
-           session->heard > session->disconnected;
+    return session->contacted && session->heartbeat > session->contested + SIGN_OF_LIFE_US &&
+           session->heartbeat > session->disconnected;
 }
 
 static struct refusal check_duplicate(struct controller *c, const struct kp_broker_registration_request *in,

@@ -21,6 +21,7 @@ struct controller_session {
     broker_epoch epoch;         // registration that it belongs to
     mono_us heard;              // time of the last valid heartbeat (or of the table's start)
     log_offset metadata_offset; // what the broker has replayed, from its heartbeats; -1 not heard yet
+    mono_us heartbeat;          // when the last one came; unlike `heard`, an extension does not move it
     mono_us unfenced;           // when it was last unfenced (or the table's start)
     mono_us disconnected;       // when its last heartbeat connection closed; 0 never
     mono_us answered;           // when it last described a log for an election; 0 never

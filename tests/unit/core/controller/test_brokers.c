@@ -107,6 +107,26 @@ static void a_clone_is_sent_away_once_the_holder_has_outlived_its_start(void **s
     assert_int_equal(cluster_register(k, clone), KE_NONE);
 }
 
+static void an_extended_session_does_not_make_a_restarted_broker_a_clone(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *restarted = cluster_registration(k, 2, 902, "r2");
+    broker_epoch epoch = image_broker(k->img, 2)->epoch;
+    k->c.now = 5000000;
+    (void)cluster_beat(k, 2, false, false);
+    k->c.now += 500000;
+    assert_null(refuse(k, restarted));
+    k->c.now += 1000;
+    mono_us closed = k->c.now;
+    k->c.now += 4000000; // the controller is paused
+    controller_sessions_extend(&k->sessions, 3000000, k->c.now);
+    assert_null(refuse(k, restarted));
+    controller_session_touch(&k->sessions, 2, epoch, k->c.now); // and its port is closed
+    assert_null(refuse(k, restarted));
+    controller_session_of(&k->sessions, 2, epoch)->disconnected = closed;
+    assert_int_equal(cluster_register(k, restarted), KE_NONE);
+}
+
 static void a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down(void **state)
 {
     struct cluster *k = *state;
@@ -385,6 +405,7 @@ int main(void)
         T(a_second_live_process_under_one_id_is_refused),
         T(a_restarted_process_shows_its_directories_and_is_let_in_at_once),
         T(a_clone_is_sent_away_once_the_holder_has_outlived_its_start),
+        T(an_extended_session_does_not_make_a_restarted_broker_a_clone),
         T(a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down),
         T(a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs),
         T(the_same_process_may_register_again_and_stays_as_it_is),
