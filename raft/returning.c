@@ -235,10 +235,12 @@ void returning_report(struct quorum *q)
     if (r->over || now < r->warn_at || (q->state.lost == LOST_NOTHING && !behind))
         return;
     r->warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ULL;
+    // A leader of an older release does not notice that a voter has fallen back.
+    const char *advice = has_leader
+                             ? "if log_end does not grow, run kraft-admin quorum transfer"
+                             : "start the other voters; if no majority of them is intact, " ADVICE_RECOVER;
     log_warn(q->log, "raft", "this controller lacks metadata and waits for a leader to send it",
-             "log_end=%lld advice=\"start the other voters; if no majority of them is intact, " ADVICE_RECOVER
-             "\"",
-             (long long)q->log_store->end);
+             "log_end=%lld advice=\"%s\"", (long long)q->log_store->end, advice);
 }
 
 // ---- the leader ----

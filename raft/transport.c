@@ -12,6 +12,10 @@
 #include "core/base/mem.h"
 #include "raft/quorum_impl.h"
 
+#define TWIN_GAP_US 2000000   // between displaced links that count as one series
+#define TWIN_DISPLACEMENTS 10 // in a series, until the first warning
+#define TWIN_WARN_EVERY 10000 // further ones
+
 static const struct node_conn_ops link_ops;
 static void dial(struct peer *p);
 
@@ -298,11 +302,24 @@ static void link_closed(struct node_conn *c, int reason)
         quorum__close_settle(q);
 }
 
+// Two processes with one identity close each other's links here, and both dial again at once.
+static void note_displacement(struct quorum *q, struct peer *p)
+{
+    mono_us now = node_clock(q->opts.node);
+    p->displacements = now - p->displaced_at < TWIN_GAP_US ? p->displacements + 1 : 1;
+    p->displaced_at = now;
+    if (p->displacements % TWIN_WARN_EVERY == TWIN_DISPLACEMENTS)
+        log_warn(q->log, "raft", "two processes connect as one controller: stop the one on a copied disk",
+                 "node=%d", (int)p->node_id);
+}
+
 void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id)
 {
     forget_strangers(l->q);
     struct peer *p = peer_get(l->q, id);
     struct link **slot = l->outgoing ? &p->out : &p->in;
+    if (!l->outgoing && p->in && !p->in->closing)
+        note_displacement(l->q, p);
     if (*slot && *slot != l)
         transport_close_link(*slot); // a newer one counts
     *slot = l;

@@ -60,6 +60,8 @@ struct peer {
     time_ms last_caught_up;   // the same, when it had everything; -1
     mono_us snapshot_sent_at; // first of the offers that it has not caught up from yet; 0: none
     mono_us fell_back_at;     // it has answered below its match index since; 0: it has not
+    mono_us displaced_at;     // when a link of its own last took the place of a working one
+    unsigned displacements;   // in quick succession
     struct peer_report report;
 };
 struct transport {

@@ -4,6 +4,7 @@ import shutil
 import signal
 from pathlib import Path
 
+import disaster
 import kraft
 import replicated
 import wire
@@ -11,7 +12,7 @@ import wire
 
 def twin_of(cluster, node):
     """Another machine with the same node.id."""
-    twin = cluster.add(99, roles='broker', bootstrap=node.bootstrap, extra=node.extra)
+    twin = cluster.add(99, roles=node.roles, bootstrap=node.bootstrap, extra=node.extra)
     twin.id = node.id
     twin.write_config()
     return twin
@@ -54,3 +55,12 @@ def test_a_clone_of_a_running_broker_stops(cluster):
     assert "one of the two runs on a copy of the other's disk" in last_words(clone.start(wait=False))
     assert brokers.produce('t', wire.batch()) == 1
     assert Path(holder.log_path).read_text().count('lifecycle: registered') == 1
+
+
+def test_the_other_voters_name_a_cloned_controller(cluster):
+    witness, holder = disaster.start(cluster, controllers=2, brokers=1).controllers
+    clone = twin_of(cluster, holder)
+    with kraft.frozen(holder):
+        shutil.copytree(holder.data, clone.data)
+    clone.start(wait=False)
+    disaster.wait_logged(witness, 'two processes connect as one controller')
