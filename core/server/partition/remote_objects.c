@@ -16,14 +16,15 @@ struct exports {
     unsigned count;
 };
 
-// Releases the partition's lock for the disk.
+// Releases the partition's lock for the disk. The footer lists the aborted transactions, so a replica that
+// lags must first have their markers.
 static int open_exports_locked(struct partition *p, const struct remote_head *head,
                                const struct remote_entry *segment, struct exports *x, struct errmsg *msg)
 {
     MUST_HOLD(&p->lock);
     if (p->deleted || p->log == NULL || !plog_is_loaded(p->log) || p->tier->head.branch != head->branch ||
         p->tier->head.start >= segment->end || partition_fit_locked(p, &p->tier->head) != REMOTE_FITS ||
-        p->state.high_watermark < segment->end)
+        plog_last_stable(p->log, p->state.high_watermark) < segment->end)
         return err_set(msg, ERR_AGAIN, "this replica is not ready");
     if (segment->end == head->end && partition_lacks_epochs_locked(p))
         return err_set(msg, ERR_RANGE, "this replica lacks the older leader epochs");

@@ -10,6 +10,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/server/partition/image_configs.h"
 #include "storage/remote/footer.h"
 #include "storage/remote/head_copy.h"
 
@@ -299,6 +300,14 @@ static int replace_manifest(struct tier_step *step)
     return rc ? rc : ERR_FENCED;
 }
 
+static bool is_cleanup_paused(const struct tier_step *step)
+{
+    const struct broker_settings *s = &step->tier->broker->settings;
+    struct config_chain chain =
+        image_configs(step->image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
+    return config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY);
+}
+
 int tier__load_manifest(struct tier_step *step, struct remote_manifest *out)
 {
     const struct remote_head *head = &step->task->head;
@@ -314,6 +323,10 @@ int tier__load_manifest(struct tier_step *step, struct remote_manifest *out)
         return rc;
     if (v->realigning || !v->config.enabled || v->config.frozen)
         return err_set(&step->msg, ERR_NOTFOUND, "the store has lost the manifest: %s", missing.text);
+    if (is_cleanup_paused(step)) // a new tier deletes the objects of the old one
+        return err_set(&step->msg, ERR_NOTFOUND,
+                       "the store lacks the manifest. Copy it there before 'kraft-admin cleanup resume': %s",
+                       missing.text);
     if (v->local_start > v->log_start)
         return err_set(&step->msg, ERR_NOTFOUND,
                        "the store has lost the manifest. Put it back, or give up the offsets below %lld with "

@@ -137,6 +137,26 @@ static void a_follower_uploads_what_only_it_has(void **state)
     tier_check_exact();
 }
 
+static void a_follower_uploads_nothing_before_it_knows_what_was_aborted(void **state)
+{
+    tier_start(2, "", KEEP_NOTHING);
+    tier_produce_in_transaction(7, 0);
+    produce_and_settle(2);
+    struct sim_node *leader = tier_leader(), *follower = nodes_get(&nodes, follower_id());
+    node_crash(follower, false);
+    tier_end_transaction(7, false);
+    tier_run(SETTLE_MS);
+    assert_int_equal(tier_head().end, 2);
+    node_crash(leader, false);
+    bucket_lose(".segment");
+    start(follower);
+    assert_true(bucket_count(".segment") == 0 && local_start(follower->id) == 0);
+    start(leader);
+    struct remote_footer footer = tier_footer(tier_segments());
+    assert_int_equal(footer.aborted_count, 1);
+    remote_footer_fini(&footer);
+}
+
 static void note_cutoff(void *data, const char *name)
 {
     *(unsigned *)data += strstr(name, "cutoff") != NULL;
@@ -238,6 +258,22 @@ static void paused_cleanup_deletes_in_neither_tier(void **state)
     assert_int_equal(tier_log_start(), 5);
 }
 
+// As while a store is moved: the manifest may still be on its way.
+static void paused_cleanup_gives_up_no_tier(void **state)
+{
+    tier_start(0, SWEEPS, "");
+    produce_and_settle(5);
+    uint64_t branch = tier_head().branch;
+    tier_configure_brokers("kraft.log.cleanup.paused=true");
+    bucket_lose(".manifest");
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().branch == branch && strstr(tier_figures().error, "cleanup resume"));
+    tier_configure_brokers("kraft.log.cleanup.paused=false");
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_head().branch != branch && tier_head().end == 4);
+    tier_check_exact();
+}
+
 static void paused_cleanup_compacts_nothing(void **state)
 {
     tier_start(0, "log.cleaner.backoff.ms=1000", "remote.log.copy.disable=true");
@@ -300,12 +336,14 @@ int main(void)
         TEST(a_replica_with_other_segment_boundaries_uploads_again),
         TEST(the_sweep_uploads_what_it_can_and_reports_the_rest),
         TEST(a_follower_uploads_what_only_it_has),
+        TEST(a_follower_uploads_nothing_before_it_knows_what_was_aborted),
         TEST(a_log_that_restarts_at_the_remote_end_keeps_what_the_store_has_lost),
         TEST(no_replica_deletes_without_the_manifest),
         TEST(a_trim_gets_past_a_lost_page),
         TEST(an_emptied_store_is_left_alone_until_it_is_adopted),
         TEST(a_deleted_head_outlasts_a_store_that_only_looks_empty),
         TEST(paused_cleanup_deletes_in_neither_tier),
+        TEST(paused_cleanup_gives_up_no_tier),
         TEST(paused_cleanup_compacts_nothing),
         TEST(a_compacted_topic_without_a_cleaner_is_reported),
         TEST(a_record_from_the_far_future_leaves_both_tiers),
