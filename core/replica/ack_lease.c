@@ -28,6 +28,7 @@ bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, t
         l->granted = rested ? 0 : l->sampled;
         l->sample_end = s->log_end;
         l->sampled = now;
+        l->doubted = 0;
     }
     if (l->last_end != s->log_end) {
         l->last_end = s->log_end;
@@ -38,9 +39,15 @@ bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, t
     return now >= l->granted && now - l->granted <= ack_lease_term_ms(times);
 }
 
+static time_ms overdue_ms(struct ack_lease_times times)
+{
+    time_ms periods = (time_ms)times.period_ms * OVERDUE_PERIODS;
+    return periods < times.session_ms ? periods : times.session_ms;
+}
+
 bool ack_lease_is_overdue(const struct partition_state *s, struct ack_lease_times times, time_ms now)
 {
-    return s->lease.sample_end > 0 && now - s->lease.sampled >= (time_ms)times.period_ms * OVERDUE_PERIODS;
+    return s->lease.sample_end > 0 && now - s->lease.sampled >= overdue_ms(times);
 }
 
 bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, time_ms now)
@@ -48,8 +55,13 @@ bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, t
     bool doubt = false;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
         doubt |= o->standing.doubtful && partition_state_in_maximal_isr(s, o->id);
-    if (doubt && now - s->lease.sampled < times.session_ms)
+    struct ack_lease *l = &s->lease;
+    if (!doubt)
+        l->doubted = 0;
+    else if (l->doubted == 0 || l->doubted > now)
+        l->doubted = now;
+    if (doubt && now - l->doubted < times.session_ms - overdue_ms(times))
         return false;
-    s->lease.granted = now;
+    l->granted = now;
     return true;
 }

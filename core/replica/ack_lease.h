@@ -8,7 +8,8 @@
 // the appends take a rest. Two cases grant it without them, so that acks=1 does not depend on a follower for
 // long:
 //  - They have been behind for two periods, and the failure detector has no doubt about them: they are slow.
-//  - They have been behind for a broker session, after which Kafka's timeouts would replace the leader too.
+//  - It has had doubts for a broker session, after which Kafka's timeouts would replace the leader too. Time
+//    before the first doubt does not count, because the leader may have spent it paused.
 //
 // Pure. The clock may jump in either direction; that ends the lease.
 #ifndef KRAFT_REPLICA_ACK_LEASE_H
@@ -30,6 +31,7 @@ struct ack_lease {
     time_ms sampled;       // the time of that append
     log_offset last_end;   // of the newest append
     time_ms last_append;   // its time
+    time_ms doubted;       // since when that sample has been overdue with a follower in doubt; 0 it is not
 };
 
 static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)

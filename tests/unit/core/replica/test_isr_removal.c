@@ -210,8 +210,32 @@ static void a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session(v
     assert_true(is_acked_at(NOW + 2 * PERIOD_MS));
     partition_state_set_standing(&s, 2, doubtful);
     assert_false(is_acked_at(NOW + 3 * PERIOD_MS));
-    assert_false(is_acked_at(NOW + 8999));
-    assert_true(is_acked_at(NOW + 9000));
+    assert_false(is_acked_at(NOW + PERIOD_MS + 8999));
+    assert_true(is_acked_at(NOW + PERIOD_MS + 9000));
+    assert_true(is_acked_at(NOW + 60000));
+}
+
+// The leader was paused for that long, or its follower was slow.
+static void time_before_the_first_doubt_excuses_nothing(void **state)
+{
+    for (int slow = 0; slow <= 1; slow++) {
+        lead(2, 1);
+        assert_false(is_acked_at(NOW));
+        assert_true(!slow || is_acked_at(NOW + 50000));
+        partition_state_set_standing(&s, 2, doubtful);
+        assert_false(is_acked_at(NOW + 60000));
+        assert_false(is_acked_at(NOW + 61000));
+    }
+}
+
+static void a_long_period_holds_no_longer_than_a_session(void **state)
+{
+    const struct ack_lease_times patient = {.period_ms = 60000, .session_ms = 9000};
+    lead(2, 1);
+    partition_state_set_standing(&s, 2, doubtful);
+    assert_false(is_acked_at(NOW));
+    assert_false(ack_lease_is_overdue(&s, patient, NOW + 8999));
+    assert_true(ack_lease_is_overdue(&s, patient, NOW + 9000) && ack_lease_excuse(&s, patient, NOW + 9000));
 }
 
 static void the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr(void **state)
@@ -271,6 +295,8 @@ int main(void)
         cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
         cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session,
                                   release),
+        cmocka_unit_test_teardown(time_before_the_first_doubt_excuses_nothing, release),
+        cmocka_unit_test_teardown(a_long_period_holds_no_longer_than_a_session, release),
         cmocka_unit_test_teardown(the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr, release),
         cmocka_unit_test_teardown(the_wait_doubles_up_to_a_limit_and_is_forgiven, release),
     };
