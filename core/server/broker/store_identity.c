@@ -9,7 +9,7 @@
 #include "storage/remote/keys.h"
 
 #define OBJECT_TEXT "This object identifies the store of a Kraft cluster. Copy it with the others.\n"
-#define WITNESSES_MAX 32 // tiers whose head copies are looked for in a store without an id
+#define WITNESSES_MAX 32 // tiers whose objects are looked for in a store without an id
 
 struct store_identity {
     struct broker *broker;      // constant
@@ -28,7 +28,7 @@ struct check {
     const struct image *image; // one reference
     char cluster[REMOTE_CLUSTER_BYTES];
     unsigned witnesses; // asked so far
-    bool vouched;       // the store has head copies of one
+    bool vouched;       // the store has objects of one
 };
 
 static int refuse(const struct store_identity *s, struct errmsg *msg)
@@ -71,7 +71,7 @@ static int vouch_cb(void *data, const struct store_entry *entry)
     return ERR_EXISTS;
 }
 
-// ERR_EXISTS ends the search.
+// Head copies prove nothing: release 0.2 put them into any store. ERR_EXISTS ends the search.
 static int ask_witness_cb(const struct image_config *section, void *data)
 {
     struct check *c = data;
@@ -84,7 +84,7 @@ static int ask_witness_cb(const struct image_config *section, void *data)
         return 0;
     if (++c->witnesses > WITNESSES_MAX)
         return ERR_EXISTS;
-    return store_list(c->identity->inner, remote_head_copy_directory(&head.manifest.place, index, directory),
+    return store_list(c->identity->inner, remote_branch_directory(&head.manifest.place, index, directory),
                       STORE_ALL, vouch_cb, c, c->call, c->msg);
 }
 

@@ -6,7 +6,7 @@
 //
 // Until the metadata has an id, the broker takes one that is in the store, or puts a new one there, and sends
 // it with its commits; the controller records the first. If the cluster already has remote records, a store
-// without an id must hold markers of them. AdoptStore records a new id and names the broker that may put it.
+// without an id must hold objects of them. AdoptStore records a new id and names the broker that may put it.
 #ifndef KRAFT_SERVER_STORE_IDENTITY_H
 #define KRAFT_SERVER_STORE_IDENTITY_H
 

@@ -347,10 +347,15 @@ def test_a_tier_of_0_2_gives_its_identity_only_to_the_store_that_has_its_objects
     fill(node, 't', 0, 4)
     node.stop()
     store.rename(tmp_path / 'share')
+    node.start()
+    kraft.wait_for('a head copy of 0.2 under the mount point', lambda: list(store.glob('*/*/0/head/0*')))
+    node.stop()
+    stray = set(store.rglob('*'))
     node.program = controller.program = kraft.tool('kraft-server')
     node.start()
     kraft.wait_for('the refusal', lambda: "not the cluster's store" in health(node))
-    assert not store.exists()
+    assert set(store.rglob('*')) <= stray
+    store.rename(tmp_path / 'hidden')
     (tmp_path / 'share').rename(store)
     fill(node, 't', 4, 7)  # under the old controller
 
