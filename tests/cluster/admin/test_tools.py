@@ -87,9 +87,11 @@ def test_every_program_has_version_and_help(program):
 
 
 def test_common_options_may_come_before_or_inside_the_command(shared_node):
-    expected = admin_json(shared_node, 'features', 'describe')
+    def levels(rows):  # their epoch rises with every change of the metadata
+        return [{**row, 'epoch': None} for row in rows]
+    expected = levels(admin_json(shared_node, 'features', 'describe'))
     for args in ['--output', 'json', 'features', 'describe'], ['features', '--output=json', 'describe']:
-        assert json.loads(admin(shared_node, *args).stdout) == expected
+        assert levels(json.loads(admin(shared_node, *args).stdout)) == expected
 
 
 def test_abbreviated_options_are_refused(shared_node):

@@ -140,6 +140,7 @@ def test_a_hung_directory_does_not_hold_up_the_elections_of_another(cluster):
     epochs.unlink()
     os.mkfifo(epochs)  # loading the log blocks
     brokers[11].kill()
+    brokers[11].reboot()
     brokers[11].start()
     assert replicated.partitions(brokers[11], 't')[0].leader == -1
     node.start(wait=False)

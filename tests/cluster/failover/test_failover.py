@@ -79,10 +79,11 @@ def test_the_last_leader_does_not_erase_its_followers_after_losing_its_log(clust
     assert 'unclean election of the replica with the best log' in controller.log_tail()
 
 
-def test_the_last_known_leader_takes_over_after_all_replicas_were_killed(cluster):
+def test_the_last_known_leader_takes_over_after_all_replicas_lost_power(cluster):
     brokers = start(cluster)
     for node in brokers.nodes:
         node.kill()
+        node.reboot()
     for node in brokers.nodes:
         node.start()
     brokers.wait_isr('t', [11, 12])

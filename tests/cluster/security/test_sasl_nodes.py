@@ -120,6 +120,7 @@ def test_cluster_action_is_enough_to_compare_and_repair_logs(cluster, tmp_path):
     stored = brokers.wait_equal('events', [11, 12])
     for node in cluster.nodes:
         node.kill()
+        node.reboot()
         node.extra['super.users'] = 'User:ANONYMOUS'
         node.write_config()
     damaged = bytearray(stored)
