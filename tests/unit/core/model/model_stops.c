@@ -3,9 +3,9 @@
 //
 // A seed draws one or two brokers with two log directories each, topics of one replica, and how the brokers
 // go: in order, killed, with their machine, or in order but for one directory whose disk fails the last
-// write. Who stopped in order, in all directories and in the registration that the controller knows, leads
-// again as it was. Anybody else may have lost records: it leads only as one that recovers. At last brokers
-// start without a way to the controller, and stop again.
+// write. Who stopped in order or was killed, in all directories and in the registration that the controller
+// knows, leads again as it was. Anybody else may have lost records: it leads only as one that recovers. At
+// last brokers start without a way to the controller, and stop again.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -33,6 +33,8 @@ struct trial {
     unsigned brokers;            // of them
     unsigned topics;             // made so far; named by number
     enum stop worst[TOPICS_MAX]; // of all stops of its broker that a topic has seen
+    bool recovered[TOPICS_MAX];  // its leader has been one that recovers
+    bool killed;                 // since it last served; an orderly stop does not pass such a proof on
     bool cut;                    // the brokers do not reach the controller
 };
 
@@ -55,6 +57,14 @@ static const struct image_partition *partition_of(struct trial *t, unsigned topi
     const struct image_topic *is = image_topic_named(image_of(t), slice_str(name));
     assert_non_null(is);
     return topic_partition(is, 0);
+}
+
+// A leader without followers recovers at once.
+static void note_recoveries(void *data, struct world_host *h)
+{
+    struct trial *t = data;
+    for (unsigned k = 0; h == t->n.node[0].host && k < t->topics; k++)
+        t->recovered[k] |= partition_of(t, k)->recovery == RECOVERY_RECOVERING;
 }
 
 static void make_topic(struct trial *t)
@@ -98,20 +108,25 @@ static enum stop stop_in_order(struct trial *t, struct sim_node *s, enum stop be
     node_end(s);
     vfs_faulty_heal(disk);
     vfs_faulty_fail_path(disk, NULL);
-    return failing < DIRS                     ? STOP_UNCLEAN
-           : served                           ? STOP_CLEAN
-           : before == STOP_UNCLEAN || t->cut ? before // what it knew is still so
-                                              : STOP_UNSURE;
+    return failing < DIRS                                     ? STOP_UNCLEAN
+           : served                                           ? STOP_CLEAN
+           : before == STOP_UNCLEAN || (t->cut && !t->killed) ? before // what it knew is still so
+                                                              : STOP_UNSURE;
 }
 
 static enum stop stop(struct trial *t, struct sim_node *s, enum stop before)
 {
+    bool served = s->running;
+    t->killed = t->killed && !served;
     if (pick(2))
         return stop_in_order(t, s, before);
     bool machine = pick(2);
     lm_note(run, "broker %d: its %s", s->id, machine ? "machine dies" : "process is killed");
     node_crash(s, machine);
-    return STOP_UNCLEAN;
+    t->killed = true;
+    if (machine || served)
+        return machine ? STOP_UNCLEAN : STOP_CLEAN;
+    return before == STOP_UNCLEAN || t->cut ? before : STOP_UNSURE;
 }
 
 // What a registration says of the stop before it holds for every replica of the broker.
@@ -144,7 +159,7 @@ static void check(struct trial *t)
     for (unsigned k = 0; k < t->topics; k++) {
         const struct image_partition *p = partition_of(t, k);
         broker_id b = partition_replicas(p)[0];
-        bool recovers = p->recovery == RECOVERY_RECOVERING;
+        bool recovers = t->recovered[k];
         lm_note(run, "t%u: leader %d%s", k, p->leader, recovers ? ", recovering" : "");
         LM_CHECK(run, "liveness", p->leader == b, "t%u is led by %d, not by %d", k, p->leader, b);
         LM_CHECK(run, "unclean-stops-are-known",
@@ -193,6 +208,7 @@ static void life(void **state)
     nodes_start_all(&t->n);
     assert_true(nodes_wait_running(&t->n, 60000));
     keep_eligible_replicas(t);
+    world_set_observer(t->n.world, note_recoveries, t);
     make_topic(t);
     for (int i = 0; i < STEPS; i++) {
         run->told->step++;
@@ -206,6 +222,7 @@ static void life(void **state)
         start_in_vain(t);
         check(t);
     }
+    world_set_observer(t->n.world, NULL, NULL);
     nodes_free(&t->n);
     free(t);
 }
