@@ -49,7 +49,7 @@ services:
     build: {context: .., dockerfile: deploy/Dockerfile} # builds the image for all services
     hostname: controller-1
     ports: ["127.0.0.1:9414:9404"]
-    volumes: ["controller-1:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["controller-1:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *controller
       KAFKA_NODE_ID: 101
@@ -58,7 +58,7 @@ services:
     <<: *node
     hostname: controller-2
     ports: ["127.0.0.1:9415:9404"]
-    volumes: ["controller-2:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["controller-2:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *controller
       KAFKA_NODE_ID: 102
@@ -67,7 +67,7 @@ services:
     <<: *node
     hostname: controller-3
     ports: ["127.0.0.1:9416:9404"]
-    volumes: ["controller-3:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["controller-3:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *controller
       KAFKA_NODE_ID: 103
@@ -75,7 +75,7 @@ services:
   kafka-1:
     <<: *node
     ports: ["${KRAFT_HOST:-127.0.0.1}:9092:9092", "127.0.0.1:9404:9404"]
-    volumes: ["kafka-1:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["kafka-1:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: 1
@@ -84,7 +84,7 @@ services:
   kafka-2:
     <<: *node
     ports: ["${KRAFT_HOST:-127.0.0.1}:9093:9092", "127.0.0.1:9405:9404"]
-    volumes: ["kafka-2:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["kafka-2:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: 2
@@ -93,7 +93,7 @@ services:
   kafka-3:
     <<: *node
     ports: ["${KRAFT_HOST:-127.0.0.1}:9094:9092", "127.0.0.1:9406:9404"]
-    volumes: ["kafka-3:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["kafka-3:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: 3
@@ -104,7 +104,7 @@ services:
     <<: *node
     profiles: [spare]
     ports: ["${KRAFT_HOST:-127.0.0.1}:9095:9092", "127.0.0.1:9407:9404"]
-    volumes: ["kafka-4:/var/lib/kafka/data", "shm:/dev/shm"]
+    volumes: ["kafka-4:/var/lib/kafka/data", "shm:/dev/shm/kraft"]
     environment:
       <<: *broker
       KAFKA_NODE_ID: 4

@@ -40,7 +40,8 @@ static void remove_memory(struct vfs_memory *m)
     mem_free(p);
 }
 
-// The boot id is part of the name for systems on which /dev/shm is an ordinary directory.
+// The boot id is part of the name for systems on which /dev/shm is an ordinary directory. A container gets a
+// new /dev/shm at each start, so it can mount one that lasts as /dev/shm/kraft.
 static bool make_path(struct posix_memory *p, const char *name)
 {
     char boot[BOOT_ID_CHARS + 1] = "";
@@ -49,8 +50,9 @@ static bool make_path(struct posix_memory *p, const char *name)
         return false;
     bool known = read(fd, boot, BOOT_ID_CHARS) == BOOT_ID_CHARS;
     (void)close(fd);
-    return known &&
-           snprintf(p->path, sizeof p->path, "/dev/shm/kraft-%s-%s", name, boot) < (int)sizeof p->path;
+    char joint = access("/dev/shm/kraft/.", W_OK) == 0 ? '/' : '-';
+    return known && snprintf(p->path, sizeof p->path, "/dev/shm/kraft%c%s-%s", joint, name, boot) <
+                        (int)sizeof p->path;
 }
 
 struct vfs_memory *vfs_posix_open_memory(struct vfs *fs, const char *name, size_t bytes_max)

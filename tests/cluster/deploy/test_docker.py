@@ -107,6 +107,16 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
     assert consume('after-restart', len(values)) == values
 
 
+def test_two_of_three_killed_brokers_serve_again(compose):
+    compose.up()
+    compose.admin('kafka-1', 'topics', 'create', '--topic', 'orders', '--partitions', '12')
+    produce([b'%d' % i for i in range(200)])
+    compose('kill', 'kafka-1', 'kafka-2', 'kafka-3')
+    compose('start', 'kafka-1', 'kafka-2')
+    produce([b'%d' % i for i in range(200, 400)])
+    assert len(set(consume('after-crash', 400))) == 400
+
+
 def test_the_tiered_cluster_serves_records_from_its_s3_server(compose):
     compose.overrides = ['-f', os.path.join(DEPLOY, 'compose.tiered.yaml')]
     server = json.loads(compose('config', '--format', 'json'))['services']['s3']['image']
