@@ -73,6 +73,8 @@ bool run_clone_note(struct run *r, const struct sim_note *note)
 {
     if (!r->clone || note->node != &r->clone->node)
         return false;
+    if (note->kind == NOTE_LOG && strstr(note->text, "found the active controller channel=heartbeat"))
+        broker_lifecycle_want_fence(note->node->server->lifecycle, true); // so that it never serves
     if (note->kind == NOTE_LOG && strstr(note->text, "lifecycle: registered")) {
         if (r->clone->undisturbed)
             sim_fail(&r->sim, NAME, "a clone has displaced broker %d", note->node->id);

@@ -135,7 +135,7 @@ static void registers(struct trial *t, broker_id id)
     struct kp_broker_registration_request *in = cluster_registration(&t->k, id, incarnation, NULL);
     in->log_dirs[0] = uuid_number(5000 + dir);
     in->listeners[0].host = slice_str(arena_printf(&t->k.arena, "host%llu", (unsigned long long)host));
-    bool hung_up = pick(2) || b->heard == 0;
+    bool hung_up = pick(2);
     if (b->registered)
         controller_session_of(&t->k.sessions, id, b->epoch)->disconnected = hung_up ? t->k.c.now : 0;
     enum kafka_error expected = expected_of(t, b, incarnation, dir, host, hung_up);
