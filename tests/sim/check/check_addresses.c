@@ -35,7 +35,7 @@ static bool is_at(const struct sim_node *n, const struct sim_addresses *told, co
 {
     return n->id == at->id && (n->roles & role_of(told)) &&
            at->port == (told->controllers ? SIM_CONTROLLER_PORT : SIM_BROKER_PORT) &&
-           slice_equal_str(at->host, world_host_name(n->host));
+           (slice_equal_str(at->host, world_host_name(n->host)) || slice_equal_str(at->host, SIM_CLONE_HOST));
 }
 
 static void check_listed(const struct addresses *a, const struct sim_note *n, int32_t i)

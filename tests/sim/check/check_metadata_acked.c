@@ -7,6 +7,7 @@
 // more at the end must have been taken back by an operation that was asked for; and nothing is in it that
 // nobody asked for. Unknown outcomes may be in it or not.
 #include <stdlib.h>
+#include "core/config/tier_config.h"
 #include "core/base/arena.h"
 #include "core/base/assert.h"
 #include "core/metadata/image.h"
@@ -495,6 +496,8 @@ static int check_entries(const struct image_config *c, void *data)
     if (c->type == CONFIG_RESOURCE_TOPIC && !life)
         sim_fail(m->sim, DURABLE, "topic %s is gone, but its configs are not", name);
     for (int32_t i = 0; i < c->entries_count; i++) {
+        if (slice_equal_str(c->entries[i].key, CLEANUP_PAUSED_KEY))
+            continue; // likewise
         const struct config_event *last = NULL;
         for (size_t k = 0; k < m->configs_count; k++) {
             const struct config_event *e = &m->configs[k];

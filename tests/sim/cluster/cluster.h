@@ -14,6 +14,7 @@
 
 #define SIM_BROKER_PORT 9092
 #define SIM_CONTROLLER_PORT 9093
+#define SIM_CLONE_HOST "clone" // on which a copy of any broker may run
 #define SIM_CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
 
 enum sim_role { SIM_CONTROLLER = 1, SIM_BROKER = 2 };

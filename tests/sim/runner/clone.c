@@ -49,7 +49,8 @@ const char *run_clone(struct run *r, const struct plan_event *e, struct sim_node
     if (!r->clone) {
         r->clone = calloc(1, sizeof *r->clone);
         MUST(r->clone != NULL);
-        r->clone->node = (struct sim_node){.sim = &r->sim, .host = world_host_new(r->sim.world, "clone")};
+        r->clone->node =
+            (struct sim_node){.sim = &r->sim, .host = world_host_new(r->sim.world, SIM_CLONE_HOST)};
     }
     struct sim_node *n = &r->clone->node;
     if (world_host_node(n->host))

@@ -368,6 +368,7 @@ static void live(bool nameless, int steps)
 {
     struct trial t = {.nameless = nameless};
     cluster_init(&t.k);
+    t.k.c.now = 1; // 0 means "never" in a session
     t.k.seed = pick(UINT64_MAX);
     if (nameless) {
         int16_t level =
