@@ -76,8 +76,9 @@ static int count_to_base(struct scan *s, raft_index *first_index)
         struct vfs_file *f;
         uint64_t pos = 0;
         mlog__path(s->m, s->bases[i], ".log", path);
-        if (fs->ops->open(fs, path, VFS_READ, &f, NULL) != 0)
-            return ERR_IO;
+        int err = fs->ops->open(fs, path, VFS_READ, &f, NULL);
+        if (err)
+            return err;
         while (next < s->base.offset) {
             uint8_t header[BATCH_HEADER_BYTES];
             size_t got = 0;
@@ -246,6 +247,12 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
     }
 }
 
+// A lack of descriptors, memory or permissions says nothing about the file.
+static bool is_damage(int err)
+{
+    return err == ERR_NOTFOUND || err == ERR_CORRUPT || err == ERR_IO;
+}
+
 static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, struct errmsg *msg)
 {
     struct mlog *m = s->m;
@@ -255,7 +262,10 @@ static int open_segment(struct scan *s, uint32_t i, struct mlog_segment **out, s
         m->opts.imported) // right if it begins at the snapshot; else take_entry corrects the count there
         first = s->base.index + 1;
     int side = m->opts.imported ? 0 : mlog__read_sidecar(m, s->bases[i], &first);
-    if (i == 0 && side != 0 && count_to_base(s, &first) != 0) {
+    int unknown = i == 0 && is_damage(side) ? count_to_base(s, &first) : side;
+    if (unknown != 0 && !is_damage(unknown))
+        return err_set(msg, unknown, "%s cannot be read: %s", m->opts.dir, err_text(unknown));
+    if (i == 0 && unknown != 0) {
         if (s->bases[0] < s->mark) {
             note_damage(s, 0, 0);
             return err_set(msg, ERR_CORRUPT,

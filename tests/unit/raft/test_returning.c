@@ -103,6 +103,24 @@ static void harm_all(struct cluster *c, unsigned i, const char *part, enum harm 
         harm(c, i, f.paths[k], how);
 }
 
+static void a_start_without_enough_descriptors_finds_no_damage(void **state)
+{
+    struct cluster *c = running(1, (struct cluster_opts){.voters = 3, .segment_bytes = 1000});
+    unsigned i = follower(c, 1);
+    cluster_crash(c, i, false);
+    for (unsigned max = 1; max == 1 || c->servers[i].create_err; max++) {
+        if (max > 1)
+            world_crash(c->servers[i].host, false);
+        vfs_faulty_set_open_max(disk(c, i), max);
+        cluster_start(c, i);
+        assert_int_equal(files_of(c, i, ".damaged").count, 0);
+        assert_true(max < FILES_MAX);
+    }
+    vfs_faulty_set_open_max(disk(c, i), 0);
+    assert_int_equal(c->servers[i].q->state.lost, LOST_NOTHING);
+    expect_healed(c, i);
+}
+
 static void a_voter_heals_whatever_kind_of_file_is_damaged(void **state)
 {
     static const char *const parts[] = {".log",      ".checkpoint",     ".raftindex", "quorum-state",
@@ -340,6 +358,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damaged_files_are_kept),
+        cmocka_unit_test(a_start_without_enough_descriptors_finds_no_damage),
         cmocka_unit_test(a_voter_heals_whatever_kind_of_file_is_damaged),
         cmocka_unit_test(a_crash_during_the_salvage_loses_no_restriction),
         cmocka_unit_test(one_of_two_voters_heals),
