@@ -197,8 +197,29 @@ static struct voter_set *last_voters(const struct quorum *q)
     return q->known.voters ? q->known.voters : q->damage == DAMAGED_LOG ? quorum__voters(q) : NULL;
 }
 
+// A file that cannot be opened has the wrong owner rather than damage, and may have it on every voter.
+static bool can_open_all(const struct quorum *q)
+{
+    struct vfs *fs = q->opts.fs;
+    struct strbuf names;
+    strbuf_init(&names);
+    int err = fs->ops->list(fs, q->dir, collect_cb, &names);
+    for (size_t at = 0; !err && at < names.len; at += strlen((const char *)names.data + at) + 1) {
+        struct vfs_file *file;
+        char *path = path_join(q->dir, (const char *)names.data + at);
+        err = fs->ops->open(fs, path, VFS_WRITE, &file, NULL);
+        if (!err)
+            vfs_file_unref(file);
+        mem_free(path);
+    }
+    strbuf_fini(&names);
+    return err == 0;
+}
+
 bool salvage_is_possible(struct quorum *q, struct errmsg *msg)
 {
+    if (!can_open_all(q))
+        return false;
     const struct voter_set *set = last_voters(q);
     const struct quorum_server *self = voter_set_find_node(set, q->opts.id);
     bool alone = self && self->role == RAFT_VOTER && voter_set_voters(set) == 1;

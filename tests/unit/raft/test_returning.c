@@ -121,6 +121,22 @@ static void a_start_without_enough_descriptors_finds_no_damage(void **state)
     expect_healed(c, i);
 }
 
+static void a_file_of_another_user_is_not_taken_for_damage(void **state)
+{
+    struct cluster *c = running(1, (struct cluster_opts){.voters = 3});
+    unsigned i = follower(c, 1);
+    cluster_crash(c, i, false);
+    vfs_faulty_fail_path(disk(c, i), "quorum-state");
+    vfs_faulty_fail(disk(c, i), VFS_CALL_OPEN, 1, ERR_IO, true, false);
+    cluster_start(c, i);
+    assert_int_equal(c->servers[i].create_err, ERR_IO);
+    world_crash(c->servers[i].host, false);
+    vfs_faulty_heal(disk(c, i));
+    cluster_start(c, i);
+    assert_int_equal(c->servers[i].q->state.lost, LOST_NOTHING);
+    expect_healed(c, i);
+}
+
 static void a_voter_heals_whatever_kind_of_file_is_damaged(void **state)
 {
     static const char *const parts[] = {".log",      ".checkpoint",     ".raftindex", "quorum-state",
@@ -359,6 +375,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damaged_files_are_kept),
         cmocka_unit_test(a_start_without_enough_descriptors_finds_no_damage),
+        cmocka_unit_test(a_file_of_another_user_is_not_taken_for_damage),
         cmocka_unit_test(a_voter_heals_whatever_kind_of_file_is_damaged),
         cmocka_unit_test(a_crash_during_the_salvage_loses_no_restriction),
         cmocka_unit_test(one_of_two_voters_heals),
