@@ -194,8 +194,8 @@ static bool is_kafkas_key(struct slice name)
     return false;
 }
 
-// Kafka's files have no checksum. One of ours whose checksum key is damaged must not pass for one, so every
-// string has to be a key of Kafka's or a value.
+// Kafka's files have no checksum. One of ours that is cut short or whose checksum key is damaged must not
+// pass for one, so the object has to be whole, and every string a key of Kafka's or a value.
 static bool is_kafkas(const char *text)
 {
     bool is_value = false;
@@ -206,7 +206,8 @@ static bool is_kafkas(const char *text)
         is_value = *at == ':' || (is_value && *at == ' ');
         at = end;
     }
-    return !strstr(text, CHECKSUM_KEY);
+    const char *version = strstr(text, "\"data_version\"");
+    return version && strchr(version, '}') && !strstr(text, CHECKSUM_KEY);
 }
 
 static bool checksum_fits(const char *text)

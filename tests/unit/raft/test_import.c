@@ -327,7 +327,7 @@ static void a_leader_is_named_in_its_quorum_state(void **state)
 }
 
 // An import cannot be undone, and discards the sync mark.
-static void no_flipped_bit_makes_a_quorum_state_kafkas(void **state)
+static void no_flipped_bit_or_cut_makes_a_quorum_state_kafkas(void **state)
 {
     for (int dynamic = 0; dynamic < 2; dynamic++) {
         struct cluster *c = voters(1, dynamic);
@@ -345,6 +345,10 @@ static void no_flipped_bit_makes_a_quorum_state_kafkas(void **state)
             assert_int_equal(quorum_state_read(vfs_faulty_fs(disk), CLUSTER_DIR, &s, NULL), ERR_CORRUPT);
             assert_false(quorum_state_is_kafkas(vfs_faulty_fs(disk), CLUSTER_DIR));
             text[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        }
+        for (size_t len = 0; len < good.len; len++) {
+            vfs_faulty_replace(disk, CLUSTER_DIR "/quorum-state", slice_of(text, len));
+            assert_false(quorum_state_is_kafkas(vfs_faulty_fs(disk), CLUSTER_DIR));
         }
         cluster_free(c);
     }
@@ -418,7 +422,7 @@ int main(void)
         cmocka_unit_test(a_torn_end_is_cut_and_everything_else_refused),
         cmocka_unit_test(the_leader_of_kafkas_epoch_counts_as_the_vote),
         cmocka_unit_test(a_leader_is_named_in_its_quorum_state),
-        cmocka_unit_test(no_flipped_bit_makes_a_quorum_state_kafkas),
+        cmocka_unit_test(no_flipped_bit_or_cut_makes_a_quorum_state_kafkas),
         cmocka_unit_test(a_dynamic_quorums_snapshot_without_voters_is_refused),
         cmocka_unit_test(positions_that_name_no_entry_change_nothing),
     };
