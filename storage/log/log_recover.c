@@ -59,6 +59,13 @@ static bool is_at_the_end(const struct recovery *r, const struct segment *s, con
     return l->segments[last] == s && hole->end == s->size;
 }
 
+// Whether a jump in the offsets passes the log end that a clean stop has recorded. Then the offset is wrong.
+static bool skips_the_end(const struct recovery *r, log_offset from, log_offset to)
+{
+    log_offset promised = plog__load(&r->log->end);
+    return from < promised && to >= promised;
+}
+
 // Whether what lies behind the hole belongs to the log. It does not if the hole may be a write that a power
 // failure left unfinished: then it can be the rest of that write, or batches that a truncation had removed.
 static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_walk *w,
@@ -66,6 +73,8 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
 {
     const struct batch_hole *known = plog__hole_from(s, hole->from);
     if (r->log->no_producers || hole->to <= hole->from)
+        return false;
+    if (skips_the_end(r, hole->from, hole->to - 1))
         return false;
     bool is_known = known && known->from < hole->to;
     // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
@@ -127,6 +136,8 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
         const uint8_t *b;
         size_t len;
         rc = segment_walk_batch(&w, &b, &len);
+        if (rc == 0 && skips_the_end(r, w.next, batch_base_offset(b)))
+            rc = ERR_CORRUPT;
         r->next = w.next;
         r->end = w.scan.pos;
         if (rc == 0)
