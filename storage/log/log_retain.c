@@ -50,7 +50,10 @@ static unsigned count_as_follower(const struct retention *r)
 
 static time_ms newest_of(const struct retention *r, unsigned i)
 {
-    return plog__age_from(r->log, i, r->rules->now + RETENTION_AHEAD_MS_MAX, r->rules->now, r->lock);
+    time_ms latest;
+    if (__builtin_add_overflow(r->rules->now, RETENTION_AHEAD_MS_MAX, &latest))
+        latest = INT64_MAX;
+    return plog__age_from(r->log, i, latest, r->rules->now, r->lock);
 }
 
 static unsigned count_by_time(const struct retention *r, unsigned n)
