@@ -52,8 +52,8 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->all_remote = partition_starts_remotely_locked(p) && plog_start_offset(p->log) == p->state.log_end;
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
-    at->throttled = throttled_partitions_has(&p->rules->throttled_followers, p->index) &&
-                    !partition_state_in_isr(&p->state, p->state.self);
+    at->in_isr = partition_state_in_isr(&p->state, p->state.self);
+    at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
     return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
 }
 

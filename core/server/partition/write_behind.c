@@ -64,13 +64,17 @@ static bool is_pressed(const struct write_behind *w)
 }
 
 // The partitions below their share hold at most half of the limit together.
-uint64_t write_behind_congestion(const struct partition *p)
+uint64_t write_behind_congestion(const struct partition *p, bool catching_up)
 {
     const struct write_behind *w = atomic_load_explicit(&p->behind.queue, memory_order_acquire);
-    if (w == NULL || write_behind_backlog(w) <= w->backlog_max || log_dir_is_offline(w->dir))
+    if (w == NULL)
         return 0;
+    uint64_t headroom = catching_up ? w->backlog_max / 8 : 0;
+    if (write_behind_backlog(w) <= w->backlog_max - headroom || log_dir_is_offline(w->dir))
+        return 0;
+    uint64_t shares = (catching_up ? headroom : w->backlog_max) / 2;
     uint64_t own = atomic_load_explicit(&p->behind.counted, memory_order_relaxed);
-    return own * atomic_load_explicit(&w->listed, memory_order_relaxed) >= w->backlog_max / 2 ? own : 0;
+    return own * atomic_load_explicit(&w->listed, memory_order_relaxed) >= shares ? own : 0;
 }
 
 // ---- the lists --------------------------------------------------------------------------------------------

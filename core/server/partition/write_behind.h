@@ -50,7 +50,8 @@ uint64_t write_behind_backlog(const struct write_behind *w);
 
 void write_behind_count_locked(struct partition *p); // for partition_appended_locked
 
-// The partition's backlog in bytes if it is congested, else 0. Takes no lock.
-uint64_t write_behind_congestion(const struct partition *p);
+// The partition's backlog in bytes if it is congested, else 0. A replica that is catching up is congested
+// earlier, so that it does not push the backlog to where the others pause. Takes no lock.
+uint64_t write_behind_congestion(const struct partition *p, bool catching_up);
 
 #endif

@@ -45,6 +45,7 @@ void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope 
     MUST(!f->pending.active);
     f->pending.active = true;
     f->pending.outdated = f->pending.interrupted = false;
+    f->pending.sent = node_now(f->loop);
     f->pending.api = api;
     f->pending.version = version;
     f->pending.correlation = peer_line_send(&f->line, api, version, body);
@@ -64,11 +65,17 @@ static void interrupt_long_poll(struct fetcher *f)
 
 void fetcher_advance(struct fetcher *f)
 {
+    // A fetch in flight could still report an older position to the leader.
+    if (!f->pending.active && fetcher__has(f, FOLLOWED_CROSSING)) {
+        fetcher__cross(f);
+        fetcher_advance(f->twin);
+    }
     if (f->line.state == PEER_LINE_READY && !f->pending.active)
         fetcher__apply_throttle(f);
     bool asks = fetcher__has(f, FOLLOWED_ASKING_END) || fetcher__has(f, FOLLOWED_ASKING_START) ||
                 fetcher__has(f, FOLLOWED_ASKING_UNEXPIRED);
-    if (node_timer_running(&f->backoff) || (!asks && !fetcher__has(f, FOLLOWED_FETCHING)))
+    bool forgets = fetcher__has(f, FOLLOWED_CROSSING) || (f->count == 0 && fetcher__has(f, FOLLOWED_REMOVED));
+    if (node_timer_running(&f->backoff) || (!asks && !forgets && !fetcher__has(f, FOLLOWED_FETCHING)))
         return;
     if (f->line.state == PEER_LINE_CLOSED && f->host)
         peer_line_dial(&f->line, f->host, f->port);
@@ -100,6 +107,9 @@ static void disconnect(struct fetcher *f)
     peer_line_close(&f->line);
     f->pending.active = false;
     f->session_epoch = 0;
+    f->round_trip = 0;
+    while (fetcher__has(f, FOLLOWED_REMOVED))
+        followed__free(LIST_ENTRY(list_first(&f->in_state[FOLLOWED_REMOVED]), struct followed, link));
 }
 
 static void line_ready(struct peer_line *l)
@@ -116,6 +126,9 @@ static int line_answer(struct peer_line *l, int32_t correlation, struct slice fr
         peer_line_expect(l, response_timeout_ms(f));
         return 0;
     }
+    mono_us took = node_now(f->loop) - f->pending.sent + 1;
+    if (f->round_trip == 0 || took < f->round_trip)
+        f->round_trip = took;
     struct slice body;
     struct kp_reader reader;
     if (outbound_response_body(frame, f->pending.api, f->pending.version, &body) != 0)
@@ -140,7 +153,7 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
 
 static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
 
-void fetcher_locate(struct fetcher *f, const struct image *image)
+static void locate(struct fetcher *f, const struct image *image)
 {
     const struct image_broker *leader = image_broker(image, f->leader);
     f->stock_leader = leader != NULL && !release_broker_can(leader, CAPABILITY_REPAIR);
@@ -157,17 +170,25 @@ void fetcher_locate(struct fetcher *f, const struct image *image)
     f->port = e ? e->port : 0;
 }
 
-struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)
+void fetcher_locate(struct fetcher *f, const struct image *image)
+{
+    locate(f, image);
+    locate(f->twin, image);
+}
+
+static struct fetcher *create(struct broker_loop *home, broker_id leader, unsigned lane, bool catches_up)
 {
     struct fetcher *f = mem_alloc(sizeof *f);
     *f = (struct fetcher){.broker = home->broker,
                           .home = home,
                           .loop = home->requests.loop,
+                          .catches_up = catches_up,
                           .leader = leader,
                           .leader_registration = -1,
                           .backoff.fire = backoff_cb,
                           .disk_wait.fire = disk_wait_cb};
-    (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-fetcher-%u", f->broker->settings.id, lane);
+    (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-%s-%u", f->broker->settings.id,
+                   catches_up ? "catch-up" : "fetcher", lane);
     // The first batch is returned whole even if it exceeds the limit of the response.
     const struct server_config *c = f->broker->config;
     uint64_t frame_bytes =
@@ -185,13 +206,21 @@ struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsig
     for (unsigned i = 0; i < FOLLOWED_STATES; i++)
         list_init(&f->in_state[i]);
     list_init(&f->changed);
-    list_init(&f->catching_up);
+    list_init(&f->throttled);
     arena_init(&f->arena);
     f->arena.limit = HEADERS_BYTES_MAX;
     return f;
 }
 
-void fetcher_destroy(struct fetcher *f)
+struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)
+{
+    struct fetcher *f = create(home, leader, lane, false);
+    f->twin = create(home, leader, lane, true);
+    f->twin->twin = f;
+    return f;
+}
+
+static void destroy(struct fetcher *f)
 {
     disconnect(f);
     node_timer_stop(f->loop, &f->backoff);
@@ -204,4 +233,10 @@ void fetcher_destroy(struct fetcher *f)
     arena_fini(&f->arena);
     mem_free(f->host);
     mem_free(f);
+}
+
+void fetcher_destroy(struct fetcher *f)
+{
+    destroy(f->twin);
+    destroy(f);
 }

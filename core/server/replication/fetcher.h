@@ -12,6 +12,10 @@
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
+//   FETCHING --belongs to the twin--> CROSSING --no request in flight--> REMOVED, and FETCHING there
+//
+// Fetchers come in pairs on one loop. The catch-up fetcher copies the replicas that are outside the ISR and
+// behind the high watermark, in small responses. Its twin copies those that acknowledgements may wait for.
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
 
@@ -30,6 +34,7 @@ enum followed_state {
     FOLLOWED_ASKING_END,
     FOLLOWED_ASKING_START,
     FOLLOWED_ASKING_UNEXPIRED,
+    FOLLOWED_CROSSING,
     FOLLOWED_REMOVED, // kept until the session has forgotten it
     FOLLOWED_STATES
 };
@@ -46,7 +51,7 @@ struct followed {
     struct node_timer timer;        // ends DELAYED
     struct disk_task *task;         // while ON_DISK
     struct disk_task *saving;       // saves the log start while fetching goes on; or NULL
-    struct list_node throttle_link; // in `catching_up`
+    struct list_node throttle_link; // in `throttled`
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
     mono_us realign_after;          // the store has failed: until then, fetch whatever the leader has
     bool behind;                    // of the leader's high watermark, or not known
@@ -63,6 +68,8 @@ struct fetcher {
     struct broker *broker;                 // whose
     struct broker_loop *home;              // the data loop it runs on
     struct node_loop *loop;                // of `home`
+    struct fetcher *twin;                  // the other one of the pair
+    bool catches_up;                       // which one this is
     broker_id leader;                      // whom it fetches from
     broker_epoch leader_registration;      // which `host` and `port` come from
     bool stock_leader;                     // it is Apache Kafka, or Kraft before 0.2
@@ -76,7 +83,7 @@ struct fetcher {
     size_t count;                          // of those that are not REMOVED
     struct list in_state[FOLLOWED_STATES]; // FETCHING: the least recently served first
     struct list changed;                   // what the next incremental fetch adds, updates or forgets
-    struct list catching_up;               // the FETCHING partitions that the throttle applies to
+    struct list throttled;                 // the FETCHING partitions that the throttle applies to
     struct node_timer throttle_timer;      // ends THROTTLED
     int32_t throttled_bytes_max;           // for each of them in the next fetch
     size_t copied_bytes;                   // of records that disk tasks hold
@@ -90,14 +97,17 @@ struct fetcher {
         bool interrupted;           // the leader was asked to answer it now
         int16_t api, version;       // of the request
         int32_t correlation;        // of the request
+        mono_us sent;               // when
         enum followed_state asking; // ListOffsets: the state of the partitions it names
     } pending;
+    mono_us round_trip;         // the shortest on this connection; 0 none yet
     mono_us clock_due;          // when a fetch next carries this node's wall clock
     struct arena arena;         // of the request being built or the response being read
     struct log_limit log_limit; // of warnings
 };
 
-// fetcher.c: the connection
+// fetcher.c: the connection. The first three functions take or return the in-sync fetcher and act on the
+// pair.
 struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane);
 void fetcher_destroy(struct fetcher *f);
 void fetcher_locate(struct fetcher *f,
@@ -110,6 +120,9 @@ bool fetcher__may_log(struct fetcher *f);
 // fetcher_partition.c: the states of a partition
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
+struct fetcher *fetcher_of_pair(struct fetcher *f,
+                                const struct partition_key *key); // its holder, or else `f`
+void fetcher__cross(struct fetcher *f);                           // hands the CROSSING partitions to the twin
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
 void followed__resume(struct followed *e);       // fetches from where the log ends now

@@ -32,6 +32,17 @@ static bool is_throttled(const struct followed *e)
     return e->at.throttled && e->behind;
 }
 
+// Kafka cannot be asked to end a long poll, so a partition would fall behind again while it crosses.
+static bool is_catching_up(const struct followed *e)
+{
+    return !e->at.in_isr && e->behind && !e->fetcher->stock_leader;
+}
+
+static bool is_misplaced(const struct followed *e)
+{
+    return is_catching_up(e) != e->fetcher->catches_up;
+}
+
 static void mark_changed(struct followed *e)
 {
     if (!list_is_linked(&e->change_link))
@@ -49,11 +60,11 @@ static void enter(struct followed *e, enum followed_state state)
     list_add_tail(&f->in_state[state], &e->link);
     e->moved = true;
     mark_changed(e);
-    if (state == FOLLOWED_FETCHING || state == FOLLOWED_ASKING_START)
+    if (state == FOLLOWED_FETCHING || state == FOLLOWED_ASKING_START || state == FOLLOWED_CROSSING)
         f->pending.outdated = true;
     list_remove(&e->throttle_link);
     if (state == FOLLOWED_FETCHING && is_throttled(e))
-        list_add_tail(&f->catching_up, &e->throttle_link);
+        list_add_tail(&f->throttled, &e->throttle_link);
 }
 
 static void warn(struct followed *e, const char *reason)
@@ -108,7 +119,9 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
         enter(e, FOLLOWED_ASKING_START); // a fetch could make it join the ISR
     } else if (result == FOLLOW_READY && should_realign(e)) {
         realign(e);
-    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition) > 0) {
+    } else if (result == FOLLOW_READY && is_misplaced(e)) {
+        enter(e, FOLLOWED_CROSSING);
+    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition, e->fetcher->catches_up) > 0) {
         delay(e, WRITE_BEHIND_RETRY_MS);
     } else if (result == FOLLOW_READY) {
         if (e->at.log_start > e->saved_start) // the fetch that reports it acknowledges DeleteRecords
@@ -160,11 +173,11 @@ static void throttle_cb(struct node_timer *t)
 
 void fetcher__apply_throttle(struct fetcher *f)
 {
-    if (list_is_empty(&f->catching_up))
+    if (list_is_empty(&f->throttled))
         return;
     struct throttle_grant grant = throttle_ask(throttle_of(f), node_now(f->loop));
     int32_t count = 0;
-    LIST_FOR_EACH_SAFE(node, &f->catching_up)
+    LIST_FOR_EACH_SAFE(node, &f->throttled)
     {
         count++;
         if (grant.wait_ms > 0)
@@ -194,7 +207,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
         enter(e, FOLLOWED_ON_DISK);
         followed__start_blocking(e, a);
     } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
-               e->at.log_start != before.log_start || should_realign(e) ||
+               e->at.log_start != before.log_start || should_realign(e) || is_misplaced(e) ||
                is_throttled(e) != list_is_linked(&e->throttle_link)) {
         proceed(e, result, why);
     }
@@ -254,11 +267,11 @@ static void check_health(struct followed *e)
         return;
     if (partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
         followed__retry(e, why.text);
-    else if (at.log_end != e->at.log_end)
+    else if (at.log_end != e->at.log_end || (at.in_isr && e->fetcher->catches_up))
         followed__resume(e);
 }
 
-void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
+static struct followed *find_or_add(struct fetcher *f, const struct partition *p)
 {
     struct followed *e = fetcher__find(f, p->topic_id, p->index);
     if (!e) {
@@ -267,6 +280,39 @@ void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
             .key = {p->topic_id, p->index}, .fetcher = f, .saved_start = INT64_MAX, .timer.fire = delay_cb};
         (void)hmap_put(&f->partitions, partition_key_bytes(&e->key), e);
     }
+    return e;
+}
+
+struct fetcher *fetcher_of_pair(struct fetcher *f, const struct partition_key *key)
+{
+    const struct followed *e = fetcher__find(f->twin, key->topic_id, key->index);
+    return e && e->state != FOLLOWED_REMOVED ? f->twin : f;
+}
+
+void fetcher__cross(struct fetcher *f)
+{
+    while (fetcher__has(f, FOLLOWED_CROSSING)) {
+        struct followed *from =
+            LIST_ENTRY(list_first(&f->in_state[FOLLOWED_CROSSING]), struct followed, link);
+        struct followed *to = find_or_add(f->twin, from->partition);
+        f->twin->count++;
+        to->partition = partition_ref(from->partition);
+        to->at = from->at;
+        to->source = from->source;
+        to->saved_start = from->saved_start;
+        to->realign_after = from->realign_after;
+        to->behind = from->behind;
+        to->failures = from->failures;
+        to->accepted = from->accepted;
+        to->disk_full = from->disk_full;
+        fetcher_unfollow(f, &to->key);
+        followed__resume(to);
+    }
+}
+
+void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch)
+{
+    struct followed *e = find_or_add(f, p);
     if (e->partition == p && e->at.epoch == epoch) {
         check_health(e);
         return;
@@ -291,6 +337,7 @@ void fetcher_unfollow(struct fetcher *f, const struct partition_key *key)
     if (!e || e->state == FOLLOWED_REMOVED)
         return;
     enter(e, FOLLOWED_REMOVED);
+    followed__abandon_saving(e);
     partition_unref(e->partition);
     e->partition = NULL;
     f->count--;

@@ -14,6 +14,10 @@
 #define REPLICA_STATE_FROM 15  // the version that carries the broker epoch
 #define CLOCK_EVERY_US 1000000 // the leader takes a lock for each reading
 #define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
+// A catch-up response occupies the loops of both nodes for a fraction of a millisecond. On a slow link, where
+// acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
+#define CATCH_UP_BYTES_MIN (512 << 10)
+#define CATCH_UP_BYTES_PER_US 256
 
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
@@ -127,6 +131,11 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
     r->max_bytes = c->replica_fetch_response_max_bytes;
+    if (f->catches_up) {
+        uint64_t bytes = f->round_trip * CATCH_UP_BYTES_PER_US;
+        bytes = bytes > CATCH_UP_BYTES_MIN ? bytes : CATCH_UP_BYTES_MIN;
+        r->max_bytes = bytes < (uint64_t)r->max_bytes ? (int32_t)bytes : r->max_bytes;
+    }
     r->session_id = f->session_id;
     r->session_epoch = f->session_epoch;
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns each image into changes for the fetchers and posts them to the data loops.
 //
-// A leader has a lane for each fetcher of the thread plan. A lane that has partitions runs on a fixed loop.
+// A leader has a lane for each pair of fetchers of the thread plan. A lane that has partitions runs on a
+// fixed loop.
 #include "core/server/replication/replica_fetchers.h"
 
 #include "core/base/hash.h"
@@ -58,18 +59,19 @@ static uint64_t fetcher_id_of(const struct broker *b, broker_id leader, const st
 
 // ---- on a data loop -------------------------------------------------------------------------------------
 
-static void apply_change(struct loop_fetchers *l, const struct change *c)
+static void apply_change(struct loop_fetchers *l, const struct change *c, const struct image *image)
 {
     struct fetcher *f = hmap_get_u64(&l->fetchers, c->fetcher_id);
     if (!f && c->partition) {
         uint64_t n = lanes(l->home->broker);
         f = fetcher_create(l->home, (broker_id)(c->fetcher_id / n), (unsigned)(c->fetcher_id % n));
         (void)hmap_put_u64(&l->fetchers, c->fetcher_id, f);
+        fetcher_locate(f, image);
     }
     if (c->partition)
-        fetcher_follow(f, c->partition, c->epoch);
+        fetcher_follow(fetcher_of_pair(f, &c->key), c->partition, c->epoch);
     else if (f)
-        fetcher_unfollow(f, &c->key);
+        fetcher_unfollow(fetcher_of_pair(f, &c->key), &c->key);
 }
 
 static void update_cb(struct node_task *t)
@@ -78,17 +80,18 @@ static void update_cb(struct node_task *t)
     struct loop_fetchers *l = u->target;
     for (size_t i = 0; i < u->count; i++) {
         if (!l->stopped)
-            apply_change(l, &u->changes[i]);
+            apply_change(l, &u->changes[i], u->image);
         partition_unref(u->changes[i].partition);
     }
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&l->fetchers, &at)) != NULL;) {
         struct fetcher *f = slot->value;
-        if (f->count == 0) {
+        if (f->count + f->twin->count == 0) {
             fetcher_destroy(hmap_remove_u64(&l->fetchers, slot->key.u64));
         } else {
             fetcher_locate(f, u->image);
             fetcher_advance(f);
+            fetcher_advance(f->twin);
         }
     }
     image_unref(u->image);
@@ -180,6 +183,7 @@ static void cut_cb(struct node_task *t)
     struct cut *c = LIST_ENTRY(t, struct cut, task);
     struct partition *p = c->where.partition;
     struct fetcher *f = hmap_get_u64(&c->target->fetchers, c->where.fetcher_id);
+    f = f ? fetcher_of_pair(f, &c->where.key) : NULL;
     struct followed *e = f ? fetcher__find(f, p->topic_id, p->index) : NULL;
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
                (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED);

@@ -29,7 +29,7 @@ static void retry_cb(struct node_timer *t)
 {
     struct produce_hold *h = LIST_ENTRY(t, struct produce_hold, timer);
     struct request_conn *c = h->conn;
-    if (write_behind_congestion(h->partition) > 0) {
+    if (write_behind_congestion(h->partition, false) > 0) {
         node_timer_start(c->loop->loop, t, WRITE_BEHIND_RETRY_MS);
         return;
     }
@@ -40,10 +40,10 @@ static void retry_cb(struct node_timer *t)
 
 void produce_hold_if_congested(struct request *rq, struct partition *p)
 {
-    uint64_t congestion = write_behind_congestion(p);
+    uint64_t congestion = write_behind_congestion(p, false);
     struct request_conn *c = rq->conn;
     struct produce_hold *h = c->hold;
-    if (congestion == 0 || (h != NULL && congestion <= write_behind_congestion(h->partition)))
+    if (congestion == 0 || (h != NULL && congestion <= write_behind_congestion(h->partition, false)))
         return;
     if (h == NULL) {
         h = c->hold = mem_alloc(sizeof *h);

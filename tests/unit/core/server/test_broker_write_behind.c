@@ -184,7 +184,7 @@ static void a_full_backlog_does_not_slow_another_directory(void **state)
     produce("t", 1, 10);
     assert_ptr_not_equal(partition("t", 0)->dir, partition("t", 1)->dir);
     flood(1);
-    assert_true(write_behind_congestion(partition("t", 0)) > 0);
+    assert_true(write_behind_congestion(partition("t", 0), false) > 0);
     for (size_t sent = 0; sent < LIMIT_BYTES * 3 / 4; sent += LARGE_BYTES)
         assert_int_equal(client_produce(other, "t", 1, 1, batch_of(LARGE_BYTES), NULL), KE_NONE);
 }
