@@ -12,6 +12,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_LOAD] = {"load", 0, "One per two cores, from 2 to 16", "Loads coordinators from their logs."},
     [POOL_READ] = {"read", 0, "One per core, at least 4 per log directory",
                    "Reads indexes and records that are not in the page cache, and searches by time."},
+    [POOL_UNPACK] = {"unpack", 0, "One per core", "Validates and recompresses large compressed batches."},
     [POOL_SHORT] = {"short", 0, "One per two cores, from 2 to 8", "Writes checkpoints."},
     [POOL_LONG] = {"long", 1, "", "Applies retention and deletes files, so that checkpoints do not wait."},
     [POOL_FLUSH] = {"flush", POOL_FLUSH_LANES + 1, "per log directory", "Syncs logs."},

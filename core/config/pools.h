@@ -16,6 +16,7 @@ enum pool_kind {
     POOL_FAILOVER,
     POOL_LOAD,
     POOL_READ,
+    POOL_UNPACK,
     POOL_SHORT,
     POOL_LONG,
     POOL_FLUSH,

@@ -237,6 +237,7 @@ static bool check_records(const uint8_t *data, struct walk *w, struct codec_cach
     int rc = source_open(&s, data, cache, unpacked_max);
     if (!rc) {
         rc = walk_records(w, &s);
+        w->out->unpacked_bytes = s.reader ? unpacked_max - s.unpacked_left : w->out->size;
         source_close(&s);
     }
     if (rc == ERR_TOO_LARGE) {

@@ -71,9 +71,10 @@ struct validate_result {
     time_ms max_timestamp;         // largest timestamp (the append time with LogAppendTime); -1 none
     int32_t max_timestamp_delta;   // offset delta of the first record that has it
     struct chunk
-        *rewritten;       // a new batch of `size` bytes at rewritten->data; NULL: the one that was passed in
-    size_t size;          // bytes of the batch to append
-    int32_t errors_count; // records to blame, in all
+        *rewritten; // a new batch of `size` bytes at rewritten->data; NULL: the one that was passed in
+    size_t size;    // bytes of the batch to append
+    uint64_t unpacked_bytes;                                         // of its records, with VALIDATE_OK
+    int32_t errors_count;                                            // records to blame, in all
     struct validate_record_error errors[VALIDATE_RECORD_ERRORS_MAX]; // the first of them
 };
 

@@ -280,6 +280,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     b->ops_data = s;
     b->pool_short = s->pool_short;
     b->pool_read = pool_create_sized(s->node, POOL_READ, b->threads.read_threads);
+    b->pool_unpack = pool_create_sized(s->node, POOL_UNPACK, b->threads.cores);
     b->pool_failover = pool_create_sized(s->node, POOL_FAILOVER, b->threads.failover_threads);
     b->pool_load = pool_create_sized(s->node, POOL_LOAD, b->threads.load_threads);
     b->pool_long = s->pool_long;

@@ -61,6 +61,7 @@ struct broker {
     struct thread_plan threads;      // sizes of loops, fetchers and pools
     struct node_pool *pool_short;    // syncs and checkpoints
     struct node_pool *pool_read;     // cold reads and searches by time
+    struct node_pool *pool_unpack;   // validation of large compressed batches
     struct node_pool *pool_failover; // log loads, truncation and the ISR review
     struct node_pool *pool_load;     // coordinator loads
     struct node_pool *pool_long;     // recovery, deletion

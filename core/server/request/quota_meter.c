@@ -125,6 +125,13 @@ void quota_meter_exempt(struct request *rq)
     }
 }
 
+void quota_meter_charge_time(struct request *rq, mono_us took)
+{
+    struct quota_meter *m = rq->conn ? rq->conn->meter : NULL;
+    if (m && m->usages[QUOTA_REQUEST])
+        (void)quota_usage_record(m->usages[QUOTA_REQUEST], (double)took / US_PER_PERCENT, now_of(rq));
+}
+
 // ---- Fetch
 
 bool quota_meter_limits_fetch(const struct request *rq)

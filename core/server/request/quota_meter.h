@@ -18,6 +18,8 @@ void quota_meter_free(struct quota_meter *m); // accepts NULL
 
 // Called by the handler: this request does not count as request time (replication, acks=0).
 void quota_meter_exempt(struct request *rq);
+// Charges the time that a pool has spent on the request.
+void quota_meter_charge_time(struct request *rq, mono_us took);
 
 // Whether a quota may throttle this consumer's Fetch. The next three functions require it.
 bool quota_meter_limits_fetch(const struct request *rq);

@@ -14,8 +14,8 @@
 #define KEPT_BYTES 512u       // of each; an entry of the metadata log also has slots in three tables
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-// From and to another node: Raft 2, controller channels 5, fetchers 2, presence 4, probes 2, roll call 2.
-#define CONNS_OF_NODE 17u
+// From and to another node: Raft 2, controller channels 5, fetchers 4, presence 4, probes 2, roll call 2.
+#define CONNS_OF_NODE 19u
 #define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
 
 struct leaks {

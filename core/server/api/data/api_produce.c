@@ -18,9 +18,9 @@
 #include "core/server/coordinator/txn_verify.h"
 #include "core/server/broker/commit.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/request/error_map.h"
 #include "core/server/api/data/leader_hints.h"
 #include "core/server/api/data/produce_hold.h"
+#include "core/server/api/data/produce_op.h"
 #include "core/server/broker/preload.h"
 #include "core/server/request/quota_meter.h"
 #include "core/server/request/request_conn.h"
@@ -31,35 +31,6 @@
 #define EPOCH_BUMP_FROM 12 // version that implies transaction version 2
 #define ABORTABLE_FROM 11  // version that knows TRANSACTION_ABORTABLE
 #define HINTS_FROM 10      // version with leader hints
-#define ZSTD_FROM 7        // version that may carry zstd
-#define ERRORS_FROM 8      // version with record errors and messages
-
-typedef struct kp_produce_response_topic_produce_response topic_answer;
-typedef struct kp_produce_response_partition_produce_response partition_answer;
-
-// One partition of the request.
-struct produce_part {
-    struct commit_part commit;   // the batch and its result
-    struct partition *partition; // borrowed while the handler runs
-    struct slice records;        // as sent
-    partition_answer *answer;    // its place in the answer
-    producer_guard guard;        // of a transactional batch
-    time_ms append_time;         // with LogAppendTime, else -1
-};
-
-struct produce_op {
-    struct commit commit;                  // writes the batches and waits
-    struct request *rq;                    // the request
-    struct produce_part *parts;            // those that went to the plane
-    int32_t parts_count;                   // number of them
-    struct preload preload;                // logs to load first
-    struct txn_verification *verification; // NULL without transactional batches
-    struct produce_window_entry window;    // with acks=all
-    bool deferred;                         // a batch waits for new files, and the connection with it
-    int16_t acks;                          // as asked
-    struct kp_produce_response out;        // the answer; zeros are its defaults
-    struct leader_hints hints;             // leaders to name in it
-};
 
 // The schema's defaults, without the codec's walk over the fields: there is one for every batch.
 static partition_answer new_answer(partition_id index)
@@ -68,14 +39,6 @@ static partition_answer new_answer(partition_id index)
                               .log_append_time_ms = -1,
                               .log_start_offset = -1,
                               .current_leader = {.leader_id = -1, .leader_epoch = -1}};
-}
-
-static void refuse(partition_answer *a, int16_t error)
-{
-    a->error_code = error;
-    a->base_offset = -1;
-    a->log_append_time_ms = -1;
-    a->log_start_offset = -1;
 }
 
 // ---- the answer -----------------------------------------------------------------------------------------
@@ -251,81 +214,6 @@ static void appended(struct commit *c)
 
 // ---- taking in ------------------------------------------------------------------------------------------
 
-static void tell_record_errors(struct request *rq, partition_answer *a, const struct validate_rules *rules,
-                               const struct validate_result *v)
-{
-    if (rq->version < ERRORS_FROM) {
-        return;
-    }
-    a->error_message = arena_dup_slice(&rq->arena, slice_str(v->msg.text));
-    if (v->errors_count == 0) {
-        return;
-    }
-    int32_t n = v->errors_count < VALIDATE_RECORD_ERRORS_MAX ? v->errors_count : VALIDATE_RECORD_ERRORS_MAX;
-    a->record_errors = arena_alloc(&rq->arena, (size_t)n * sizeof *a->record_errors);
-    for (int32_t i = 0; i < n; i++) {
-        char text[256];
-        kp_produce_response_batch_index_and_error_message_init(&a->record_errors[i]);
-        validate_error_text(&v->errors[i], rules, text, sizeof text);
-        a->record_errors[i].batch_index = v->errors[i].index;
-        a->record_errors[i].batch_index_error_message = arena_dup_slice(&rq->arena, slice_str(text));
-    }
-    a->record_errors_count = n;
-}
-
-static void refuse_batch(partition_answer *a, int16_t error, log_offset log_start)
-{
-    refuse(a, error);
-    a->log_start_offset = error_map_tells_log_start(error) ? log_start : -1;
-}
-
-// Kafka ignores bytes after the batch that are too few to begin another one.
-static struct slice without_stray_bytes(struct slice records)
-{
-    size_t size = records.len >= BATCH_HEADER_BYTES ? batch_size(records.data) : records.len;
-    bool stray =
-        size >= BATCH_HEADER_BYTES && size < records.len && records.len - size < BATCH_OVERHEAD_BYTES;
-    return stray ? slice_of(records.data, size) : records;
-}
-
-// Checks one partition's batch; true: it is on its way.
-static bool take_part(struct produce_op *op, struct produce_part *part)
-{
-    struct partition *p = part->partition;
-    struct slice records = without_stray_bytes(part->records);
-    struct request *rq = op->rq;
-    struct data_plane *plane = rq->loop->data->data;
-    log_offset log_start;
-    struct topic_rules *topic = partition_rules(p, &log_start);
-    struct validate_rules rules = topic->batches;
-    rules.zstd_allowed = rq->version >= ZSTD_FROM;
-    rules.now = data_plane_wall(plane);
-    struct validate_result *v = &plane->validated;
-    validate_produce((uint8_t *)(uintptr_t)records.data, records.len, &rules, plane->codecs, v);
-    topic_rules_unref(topic);
-    if (v->verdict != VALIDATE_OK) {
-        traffic_add(p, TRAFFIC_BYTES_REJECTED, (int64_t)records.len);
-        bool one = records.len >= BATCH_HEADER_BYTES && batch_magic(records.data) == BATCH_MAGIC &&
-                   batch_size(records.data) == records.len; // else the request itself is at fault
-        refuse_batch(part->answer, (int16_t)error_map_validate(v->verdict), one ? log_start : -1);
-        tell_record_errors(rq, part->answer, &rules, v);
-        return false;
-    }
-    uint8_t *batch = v->rewritten != NULL ? v->rewritten->data : (uint8_t *)(uintptr_t)records.data;
-    bool lacks_sequence =
-        (batch_has_producer(batch) || batch_is_transactional(batch)) && batch_base_sequence(batch) < 0;
-    if (batch_is_control(batch) || lacks_sequence) {
-        chunk_unref(v->rewritten);
-        refuse_batch(part->answer, KE_INVALID_RECORD, log_start);
-        return false;
-    }
-    part->commit.entry = (struct append_entry){
-        .batch = batch, .size = v->size, .rewritten = v->rewritten, .guard = part->guard};
-    part->append_time = rules.timestamp == TIMESTAMP_APPEND ? rules.now : -1;
-    commit_add(&op->commit, &part->commit, p);
-    return true;
-}
-
 // Why there is no partition to write to.
 static void refuse_missing(struct produce_op *op, partition_answer *a, const struct image_topic *t,
                            bool by_id)
@@ -395,19 +283,6 @@ static void take_topic(struct produce_op *op, const struct kp_produce_request_to
         part->records = records;
         preload_add(&op->preload, p);
     }
-}
-
-// Keeps the parts whose batches are valid.
-static void take_parts(struct produce_op *op)
-{
-    int32_t kept = 0;
-    for (int32_t i = 0; i < op->parts_count; i++) {
-        if (kept < i) {
-            op->parts[kept] = op->parts[i];
-        }
-        kept += op->parts[kept].answer->error_code == KE_NONE && take_part(op, &op->parts[kept]);
-    }
-    op->parts_count = kept;
 }
 
 static void refuse_all(struct produce_op *op, const struct kp_produce_request *in, int16_t error)
@@ -515,6 +390,38 @@ static bool has_transactional(const struct kp_produce_request *in)
     return false;
 }
 
+// Gives the valid batches to the data plane.
+static void submit(struct produce_op *op)
+{
+    struct request *rq = op->rq;
+    int32_t kept = 0;
+    for (int32_t i = 0; i < op->parts_count; i++) {
+        if (op->parts[i].answer->error_code != KE_NONE) {
+            continue;
+        }
+        struct produce_part *part = &op->parts[kept++];
+        if (part != &op->parts[i]) {
+            *part = op->parts[i];
+        }
+        commit_add(&op->commit, &part->commit, part->partition);
+    }
+    op->parts_count = kept;
+    if (kept == 0) {
+        answer(op);
+        return;
+    }
+    rq->conn->appends++;
+    rq->state = op;
+    rq->cancel = cancel;
+    if (op->acks == -1) {
+        produce_window_enter(rq, &op->window);
+    }
+    commit_submit(&op->commit);
+    if (rq->throttle_ms == 0) {
+        request_resume_pipeline(rq);
+    }
+}
+
 static void handle(struct request *rq)
 {
     struct kp_produce_request *in = REQUEST_DECODE(rq, produce_request);
@@ -555,19 +462,11 @@ static void handle(struct request *rq)
     if (preload_defer(&op->preload) || (transactional && defer_for_verification(op, in->transactional_id))) {
         return;
     }
-    take_parts(op);
-    if (op->parts_count == 0) {
-        answer(op);
-        return;
+    if (produce_validate(op, submit)) {
+        submit(op);
+    } else {
+        keep_names(op);
     }
-    rq->conn->appends++;
-    rq->state = op;
-    rq->cancel = cancel;
-    if (op->acks == -1) {
-        produce_window_enter(rq, &op->window);
-    }
-    commit_submit(&op->commit);
-    request_resume_pipeline(rq);
 }
 
 const struct request_api api_produce = {.key = KP_API_PRODUCE,

@@ -11,5 +11,6 @@ server_sources += files(
   'fetch_slots.c',
   'leader_hints.c',
   'produce_hold.c',
+  'produce_validate.c',
   'nearest_replica.c',
 )

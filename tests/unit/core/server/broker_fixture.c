@@ -166,6 +166,7 @@ static void start_broker(void *data)
     f->ops = (struct broker_ops){.auto_create_topics = auto_create, .next_producer_id = next_producer_id};
     f->broker.env.ops = &f->ops;
     f->broker.pool_short = node_pool_create(n, "short", 2);
+    f->broker.pool_unpack = node_pool_create(n, "unpack", 2);
     f->broker.pool_read = node_pool_create(n, "read", 4);
     f->broker.pool_failover = node_pool_create(n, "failover", 2);
     f->broker.pool_load = node_pool_create(n, "load", 2);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 test('server_fetch_session', executable('test_server_fetch_session', 'test_fetch_session.c',
     dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports', 'broker_disk', 'broker_fetch', 'broker_files', 'broker_leader', 'broker_log_moves', 'broker_memory', 'broker_partitions', 'broker_flushes', 'broker_power', 'broker_write_behind']
+foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports', 'broker_disk', 'broker_fetch', 'broker_files', 'broker_leader', 'broker_log_moves', 'broker_memory', 'broker_partitions', 'broker_flushes', 'broker_power', 'broker_unpack', 'broker_write_behind']
   test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'broker_fixture.c',
       dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
 endforeach

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A follower with a slow disk fetches no faster than that disk writes.
+// A follower fetches no faster than its disk writes, and catching up delays no replica that is in sync.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,6 +11,7 @@
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
+#include "core/server/broker/fetch_session.h"
 #include "core/server/partition/partition.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/node_fixture.h"
@@ -33,11 +34,11 @@ static struct slice batch_of(struct nodes *n, size_t bytes)
     return out;
 }
 
-static void produce(struct sim_node *leader, int16_t acks, size_t bytes)
+static void produce(struct sim_node *leader, const char *topic, int16_t acks, size_t bytes)
 {
     struct kp_produce_request_partition_produce_data p = {.records.bytes = batch_of(leader->all, bytes)};
     struct kp_produce_request_topic_produce_data t = {
-        .name = SLICE_LIT("t"), .partition_data = &p, .partition_data_count = 1};
+        .name = slice_str(topic), .partition_data = &p, .partition_data_count = 1};
     struct kp_produce_request in = {
         .acks = acks, .timeout_ms = LONG_MS, .topic_data = &t, .topic_data_count = 1};
     const struct kp_produce_response *out = nodes_ask(leader->all, leader, KP_API_PRODUCE, 9, &in, LONG_MS);
@@ -45,20 +46,25 @@ static void produce(struct sim_node *leader, int16_t acks, size_t bytes)
     assert_int_equal(out->responses[0].partition_responses[0].error_code, KE_NONE);
 }
 
-static void create_replicated_topic(struct sim_node *s)
+// Broker 11 leads it, and 12 follows.
+static void create_replicated_topic(struct sim_node *s, const char *topic)
 {
-    struct kp_create_topics_request_creatable_topic t = {
-        .name = SLICE_LIT("t"), .num_partitions = 1, .replication_factor = 2};
+    struct kp_create_topics_request_creatable_replica_assignment replicas = {
+        .broker_ids = (int32_t[]){11, 12}, .broker_ids_count = 2};
+    struct kp_create_topics_request_creatable_topic t = {.name = slice_str(topic),
+                                                         .num_partitions = -1,
+                                                         .replication_factor = -1,
+                                                         .assignments = &replicas,
+                                                         .assignments_count = 1};
     struct kp_create_topics_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS};
     const struct kp_create_topics_response *out = nodes_ask(s->all, s, KP_API_CREATE_TOPICS, 7, &in, LONG_MS);
     assert_non_null(out);
     assert_int_equal(out->topics[0].error_code, KE_NONE);
 }
 
-static bool leads(const struct sim_node *s)
+static int32_t isr_count(const struct sim_node *s, const char *topic)
 {
-    const struct image_topic *t = image_topic_named(s->server->broker.image, SLICE_LIT("t"));
-    return topic_partition(t, 0)->leader == s->id;
+    return topic_partition(image_topic_named(s->server->broker.image, slice_str(topic)), 0)->isr_count;
 }
 
 static void a_follower_stops_fetching_at_the_limit_and_catches_up_later(void **state)
@@ -67,28 +73,59 @@ static void a_follower_stops_fetching_at_the_limit_and_catches_up_later(void **s
     nodes_init(&n, 1, 1, 2, false, "kraft.log.dir.backlog.bytes=1048576");
     nodes_start_all(&n);
     assert_true(nodes_wait_running(&n, LONG_MS));
-    struct sim_node *a = nodes_get(&n, 11), *b = nodes_get(&n, 12);
-    create_replicated_topic(a);
+    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
+    create_replicated_topic(leader, "t");
     world_run(n.world, 1000);
-    struct sim_node *leader = leads(a) ? a : b, *follower = leads(a) ? b : a;
-    produce(leader, -1, 10);
+    produce(leader, "t", -1, 10);
 
     world_host_set_job_us(follower->host, 3000000, 3000000);
     for (int i = 0; i < BATCHES; i++)
-        produce(leader, 1, BATCH_BYTES);
+        produce(leader, "t", 1, BATCH_BYTES);
     world_run(n.world, 200);
     assert_in_range(replica_manager_dir_backlog(follower->server->broker.replicas, 0), MIB, 2 * MIB);
 
     world_host_set_job_us(follower->host, 0, 0);
-    produce(leader, -1, 10);
-    const struct image_topic *t = image_topic_named(leader->server->broker.image, SLICE_LIT("t"));
-    assert_int_equal(topic_partition(t, 0)->isr_count, 2);
+    produce(leader, "t", -1, 10);
+    assert_int_equal(isr_count(leader, "t"), 2);
+    nodes_free(&n);
+}
+
+static void a_replica_catches_up_on_its_own_connection_and_then_joins_the_others(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, NULL);
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
+    create_replicated_topic(leader, "bulk");
+    create_replicated_topic(leader, "small");
+    world_run(n.world, 1000);
+    produce(leader, "small", -1, 10);
+    node_end(follower);
+    for (int i = 0; i < 4 * BATCHES; i++)
+        produce(leader, "bulk", -1, BATCH_BYTES);
+
+    world_set_link_us(n.world, leader->host, follower->host, 1000, 1000);
+    node_start(follower);
+    for (int ms = 0; ms < LONG_MS && isr_count(leader, "small") < 2; ms++)
+        world_run(n.world, 1);
+    produce(leader, "small", -1, 10);
+    assert_int_equal(isr_count(leader, "bulk"), 1);
+    struct fetch_sessions *sessions = leader->server->broker.sessions;
+    assert_int_equal(fetch_sessions_count(sessions), 3); // one is left from before the restart
+    assert_int_equal(fetch_sessions_partitions(sessions), 2 + 1 + 1);
+
+    world_run(n.world, 2000);
+    assert_int_equal(isr_count(leader, "bulk"), 2);
+    assert_int_equal(fetch_sessions_partitions(sessions), 2 + 2 + 0);
+    assert_int_equal(fetch_sessions_busy(sessions), 1);
     nodes_free(&n);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later)};
+        cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
+        cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
