@@ -77,6 +77,27 @@ def test_an_existing_topic_is_used_only_on_request_and_stays(shared_node):
     assert stored(shared_node, 'mine') == 301
 
 
+def test_lingering_fills_one_partition_at_a_time_and_keys_go_where_java_puts_them(shared_node):
+    def written(topic, *args):
+        kraft.admin(shared_node.address, 'topics', 'create', '--topic', topic, '--partitions', '3')
+        kraft.wait_for('the topic', lambda: topic in topics(shared_node))
+        result = bench(shared_node.address, 'produce', '--existing-topic', topic, '--rate', '90', '--linger', '5', *args, *SHORT)
+        assert 0 <= result['machine_busy_percent'] <= 100
+        return read(topic)
+
+    def read(topic):
+        done = kraft.admin(shared_node.address, 'consume', topic, '--from-beginning', '-e', '--format', '%p %k\\n')
+        return done.stdout.splitlines()
+
+    assert [line.split()[0] for line in written('sticky')] == ['0'] * 90
+    placed = set(written('keyed', '--keys', '30'))
+    assert len(placed) == 30
+    kraft.admin(shared_node.address, 'topics', 'create', '--topic', 'by-key', '--partitions', '3')
+    subprocess.run(['kcat', '-b', shared_node.address, '-t', 'by-key', '-K', ':', '-X', 'partitioner=murmur2'], check=True, text=True,
+                   input=''.join(f'{line.split()[1]}:value\n' for line in placed), timeout=60)
+    assert set(read('by-key')) == placed
+
+
 @pytest.mark.parametrize('topic', ['missing', 'not a name'])
 def test_an_unusable_topic_is_reported_without_waiting_for_the_timeout(shared_node, topic):
     done = kraft.admin(shared_node.address, 'bench', '--existing-topic', topic, '--timeout', '600', check=False)

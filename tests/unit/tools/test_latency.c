@@ -37,7 +37,11 @@ static void due_times_and_counts_agree(void **state)
 {
     static const int64_t rates[] = {1, 3, 999, 70001, SCHEDULE_RATE_MAX};
     for (size_t i = 0; i < sizeof rates / sizeof *rates; i++) {
-        struct schedule s = {.start_ns = 5, .rate = rates[i], .records = rates[i] * 86400, .partitions = 7};
+        struct schedule s = {.start_ns = 5,
+                             .rate = rates[i],
+                             .records = rates[i] * 86400,
+                             .partitions = 7,
+                             .sticky = (int32_t)(i % 2 * 254)};
         int64_t total = 0;
         for (int32_t p = 0; p < s.partitions; p++) {
             int64_t count = schedule_count(&s, p);

@@ -15,9 +15,11 @@
 #include "tools/kraft-admin/admin.h"
 #include "tools/kraft-admin/bench/schedule.h"
 
-#define BENCH_PARTITIONS_MAX 10000     // a worker looks at every partition for each request
-#define BENCH_WORKERS_MAX 1024         // threads
-#define BENCH_IN_FLIGHT_MAX 64         // produce requests on one connection
+#define BENCH_PARTITIONS_MAX 10000 // a worker looks at every partition for each request
+#define BENCH_WORKERS_MAX 1024     // threads
+#define BENCH_IN_FLIGHT_MAX 64     // produce requests on one connection
+#define BENCH_KEYS_MAX 10000000
+#define BENCH_KEY_BYTES 10             // decimal digits
 #define BENCH_IDLE_NS (20 * NS_PER_MS) // the longest sleep of a worker, so it needs no wake-up call
 
 enum bench_load { BENCH_PRODUCE, BENCH_CONSUME, BENCH_END_TO_END };
@@ -32,6 +34,7 @@ struct bench_options {
     int64_t partitions, replicas;             // of a new topic; 0: by the number of brokers
     int64_t connections, in_flight;           // per broker and role; per producer connection
     int64_t linger_ms;                        // how long a batch may wait to fill
+    int64_t keys;                             // how many different ones; 0: records have none
     int16_t acks;                             // as on the wire
     enum codec codec;                         // of the batches
     bool existing, quiet;                     // --existing-topic, --quiet
@@ -105,6 +108,8 @@ struct bench {
     bool created;                  // this run created the topic and must delete it
     int32_t replicas;              // of the first partition
     uint64_t run;                  // random
+    uint32_t *keys;                // `partition_keys` for each partition, which they hash to
+    int64_t partition_keys;        // 0 without keys
     struct kclient_options client; // as the user set them
     atomic_bool stopping;          // tells the workers to end
     atomic_bool stale;             // a worker asks for new metadata
@@ -125,6 +130,7 @@ struct bench {
     struct bench_meter interval[BENCH_ROLES];        // since the last progress line
     json_t *intervals;                               // of the measurement; NULL before it
     int64_t ended_ns, unfinished, leader_changes;    // of the measurement
+    int busy_percent;                                // of this machine's processors meanwhile; -1 unknown
 };
 
 extern volatile sig_atomic_t bench_signal; // the signal that interrupted the run, or 0
@@ -138,6 +144,9 @@ int bench_topic_delete(struct bench *b);
 int bench_leaders_await(struct bench *b);
 // Updates the leaders, the workers and the offsets that consumers need. Returns 0 or an ERR_ code in a->err.
 int bench_leaders_refresh(struct bench *b);
+
+void bench_make_keys(struct bench *b);                      // once the partitions are known
+int64_t bench_batch_records(const struct bench_options *o); // in a full batch
 
 int bench_run(struct bench *b); // all phases; no worker is left afterwards
 

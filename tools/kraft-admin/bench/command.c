@@ -45,7 +45,7 @@ static bool read_rate(const char *text, struct bench_options *o)
     if (!units_parse_rate(text, &o->rate))
         return false;
     if (strchr(text, 'B'))
-        o->rate /= o->record_bytes;
+        o->rate /= o->record_bytes + (o->keys ? BENCH_KEY_BYTES : 0);
     return o->rate >= 1 && o->rate <= SCHEDULE_RATE_MAX;
 }
 
@@ -58,6 +58,7 @@ static bool read_numbers(struct args *args, struct bench_options *o)
                        &o->record_bytes) &&
            args_number(args, "batch-bytes", 1, BATCH_OPTION_MAX, 256 << 10, &o->batch_bytes) &&
            args_number(args, "linger", 0, 500, 0, &o->linger_ms) &&
+           args_number(args, "keys", 1, BENCH_KEYS_MAX, 0, &o->keys) &&
            args_number(args, "partitions", 1, BENCH_PARTITIONS_MAX, 0, &o->partitions) &&
            args_number(args, "replication-factor", 1, INT16_MAX, 0, &o->replicas) &&
            args_number(args, "connections", 1, BENCH_WORKERS_MAX / BENCH_ROLES, 1, &o->connections) &&
@@ -152,6 +153,7 @@ static int bench(struct admin *a, enum bench_load load)
     for (int32_t i = 0; i < b->partitions_count; i++)
         mem_free(b->partitions[i].retries);
     mem_free(b->partitions);
+    mem_free(b->keys);
     json_decref(b->intervals);
     mem_free(b);
     return status;
@@ -178,6 +180,7 @@ static int consume(struct admin *a)
     {"warmup", "SECONDS", "how long to run before measuring (default: 2)"}, \
     {"record-bytes", "BYTES", "size of a record's value, at least 16 (default: 1000)"}, \
     {"batch-bytes", "BYTES", "maximum batch size before compression (default: 262144)"}, \
+    {"keys", "N", "write records with about N different keys of 10 bytes (default: no keys)"}, \
     {"acks", "ACKS", "1 or all (default)"}, \
     {"compression", "CODEC", "none (default), gzip, snappy, lz4 or zstd"}, \
     {"connections", "N", "producers and consumers per broker, each with a thread (default: 1)"}, \

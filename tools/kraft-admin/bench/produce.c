@@ -41,15 +41,50 @@ static struct request *request_at(const struct sender *s, int64_t number)
     return &s->requests[number % s->w->b->o.in_flight];
 }
 
+static struct slice key_text(uint32_t number, char text[BENCH_KEY_BYTES])
+{
+    for (int i = BENCH_KEY_BYTES; i-- > 0; number /= 10)
+        text[i] = (char)('0' + number % 10);
+    return slice_of(text, BENCH_KEY_BYTES);
+}
+
+// Each key goes to the partition that Java's default partitioner would choose.
+void bench_make_keys(struct bench *b)
+{
+    int64_t each = b->partition_keys = (b->o.keys + b->partitions_count - 1) / b->partitions_count;
+    int64_t missing = each * b->partitions_count,
+            *found = mem_calloc((size_t)b->partitions_count, sizeof *found);
+    b->keys = mem_calloc((size_t)missing, sizeof *b->keys);
+    for (uint32_t number = 0; missing > 0; number++) {
+        char text[BENCH_KEY_BYTES];
+        int32_t index = hash_murmur2_partition(key_text(number, text), b->partitions_count);
+        if (found[index] < each) {
+            b->keys[index * each + found[index]++] = number;
+            missing--;
+        }
+    }
+    mem_free(found);
+}
+
+static int64_t record_bound(const struct bench_options *o)
+{
+    struct slice key = o->keys ? slice_of("", BENCH_KEY_BYTES) : SLICE_NULL;
+    return (int64_t)builder_record_bound(key, slice_of("", (size_t)o->record_bytes), NULL, 0);
+}
+
+int64_t bench_batch_records(const struct bench_options *o)
+{
+    int64_t records = (o->batch_bytes - BATCH_HEADER_BYTES) / record_bound(o);
+    return records > 1 ? records : 1;
+}
+
 // Values are random. With compression their second half is zero, for a ratio of about two.
 static void make_values(struct sender *s)
 {
     const struct bench_options *o = &s->w->b->o;
     size_t size = (size_t)o->record_bytes, random_bytes = o->codec == CODEC_NONE ? size : size / 2;
-    s->record_bytes = (int64_t)builder_record_bound(SLICE_NULL, slice_of("", size), NULL, 0);
-    s->batch_records = (o->batch_bytes - BATCH_HEADER_BYTES) / s->record_bytes;
-    if (s->batch_records < 1)
-        s->batch_records = 1;
+    s->record_bytes = record_bound(o);
+    s->batch_records = bench_batch_records(o);
     s->values = mem_calloc((size_t)s->batch_records, size);
     for (size_t at = 0; at < (size_t)s->batch_records * size; at += size)
         for (size_t i = 0; i < random_bytes; i++)
@@ -154,7 +189,11 @@ static int build_batch(struct sender *s, struct bench_range range, struct slice 
             b->run, s->schedule.rate ? schedule_due_ns(&s->schedule, range.partition, range.first + i)
                                      : range.taken_ns};
         memcpy(value, &stamp, sizeof stamp);
-        builder_append(&s->builder, wall.tv_sec * 1000 + wall.tv_nsec / NS_PER_MS, SLICE_NULL,
+        char text[BENCH_KEY_BYTES];
+        int64_t each = b->partition_keys;
+        struct slice key =
+            each ? key_text(b->keys[range.partition * each + (range.first + i) % each], text) : SLICE_NULL;
+        builder_append(&s->builder, wall.tv_sec * 1000 + wall.tv_nsec / NS_PER_MS, key,
                        slice_of(value, (size_t)b->o.record_bytes), NULL, 0);
     }
     int rc = builder_finish(&s->builder, out, &s->w->err);
@@ -204,7 +243,7 @@ static void measure(struct sender *s, struct bench_range range, int64_t now)
     struct bench_meter *m = &s->w->meter;
     pthread_mutex_lock(&s->w->meter_lock);
     m->records += range.count;
-    m->bytes += range.count * s->w->b->o.record_bytes;
+    m->bytes += range.count * (s->w->b->o.record_bytes + (s->w->b->o.keys ? BENCH_KEY_BYTES : 0));
     m->last_ns = now;
     if (s->schedule.rate)
         schedule_add_waits(&s->schedule, range.partition, range.first, range.count, now, &m->latency);

@@ -5,6 +5,7 @@
 #include "tools/kraft-admin/units.h"
 
 #define KEPT_UP_SHARE 0.95 // of the rate; below it the result gets a warning
+#define SATURATED_PERCENT 90
 
 static const char *const load_names[] = {"produce", "consume", "end-to-end"};
 static const struct {
@@ -126,6 +127,9 @@ static void print_json(struct bench *b, bool complete)
         if (is_measured(b, role))
             json_object_set_new(result, meter_key(b, role),
                                 meter_json(&b->total[role], measured_ns(b, role)));
+    json_object_set_new(result, "keys", json_integer(b->partition_keys * b->partitions_count));
+    json_object_set_new(result, "machine_busy_percent",
+                        b->busy_percent < 0 ? json_null() : json_integer(b->busy_percent));
     json_object_set(result, "intervals", b->intervals);
     (void)admin_print_json(result);
 }
@@ -177,6 +181,12 @@ static void print_warnings(struct bench *b, bool complete)
                             (long long)b->retries);
     if (b->throttled)
         (void)admin_refused(b->a, "a quota throttled this client");
+    if (b->busy_percent >= SATURATED_PERCENT)
+        (void)admin_refused(
+            b->a,
+            "this machine's processors were %d %% busy, so the result shows its limit and the latencies "
+            "include waiting for it; lower --rate, or run the load on another machine",
+            b->busy_percent);
 }
 
 void bench_report(struct bench *b, int status)

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Takes kraft-admin bench through its phases, and decides when one is finished or has failed.
+#include <stdlib.h>
+
 #include "tools/kraft-admin/bench/worker.h"
 
 #define TICK_NS (10 * NS_PER_MS)
@@ -126,12 +128,15 @@ static int32_t count_loaded(const struct bench *b)
 static struct bench_phase timed_phase(const struct bench *b, const char *name, int64_t seconds)
 {
     int64_t start_ns = kclient_now_ns() + LEAD_NS, end_ns = start_ns + seconds * NS_PER_S;
+    // Without keys, stock producers give a partition a whole batch before they turn to the next.
+    int32_t sticky = b->o.linger_ms > 0 && !b->o.keys ? (int32_t)bench_batch_records(&b->o) - 1 : 0;
     return (struct bench_phase){.name = name,
                                 .active = {b->o.load != BENCH_CONSUME, b->o.load != BENCH_PRODUCE},
                                 .schedule = {.start_ns = start_ns,
                                              .rate = b->o.rate,
                                              .records = b->o.rate ? b->o.rate * seconds : SCHEDULE_ENDLESS,
-                                             .partitions = count_loaded(b)},
+                                             .partitions = count_loaded(b),
+                                             .sticky = sticky},
                                 .end_ns = end_ns,
                                 .take_until_ns = end_ns};
 }
@@ -155,9 +160,39 @@ static void count_unfinished(struct bench *b)
     }
 }
 
+struct processor_time {
+    uint64_t all, idle; // ticks of the whole machine; 0 if unknown
+};
+
+static struct processor_time processor_time(void)
+{
+    enum { IDLE = 3, IO_WAIT, FIELDS = 8 };
+    struct processor_time t = {0};
+    char line[256];
+    FILE *f = fopen("/proc/stat", "re");
+    char *at = f && fgets(line, sizeof line, f) ? strchr(line, ' ') : NULL;
+    for (int field = 0; at && field < FIELDS; field++) {
+        uint64_t ticks = strtoull(at, &at, 10);
+        t.all += ticks;
+        t.idle += field == IDLE || field == IO_WAIT ? ticks : 0;
+    }
+    if (f)
+        (void)fclose(f);
+    return t;
+}
+
+static int busy_percent_since(struct processor_time from)
+{
+    struct processor_time to = processor_time();
+    uint64_t idle = to.idle > from.idle ? to.idle - from.idle : 0;
+    return to.all > from.all ? 100 - (int)(100 * idle / (to.all - from.all)) : -1;
+}
+
 int bench_run(struct bench *b)
 {
     int status = bench_leaders_await(b);
+    if (status == ADMIN_OK)
+        bench_make_keys(b);
     if (status == ADMIN_OK && !bench_signal && b->o.load == BENCH_CONSUME && !b->o.existing)
         status = fill(b);
     if (status == ADMIN_OK && !bench_signal && count_loaded(b) == 0)
@@ -169,7 +204,9 @@ int bench_run(struct bench *b)
         if (b->o.rate)
             phase.take_until_ns = SCHEDULE_ENDLESS; // an open loop skips nothing
         b->intervals = json_array();
+        struct processor_time before = processor_time();
         status = run_phase(b, phase);
+        b->busy_percent = busy_percent_since(before);
     }
     pthread_mutex_lock(&b->lock);
     b->phase.active[BENCH_PRODUCER] = false; // so that nothing due after `ended_ns` is taken

@@ -8,13 +8,14 @@ int64_t schedule_due_ns(const struct schedule *s, int32_t partition, int64_t rec
 {
     if (s->rate == 0)
         return s->start_ns;
-    int64_t k = record * s->partitions + partition;
+    int64_t turn = s->sticky + 1, k = (record / turn * s->partitions + partition) * turn + record % turn;
     return s->start_ns + k / s->rate * NS_PER_S + (k % s->rate * NS_PER_S + s->rate - 1) / s->rate;
 }
 
 static int64_t share_of(const struct schedule *s, int32_t partition, int64_t records)
 {
-    return (records + s->partitions - 1 - partition) / s->partitions;
+    int64_t turn = s->sticky + 1, round = turn * s->partitions, rest = records % round - partition * turn;
+    return records / round * turn + (rest < 0 ? 0 : rest < turn ? rest : turn);
 }
 
 int64_t schedule_count(const struct schedule *s, int32_t partition)

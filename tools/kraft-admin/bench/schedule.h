@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // When each record of a load is due. The schedule depends only on the clock, never on the cluster's answers.
 //
-// Record k of the load is due k / rate seconds after the start and belongs to partition k % partitions. The
-// functions number the records of each partition from 0.
+// Record k of the load is due k / rate seconds after the start. The partitions take turns, each with 1 +
+// `sticky` records in a row. The functions number the records of each partition from 0.
 #ifndef KRAFT_TOOLS_ADMIN_BENCH_SCHEDULE_H
 #define KRAFT_TOOLS_ADMIN_BENCH_SCHEDULE_H
 
@@ -20,6 +20,7 @@ struct schedule {
     int64_t rate;       // records per second; 0 for a closed loop, where all are due at the start
     int64_t records;    // in the whole load
     int32_t partitions; // that share them
+    int32_t sticky;     // records that follow another to its partition
 };
 
 int64_t schedule_due_ns(const struct schedule *s, int32_t partition, int64_t record);
