@@ -124,6 +124,7 @@ arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user
 test | extended)
     packages="$packages clang clang-tidy kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
       nftables openssl util-linux faketime jq busybox"
+    have initdb || packages="$packages postgresql"
     have go || packages="$packages golang-go"
     ;;
 esac

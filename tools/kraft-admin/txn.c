@@ -5,6 +5,7 @@
 #include "tools/kraft-admin/units.h"
 
 #define INIT_PRODUCER_ID_VERSION 4
+#define END_TXN_VERSION 5 // raises the epoch, so the producer cannot write on
 
 static bool is_open(const char *state)
 {
@@ -124,6 +125,37 @@ static int abort_open(struct group_client *g)
     return admin_print(g->a, json_pack("{s:s}", "transactional_id", g->id), &view);
 }
 
+// Ends the transaction in its producer's name. It can be repeated, and reports how the last one ended.
+static int commit_open(struct group_client *g)
+{
+    static const struct view view = {.line = "the last transaction of {transactional_id} is {outcome}"};
+    json_t *txn = NULL, *r;
+    int status = lookup_named(g, &txn);
+    if (status)
+        return status;
+    const char *state = field_text(txn, "state");
+    bool ongoing = strcmp(state, "Ongoing") == 0, committed = ongoing || strstr(state, "Commit");
+    if (!committed && !strstr(state, "Abort"))
+        return admin_refused(
+            g->a, "%s has no transaction, and no record of how its last one ended (state %s)", g->id, state);
+    if (ongoing &&
+        !admin_confirm(g->a, "This commits what %s has written so far, whether it is complete or not.",
+                       g->id))
+        return ADMIN_REFUSED;
+    if (ongoing) {
+        json_t *q = json_pack("{s:s, s:I, s:I, s:b}", "transactionalId", g->id, "producerId",
+                              field_number(txn, "producer_id"), "producerEpoch",
+                              field_number(txn, "producer_epoch"), "committed", true);
+        if ((status = group_call(g, KP_API_END_TXN, END_TXN_VERSION, q, &r)) || (status = group_check(g, r)))
+            return status;
+    }
+    status = admin_print(
+        g->a,
+        json_pack("{s:s, s:s}", "transactional_id", g->id, "outcome", committed ? "committed" : "aborted"),
+        &view);
+    return committed ? status : ADMIN_REFUSED;
+}
+
 // ---- commands
 
 static int run(struct admin *a, int (*command)(struct group_client *g))
@@ -152,6 +184,11 @@ static int run_blockers(struct admin *a)
     return run(a, txn_blockers);
 }
 
+static int run_commit(struct admin *a)
+{
+    return run(a, commit_open);
+}
+
 static int run_abort(struct admin *a)
 {
     bool by_id = args_flag(&a->args, "transactional-id");
@@ -171,6 +208,11 @@ static const struct args_option describe_options[] = {
 static const struct args_option blockers_options[] = {
     {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated (default: all)"},
     {"older-than", "DURATION", "only transactions that have been open for 30s, 5m, 1h..."},
+    {0},
+};
+static const struct args_option commit_options[] = {
+    {"transactional-id", "ID", "the transactional id (required)"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option abort_options[] = {
@@ -200,6 +242,13 @@ const struct admin_verb txn_verbs[] = {
       .details = "The first row of a partition holds its last stable offset. Hanging means that no "
                  "coordinator will end it."},
      run_blockers},
+    {{.name = "txn commit",
+      .positional = "TRANSACTIONAL-ID",
+      .purpose = "commit the prepared transaction of a producer that has stopped",
+      .options = commit_options,
+      .example = "kraft-admin txn commit shop-1",
+      .details = "It can be repeated. If the transaction was aborted already, it says so and exits with 1."},
+     run_commit},
     {{.name = "txn abort",
       .positional = "[TRANSACTIONAL-ID]",
       .purpose = "abort an open or hanging transaction",

@@ -31,8 +31,9 @@ static const struct finding_kind mechanism = {
     "sasl.enabled.mechanisms."};
 static const struct finding_kind tokens = {FINDING_BLOCKER, "delegation-tokens",
                                            "Give their users SCRAM credentials, then remove the key."};
-static const struct finding_kind two_phase = {FINDING_BLOCKER, "two-phase-commit",
-                                              "Finish the prepared transactions, then turn it off."};
+static const struct finding_kind two_phase = {
+    FINDING_NOTE, "two-phase-commit",
+    "No released client uses it. To commit together with a database, see docs/exactly-once.md."};
 static const struct finding_kind tiering = {
     FINDING_WARNING, "tiered-storage",
     "Kraft has a remote tier of its own. It does not read Kafka's objects or load its plug-ins."};
@@ -155,7 +156,7 @@ static bool review_entry(const struct config_entry *e, const char *node, struct 
     if (strcmp(key->name, "delegation.token.secret.key") == 0 && e->value.len > 0)
         findings_add(f, &tokens, node, "Delegation tokens are enabled by %s", key->name);
     else if (strcmp(key->name, "transaction.two.phase.commit.enable") == 0 && is_true(e->value))
-        findings_add(f, &two_phase, node, "Two-phase commit is enabled, which Kraft does not support");
+        findings_add(f, &two_phase, node, "%s has no effect", key->name);
     else if (strcmp(key->name, "remote.log.storage.system.enable") == 0 && is_true(e->value))
         findings_add(f, &tiering, node, "Tiered storage is enabled");
     else if (!(key->flags & CONFIG_OBEYED) && strcmp(key->name, "broker.id") != 0) // Kafka adds it

@@ -65,6 +65,27 @@ def test_records_and_offsets_commit_or_abort_together_across_restarts(cluster, v
 
 
 @both_versions
+def test_an_operator_commits_for_a_producer_or_learns_that_it_is_too_late(cluster, version):
+    node = start_single(cluster)
+    p = Producer([node], version=version)
+
+    def commit():
+        done = kraft.admin(node.address, 'txn', 'commit', 'tx', '--output', 'json', check=False)
+        return done.returncode, done.stdout and json.loads(done.stdout)['outcome']
+
+    assert commit() == (1, '')
+    assert (p.send('t', 'a'), p.send_offset('g', 't', 2)) == (0, 0)
+    assert [commit(), commit()] == [(0, 'committed')] * 2
+    wait_read(node, ['a'])
+    assert p.send('t', 'late') != 0
+    wait_state(node, 'CompleteCommit')
+    assert p.stable_offset('g', 't') == 2
+    p = Producer([node], version=version)
+    assert (p.send('t', 'b'), p.end(commit=False), commit()) == (0, 0, (1, 'aborted'))
+    assert read(node, 't') == ['a']
+
+
+@both_versions
 def test_fenced_and_confused_producers_append_nothing(cluster, version):
     node = start_single(cluster)
     old = Producer([node], version=version)
