@@ -182,10 +182,24 @@ static void rot_step(struct vfs_faulty *v, struct faulty_file *h, uint8_t *buf, 
         o->kind = VFS_ROT_NONE;
 }
 
+// Whether the call needs the old contents of a page that cannot be read.
+static bool meets_lost_page(const struct fdisk_node *n, uint64_t pos, uint64_t len, bool writes)
+{
+    for (unsigned i = 0; i < n->lost_count && len > 0; i++) {
+        uint64_t from = n->lost[i], to = from + FDISK_PAGE_BYTES;
+        to = to < n->now.size ? to : n->now.size;
+        if (pos < to && pos + len > from && (!writes || pos > from || pos + len < to))
+            return true;
+    }
+    return false;
+}
+
 static int faulty_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos, size_t *got)
 {
     struct faulty_file *h;
     int rc = enter_file(f, VFS_CALL_READ, &h, NULL);
+    if (rc == 0 && meets_lost_page(h->node, pos, len, false))
+        rc = ERR_IO;
     if (rc == 0) {
         size_t size = h->node->now.size;
         size_t n = pos >= size ? 0 : size - (size_t)pos;
@@ -279,6 +293,8 @@ static int faulty_pwritev(struct vfs_file *f, const struct iovec *iov, int count
     size_t len = 0;
     for (int i = 0; i < count; i++)
         len += iov[i].iov_len;
+    if (meets_lost_page(h->node, pos, len, true))
+        return leave(h->v, ERR_IO);
     size_t write = rc ? 0 : len;
     if (rc && partial && len)
         write = (size_t)(fdisk_random(&h->v->rng) % len);
@@ -351,7 +367,8 @@ static int faulty_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct faulty_file *h = (struct faulty_file *)f;
     mutex_lock(&h->v->lock);
-    int answer = h->v->cached || h->node->warm_epoch == h->v->cold_epoch;
+    int answer = (h->v->cached || h->node->warm_epoch == h->v->cold_epoch) &&
+                 !meets_lost_page(h->node, pos, len, false);
     return leave(h->v, answer);
 }
 
@@ -359,6 +376,8 @@ static int faulty_readahead(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct faulty_file *h;
     int rc = enter_file(f, VFS_CALL_READ, &h, NULL);
+    if (rc == 0 && meets_lost_page(h->node, pos, len, false))
+        rc = ERR_IO;
     if (rc == 0)
         h->node->warm_epoch = h->v->cold_epoch;
     return leave(h->v, rc);
@@ -702,6 +721,28 @@ int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uin
     uint8_t byte = n->now.data[pos] ^ xor_mask;
     fdisk_rot(n, pos, &byte, 1);
     return 0;
+}
+
+int vfs_faulty_overwrite(struct vfs_faulty *v, const char *path, uint64_t pos, struct slice bytes)
+{
+    struct fdisk_node *n = fdisk_find(&v->disk, path, NULL, NULL);
+    if (!n)
+        return ERR_NOTFOUND;
+    if (pos >= n->now.size)
+        return ERR_RANGE;
+    fdisk_rot(n, pos, bytes.data, bytes.len);
+    return 0;
+}
+
+int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos)
+{
+    static const uint8_t zeros[FDISK_PAGE_BYTES];
+    pos -= pos % FDISK_PAGE_BYTES;
+    int rc = vfs_faulty_overwrite(v, path, pos, slice_of(zeros, sizeof zeros));
+    struct fdisk_node *n = fdisk_find(&v->disk, path, NULL, NULL);
+    if (rc == 0 && n->lost_count < FDISK_LOST_MAX)
+        n->lost[n->lost_count++] = pos;
+    return rc;
 }
 
 void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes)

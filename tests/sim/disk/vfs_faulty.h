@@ -106,6 +106,11 @@ void vfs_faulty_restore(struct vfs_faulty *v, const struct vfs_image *image);
 // Flips bits of one byte,
 // durably. ERR_NOTFOUND, ERR_RANGE.
 int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uint8_t xor_mask);
+// Overwrites bytes inside a file likewise, as a lost or misdirected write would.
+int vfs_faulty_overwrite(struct vfs_faulty *v, const char *path, uint64_t pos, struct slice bytes);
+// Zeroes the file's block of 4096 bytes that holds `pos`. A read of it then fails with ERR_IO, and so does a
+// write of only a part of it, until it is written whole or cut off.
+int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos);
 // Gives an existing file other contents, which may be a part of its own, or removes it (SLICE_NULL). Writes
 // everything back.
 void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes);

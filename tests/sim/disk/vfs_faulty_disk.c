@@ -306,10 +306,19 @@ static struct fdisk_change *change_add(struct fdisk_node *n, size_t len)
     return c;
 }
 
+// The lost pages that overlap the bytes [from, to) are readable again.
+static void renew_pages(struct fdisk_node *n, uint64_t from, uint64_t to)
+{
+    for (unsigned i = n->lost_count; i-- > 0;)
+        if (n->lost[i] < to && n->lost[i] + FDISK_PAGE_BYTES > from)
+            n->lost[i] = n->lost[--n->lost_count];
+}
+
 void fdisk_write(struct fdisk *d, struct fdisk_node *n, const void *data, size_t len, uint64_t pos)
 {
     if (len == 0)
         return;
+    renew_pages(n, pos, pos + len);
     bytes_write(&n->now, data, len, pos);
     struct fdisk_change *c = change_add(n, len);
     c->pos = pos;
@@ -319,6 +328,7 @@ void fdisk_write(struct fdisk *d, struct fdisk_node *n, const void *data, size_t
 
 void fdisk_truncate(struct fdisk *d, struct fdisk_node *n, uint64_t size)
 {
+    renew_pages(n, size, UINT64_MAX);
     bytes_resize(&n->now, (size_t)size);
     struct fdisk_change *c = change_add(n, 0);
     c->is_truncate = true;

@@ -10,6 +10,7 @@
 
 #define FDISK_SECTOR_BYTES 512u // the disk writes whole sectors: a torn write ends at one
 #define FDISK_PAGE_BYTES 4096u  // the kernel writes pages, each at a time of its own
+#define FDISK_LOST_MAX 8U       // unreadable pages of a file
 
 struct fdisk_bytes {
     uint8_t *data; // mem_alloc
@@ -45,6 +46,8 @@ struct fdisk_node {
     unsigned changes_count, changes_cap;
     uint64_t changes_bytes;                    // data of them
     uint64_t reserved;                         // file: bytes set aside by allocate
+    uint64_t lost[FDISK_LOST_MAX];             // file: positions of the pages that cannot be read
+    unsigned lost_count;                       // of them
     struct fdisk_entries names, durable_names; // directory: entries
     unsigned lock_generation;                  // generation that holds the lock; 0 none
     unsigned warm_epoch;                       // cold epoch in which readahead brought it in
