@@ -120,6 +120,21 @@ static void answer(struct controller *c, const struct image_partition *p,
     }
 }
 
+// The sender need not lead. It repeats an outdated report with its new epochs.
+static void take_intact_report(struct controller *c, broker_id sender, const struct image_topic *t,
+                               const proposal *in, struct record_list *records)
+{
+    const struct image_partition *p = topic_partition(t, in->partition_index);
+    if (!p || p->partition_epoch != in->partition_epoch || !partition_reassigning(p) ||
+        !broker_list_has(reassignment__target(c->arena, p), sender) ||
+        records->count >= CONTROLLER_RECORDS_MAX)
+        return;
+    struct partition_change b;
+    partition_change__init(&b, c, t, in->partition_index, p);
+    b.intact = true;
+    (void)partition_change__finish(&b, records);
+}
+
 static void alter(struct controller *c, broker_id leader, const struct image_topic *t, const proposal *in,
                   int16_t version, verdict *out, struct record_list *records)
 {
@@ -184,6 +199,8 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
             else if (controller__seen(&seen,
                                       reassignment__key(c->arena, asked->topic_id, v->partition_index)))
                 v->error_code = KE_INVALID_REQUEST;
+            else if (!slice_is_null(kp_tag_get(&asked->partitions[k].unknown_tags, KP_TAG_INTACT)))
+                take_intact_report(c, in->broker_id, t, &asked->partitions[k], records);
             else
                 alter(c, in->broker_id, t, &asked->partitions[k], version, v, records);
         }

@@ -15,6 +15,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
+#include "core/metadata/release.h"
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
 {
@@ -255,7 +256,8 @@ static void try_election(struct partition_change *b, struct kp_partition_change_
 // ---- reassignment
 // -------------------------------------------------------------------------------------------- Done when
 // every adding replica is in the ISR and at least one target replica is; where the number of replicas
-// shrinks, when all target replicas are in the ISR.
+// shrinks, when all target replicas are in the ISR. A new replica has just copied and checked every batch.
+// Without one, a replica that stays must have verified its log, or the last good copy might go.
 static void complete_reassignment(struct partition_change *b)
 {
     if (b->removing_count == 0 && b->adding_count == 0)
@@ -279,6 +281,8 @@ static void complete_reassignment(struct partition_change *b)
     for (int32_t i = 0; shrinks && i < replicas_count; i++)
         if (!contains(isr, isr_count, replicas[i]))
             return;
+    if (b->adding_count == 0 && !b->intact && release_cluster_can(b->c->image, CAPABILITY_SHRINK_CHECK, NULL))
+        return;
     b->isr = isr;
     b->isr_count = isr_count;
     b->replicas = replicas;

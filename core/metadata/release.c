@@ -26,6 +26,8 @@ static const struct {
                                    FEATURE_KRAFT_VERSION, NULL},
     [CAPABILITY_SHARE_GROUPS] = {RELEASE_REPAIR, true, "serve share groups", "share.version",
                                  "__share_group_state"},
+    [CAPABILITY_SHRINK_CHECK] = {RELEASE_HAND_OVER, false, "verify a log before replicas are removed", NULL,
+                                 NULL},
     [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
 };
 

@@ -43,6 +43,7 @@ enum capability {
     CAPABILITY_DYNAMIC_QUORUM, // a static quorum becomes dynamic: kraft.version
     CAPABILITY_SHARE_GROUPS,   // __share_group_state, share.version
     CAPABILITY_TIERING,        // logs whose oldest records are in the object store; stock nodes lack it too
+    CAPABILITY_SHRINK_CHECK, // replicas that stay verify their logs before others go; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -43,6 +43,9 @@
 #define KP_TAG_HAND_OVER 10002
 // AlterPartition request, per partition, from release 0.2.0: the hand-over is for silent followers (int32).
 #define KP_TAG_HEARD_WITHIN 10003
+// AlterPartition request, per partition, from any replica and with an empty ISR: it has verified its log, so
+// a reassignment may remove other replicas (one byte, 1).
+#define KP_TAG_INTACT 10020
 // Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
 // see core/replica/repair_rules.h.
 #define KP_TAG_REPAIR 10002

@@ -141,6 +141,12 @@ static void op_propose_isr(struct broker *b, struct partition *p)
     isr_proposals_add(s->proposals, p);
 }
 
+static void op_report_intact(struct broker *b, struct partition *p)
+{
+    struct server *s = b->ops_data;
+    isr_proposals_report_intact(s->proposals, p);
+}
+
 static bool op_restart(struct broker *b)
 {
     struct server *s = b->ops_data;
@@ -163,6 +169,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_loss = op_report_loss,
                                       .propose_isr = op_propose_isr,
+                                      .report_intact = op_report_intact,
                                       .follower_standing = server_failover_standing,
                                       .restart = op_restart,
                                       .controller_id = op_controller};

@@ -84,6 +84,8 @@ struct broker_ops {
     void (*report_loss)(struct broker *b, const struct uuid *topic_id, partition_id partition);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
+    // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.
+    void (*report_intact)(struct broker *b, struct partition *p);
     // What the failure detector says about a follower. Any thread, with the partition's lock held.
     struct follower_standing (*follower_standing)(struct broker *b, broker_id id);
     // Stops the node in order and starts it again in the same process. False: it cannot. Any thread.

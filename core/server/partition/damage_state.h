@@ -24,6 +24,7 @@ struct damage_state {
     unsigned ranges;       // damaged ranges that were reported
     leader_epoch epoch;    // in which the repairer last heard of them
     bool suspected;        // a check is queued or running
+    int32_t shrink_epoch;  // partition epoch in which a reassignment waits for a check of the log; 0 none
     bool in_repair;        // the repairer has the partition
     bool no_good_copy;     // its last attempt found none
 };

@@ -41,7 +41,7 @@ struct proposal {
     bool expands;                   // else it shrinks
     bool hands_over;                // its one member is to lead
     bool repeated;                  // it was sent before
-    int32_t count;                  // of members
+    int32_t count;                  // of members; 0: it only reports that the log is intact
     int32_t removed_count;          // of followers that leave
     enum isr_removal_reason reason; // why they do
     struct isr_member members[];    // the new ISR, then the followers that leave
@@ -73,6 +73,8 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
+    if (p->count == 0)
+        kp_tag_add(&out->unknown_tags, KP_TAG_INTACT, SLICE_LIT("\1"), arena);
     if (p->hands_over)
         kp_tag_add(&out->unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), arena);
     if (p->repeated)
@@ -119,6 +121,10 @@ static void send_cb(struct node_timer *t)
     struct isr_proposals *q = LIST_ENTRY(t, struct isr_proposals, send_timer);
     while (hmap_count(&q->sent_by_key) < REQUEST_PARTITIONS_MAX && !list_is_empty(&q->waiting)) {
         struct proposal *p = LIST_ENTRY(list_pop(&q->waiting), struct proposal, link);
+        if (p->count == 0 && hmap_get(&q->sent_by_key, partition_key_bytes(&p->key))) {
+            mem_free(p);
+            continue;
+        }
         struct proposal *outdated = hmap_put(&q->sent_by_key, partition_key_bytes(&p->key), p);
         list_add_tail(&q->sent, &p->link);
         if (outdated) {
@@ -197,7 +203,7 @@ static enum isr_outcome settle(struct isr_proposals *q, struct uuid topic_id, co
     list_remove(&p->link);
     if (r->error_code == KE_NONE && (p->expands || p->removed_count > 0))
         log_change(q, p);
-    if (outcome == ISR_OUTCOME_REFUSED)
+    if (outcome == ISR_OUTCOME_REFUSED && p->count > 0)
         node_pool_run(q->broker->pool_failover, &p->refusal);
     else
         mem_free(p);
@@ -258,7 +264,7 @@ static void copy_reason(struct proposal *p, const struct partition_state *s)
     }
 }
 
-void isr_proposals_add(struct isr_proposals *q, struct partition *p)
+static struct proposal *proposal_new(struct isr_proposals *q, const struct partition *p)
 {
     const struct partition_state *s = &p->state;
     struct proposal *copy = mem_alloc(sizeof *copy + (size_t)(s->isr_count + 1) * sizeof *copy->members);
@@ -267,8 +273,20 @@ void isr_proposals_add(struct isr_proposals *q, struct partition *p)
                               .owner = q,
                               .key = {p->topic_id, p->index},
                               .epoch = s->epoch,
-                              .partition_epoch = s->partition_epoch,
-                              .expands = s->isr_change == ISR_EXPANDING};
+                              .partition_epoch = s->partition_epoch};
+    return copy;
+}
+
+void isr_proposals_report_intact(struct isr_proposals *q, struct partition *p)
+{
+    node_loop_post(q->loop, &proposal_new(q, p)->arrival);
+}
+
+void isr_proposals_add(struct isr_proposals *q, struct partition *p)
+{
+    const struct partition_state *s = &p->state;
+    struct proposal *copy = proposal_new(q, p);
+    copy->expands = s->isr_change == ISR_EXPANDING;
     copy->count = partition_state_proposed_isr(s, atomic_load(&q->broker->epoch), copy->members);
     copy->hands_over = copy->count == 1 && copy->members[0].id != s->self;
     copy_reason(copy, s);

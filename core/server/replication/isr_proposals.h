@@ -19,5 +19,7 @@ void isr_proposals_free(struct isr_proposals *q); // after the loops and pools h
 // broker_ops.propose_isr: copies the partition's pending proposal. Any thread, with the partition's lock
 // held.
 void isr_proposals_add(struct isr_proposals *q, struct partition *p);
+// broker_ops.report_intact, likewise. The report gives way to a proposal for the same partition.
+void isr_proposals_report_intact(struct isr_proposals *q, struct partition *p);
 
 #endif

@@ -6,7 +6,7 @@ server_sources += files(
   'log_mover.c',
   'realigner.c',
   'replica_check.c',
-  'scrubber.c',
+  'scrubber.c', 'shrink_check.c',
   'upkeep.c',
   'verifier.c',
 )

@@ -250,6 +250,7 @@ static void stop_cb(struct node_task *t)
 static void applied_cb(struct replica_observer *o, const struct image *image, const struct image_delta *delta)
 {
     struct upkeep *u = LIST_ENTRY(o, struct upkeep, observer);
+    shrink_checks_review(u, image);
     if (!u->resumed) {
         u->resumed = true;
         replica_resume_moves(u->broker->replicas, log_mover_move);
@@ -267,6 +268,7 @@ void upkeep_create(struct broker *b)
     b->env.realign = realigner_add_locked;
     u->mover = log_mover_create(b->replicas);
     verifier_init(&u->verifier, &b->env);
+    shrink_checks_init(u);
     u->realigner = realigner_create(b->replicas);
     u->scrubber = scrubber_create(b->replicas);
     replica_manager_observe(b->replicas, &u->observer);

@@ -16,7 +16,7 @@ struct upkeep {
     struct scrubber *scrubber;
     struct realigner *realigner;
     struct log_mover *mover;
-    struct task_class verifier;
+    struct task_class verifier, shrink_checks;
     struct node_task start_task, stop_task; // both can be posted at the same time
     struct replica_observer observer;       // resumes the interrupted moves after the first image
     bool resumed;
@@ -31,6 +31,8 @@ void upkeep_destroy(struct broker *b); // after the loops and pools have ended
 
 // For the files of this layer.
 void replica_retain(struct replica_manager *m, struct partition *p); // one retention step; blocks
+void shrink_checks_init(struct upkeep *u); // after the verifier, whose pool it shares
+void shrink_checks_review(struct upkeep *u, const struct image *image); // once `image` is applied
 void verifier_init(struct task_class *checks, const struct broker_env *env);
 void verifier_add_locked(struct partition *p, log_offset from, log_offset bound, bool awaited);
 

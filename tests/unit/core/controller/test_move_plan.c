@@ -245,6 +245,12 @@ static void a_plan_of_many_chunks_runs_to_its_end(void **state)
         BROKER_LIST_STORE(&in.moves[i], to, broker_list_of(in.moves[i].from + 1, 1));
     }
     assert_int_equal(submit(k, in), KE_NONE);
+    for (struct image_walk w = {0}; image_walk_reassigning(k->img, &w); w = (struct image_walk){0}) {
+        const struct image_partition *p = topic_partition(w.topic, w.index);
+        report_intact(k, partition_replicas(p)[0], "big", w.index, p->partition_epoch);
+        if (image_reassigning_count(k->img) == 0)
+            run(k);
+    }
     assert_int_equal(status(k).moves_done, PARTITIONS);
     assert_int_equal(image_config_each(k->img, is_leftover, NULL), 0);
 }

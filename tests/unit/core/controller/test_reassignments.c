@@ -18,6 +18,20 @@ static void a_reassignment_completes_when_its_new_replicas_are_in_sync(void **st
     assert_int_equal(cluster_part(k, "a", 0)->leader, 4);
 }
 
+static void replicas_are_only_dropped_once_one_that_stays_is_intact(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(reassign(k, "a", ON(2), true), KE_NONE);
+    int32_t epoch = cluster_part(k, "a", 0)->partition_epoch;
+    report_intact(k, 1, "a", 0, epoch);     // it is to go
+    report_intact(k, 3, "a", 0, epoch);     // it is no replica
+    report_intact(k, 2, "a", 0, epoch - 1); // from before the reassignment
+    assert_list(k, "a", removing, ON(1));
+    report_intact(k, 2, "a", 0, epoch);
+    assert_list(k, "a", replicas, ON(2));
+    assert_int_equal(cluster_part(k, "a", 0)->leader, 2);
+}
+
 static void bad_reassignments_change_nothing(void **state)
 {
     struct cluster *k = *state;
@@ -137,6 +151,14 @@ static bool matches(struct cluster *k, const json_t *want, int records_saved)
            says(want, "recovery", p->recovery ? "RECOVERING" : "RECOVERED");
 }
 
+// With it, as in Kafka, replicas are dropped without a check of those that stay.
+static void add_broker_of_an_older_release(struct cluster *k)
+{
+    struct kp_broker_registration_request *old = cluster_registration(k, 99, 99, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
+    assert_int_equal(cluster_register(k, old), KE_NONE);
+}
+
 // Stops where Kafka is known to be wrong: at a replaced reassignment or an internal error. Returns the steps
 // played.
 static int play_case(const json_t *row, int *differences)
@@ -149,6 +171,7 @@ static int play_case(const json_t *row, int *differences)
     cluster_feature(&k, "eligible.leader.replicas.version",
                     json_is_true(json_object_get(row, "elr_enabled")));
     cluster_brokers(&k, 0, list(&k, row, "brokers").count - 1);
+    add_broker_of_an_older_release(&k);
     struct broker_list replicas = list(&k, want, "replicas");
     cluster_create_on(&k, "t", replicas.ids, replicas.count);
     assert_true(matches(&k, want, 0));
@@ -193,6 +216,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         moves_test(a_reassignment_completes_when_its_new_replicas_are_in_sync),
+        moves_test(replicas_are_only_dropped_once_one_that_stays_is_intact),
         moves_test(bad_reassignments_change_nothing),
         moves_test(a_replacement_starts_from_the_original_replicas),
         moves_test(the_only_in_sync_replica_survives_cancel_and_replacement),
