@@ -106,6 +106,17 @@ def test_damage_at_different_places_on_all_replicas_loses_nothing(brokers):
     brokers.wait_isr('all', ALL)
 
 
+def test_a_lower_replication_factor_keeps_the_good_copies_until_the_remaining_one_is_repaired(brokers):
+    log = fill(brokers, 'lowered')
+    brokers[13].stop()
+    flip(brokers[13], 'lowered', 5)
+    brokers[13].start()
+    brokers.wait_isr('lowered', ALL)
+    kraft.admin(brokers[11].address, 'partitions', 'move', 'lowered', '0', '--to', '13', '--change-factor')
+    kraft.wait_for('removal of the others', lambda: replicated.partitions(brokers[13], 'lowered')[0] == (13, [13], [13]))
+    assert is_stored(brokers, 'lowered', log, [13])
+
+
 def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
     log = fill(brokers, 'bad')
     for i in ALL:

@@ -21,6 +21,7 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/metadata/history.h"
 
 struct cluster {
@@ -283,6 +284,34 @@ static inline void cluster_set_config(struct cluster *k, int8_t type, const char
     r->name = slice_str(key);
     r->value = slice_str(value);
     cluster_commit(k);
+}
+
+// The broker reports an intact log of the topic's partition, as of this partition epoch.
+static inline void cluster_report_intact(struct cluster *k, broker_id id, const char *name,
+                                         partition_id index, int32_t partition_epoch)
+{
+    struct kp_alter_partition_request_partition_data partition = {.partition_index = index,
+                                                                  .partition_epoch = partition_epoch};
+    struct kp_unknown_tag tag = {.tag = KP_TAG_INTACT, .bytes = SLICE_LIT("\1")};
+    partition.unknown_tags.first = &tag;
+    struct kp_alter_partition_request_topic_data topic = {
+        .topic_id = topic_id(image_topic_named(k->img, slice_str(name))),
+        .partitions = &partition,
+        .partitions_count = 1};
+    struct kp_alter_partition_request in = {.broker_id = id,
+                                            .broker_epoch = image_broker(k->img, id)->epoch,
+                                            .topics = &topic,
+                                            .topics_count = 1};
+    struct kp_alter_partition_response out;
+    controller_alter_partition(cluster_op(k), &in, 3, &out, &k->records);
+    cluster_commit(k);
+}
+
+// The same from the first replica of partition 0, now.
+static inline void cluster_verify(struct cluster *k, const char *name)
+{
+    const struct image_partition *p = cluster_part(k, name, 0);
+    cluster_report_intact(k, partition_replicas(p)[0], name, 0, p->partition_epoch);
 }
 
 #endif

@@ -12,7 +12,6 @@
 #include "core/controller/controller_moves.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
-#include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
 
 #define ON(...)                                                                                              \
@@ -41,27 +40,6 @@ static inline enum kafka_error reassign(struct cluster *k, const char *name, str
 static inline enum kafka_error set_isr(struct cluster *k, const char *topic, struct broker_list isr)
 {
     return (enum kafka_error)cluster_alter(k, cluster_proposal(k, topic, isr.ids, isr.count)).error_code;
-}
-
-// The broker reports an intact log of the topic's partition, as of this partition epoch.
-static inline void report_intact(struct cluster *k, broker_id id, const char *name, partition_id index,
-                                 int32_t partition_epoch)
-{
-    struct kp_alter_partition_request_partition_data partition = {.partition_index = index,
-                                                                  .partition_epoch = partition_epoch};
-    struct kp_unknown_tag tag = {.tag = KP_TAG_INTACT, .bytes = SLICE_LIT("\1")};
-    partition.unknown_tags.first = &tag;
-    struct kp_alter_partition_request_topic_data topic = {
-        .topic_id = topic_id(image_topic_named(k->img, slice_str(name))),
-        .partitions = &partition,
-        .partitions_count = 1};
-    struct kp_alter_partition_request in = {.broker_id = id,
-                                            .broker_epoch = image_broker(k->img, id)->epoch,
-                                            .topics = &topic,
-                                            .topics_count = 1};
-    struct kp_alter_partition_response out;
-    controller_alter_partition(cluster_op(k), &in, 3, &out, &k->records);
-    cluster_commit(k);
 }
 
 // Brokers 1 to 5, and the topics a, b and c with one partition each on brokers 1 and 2.

@@ -495,6 +495,7 @@ static void reverting_a_move_keeps_the_logs_that_are_being_compared(void **state
     assert_int_equal(reassign(k, "t", ON(1, 2, 3), true), KE_NONE);
     the_new_replica_leads();
     (void)set_isr(k, "t", ON(4, 1, 2, 3));
+    cluster_verify(k, "t");
     assert_list(k, "t", replicas, ON(1, 2, 3));
 }
 
@@ -509,8 +510,10 @@ static void a_lost_log_does_not_complete_a_move(void **state)
 {
     crash_during_a_move();
     assert_int_equal(reassign(k, "t", ON(1), true), KE_NONE);
+    cluster_verify(k, "t");
     the_new_replica_leads();
     (void)set_isr(k, "t", ON(4, 1));
+    cluster_verify(k, "t");
     assert_list(k, "t", replicas, ON(1));
 }
 

@@ -247,7 +247,7 @@ static void a_plan_of_many_chunks_runs_to_its_end(void **state)
     assert_int_equal(submit(k, in), KE_NONE);
     for (struct image_walk w = {0}; image_walk_reassigning(k->img, &w); w = (struct image_walk){0}) {
         const struct image_partition *p = topic_partition(w.topic, w.index);
-        report_intact(k, partition_replicas(p)[0], "big", w.index, p->partition_epoch);
+        cluster_report_intact(k, partition_replicas(p)[0], "big", w.index, p->partition_epoch);
         if (image_reassigning_count(k->img) == 0)
             run(k);
     }
@@ -294,6 +294,7 @@ static void an_internal_topic_keeps_a_factor_that_was_set_later(void **state)
     replicas_after_joining(k, 2);
     catch_up(k, OFFSETS);
     reassign(k, OFFSETS, ON(1), true);
+    cluster_verify(k, OFFSETS);
     assert_int_equal(replicas_after_joining(k, 3), 1);
 }
 

@@ -377,8 +377,10 @@ static void a_smaller_factor_waits_for_every_target_replica(void **state)
     reassign(k, two, 3, out_three, 1, none, 0);
     static const int32_t one_three[] = {1, 3};
     assert_int_equal(cluster_alter(k, cluster_proposal(k, "a", one_three, 2)).error_code, KE_NONE);
+    cluster_verify(k, "a");
     assert_true(partition_reassigning(a0(k)));
     assert_int_equal(cluster_alter(k, cluster_proposal(k, "a", all, 3)).error_code, KE_NONE);
+    cluster_verify(k, "a");
     assert_false(partition_reassigning(a0(k)));
     assert_int_equal(a0(k)->replicas_count, 2);
 }

@@ -23,11 +23,11 @@ static void replicas_are_only_dropped_once_one_that_stays_is_intact(void **state
     struct cluster *k = *state;
     assert_int_equal(reassign(k, "a", ON(2), true), KE_NONE);
     int32_t epoch = cluster_part(k, "a", 0)->partition_epoch;
-    report_intact(k, 1, "a", 0, epoch);     // it is to go
-    report_intact(k, 3, "a", 0, epoch);     // it is no replica
-    report_intact(k, 2, "a", 0, epoch - 1); // from before the reassignment
+    cluster_report_intact(k, 1, "a", 0, epoch);     // it is to go
+    cluster_report_intact(k, 3, "a", 0, epoch);     // it is no replica
+    cluster_report_intact(k, 2, "a", 0, epoch - 1); // from before the reassignment
     assert_list(k, "a", removing, ON(1));
-    report_intact(k, 2, "a", 0, epoch);
+    cluster_report_intact(k, 2, "a", 0, epoch);
     assert_list(k, "a", replicas, ON(2));
     assert_int_equal(cluster_part(k, "a", 0)->leader, 2);
 }
