@@ -17,11 +17,9 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/compaction/compaction_impl.h"
-#include "storage/format/foreign.h"
 
 #define RETRY_MS_MIN 100
 #define RETRY_MS_MAX 600000
-#define SKIP_BYTES_MIN 8192 // batches this large are read one by one, so that dropped ones are not read
 
 struct partition_log *compaction__log(struct compaction *c)
 {
@@ -158,31 +156,32 @@ static int prepare(struct compaction *c, struct errmsg *msg)
 }
 
 // ---- reading ----------------------------------------------------------------------------------------------
-// Opens by name and without a lock. If the name has come to mean another file, the pass is canceled, and
-// finds that out before it changes anything.
 static int source_open(struct compaction *c, struct errmsg *msg)
 {
     const struct compaction_source *s = &c->sources[c->source];
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_file *file;
-    if (!layout_path(path, c->dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
-        return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", c->dir);
-    int rc = c->at.fs->ops->open(c->at.fs, path, VFS_READ, &file, msg);
+    mutex_lock(c->options.io_lock);
+    struct partition_log *log = compaction__log(c);
+    mutex_lock(c->options.lock);
+    unsigned i = log ? plog__segment_index(log, s->base) : 0;
+    int rc = log ? plog__index_unlocking(log, i, false, c->options.lock, msg) : ERR_CANCELED;
+    if (rc == 0)
+        rc = plog__reader_open(&c->reader, log, i, msg);
+    mutex_unlock(c->options.lock);
+    mutex_unlock(c->options.io_lock);
+    c->reading = rc == 0;
     if (rc)
         return rc;
-    batch_scan_init(&c->scan, file, s->first_pos, s->size, NULL, c->options.buffer_bytes);
-    c->source_cached = c->phase == COMPACTION_COPY && s->size && c->at.fs->ops->cached(file, 0, s->size);
-    c->next_offset = s->base;
+    c->reader.stop_at_damage = true;
+    c->reader.reread = true; // the pass begins behind the known holes
+    c->reader.scan.readahead_max = c->options.buffer_bytes;
+    segment_reader_resume(&c->reader, s->first_pos, s->base);
     return 0;
 }
 
 static void source_close(struct compaction *c)
 {
-    if (!c->scan.file)
-        return;
-    vfs_file_unref(c->scan.file);
-    batch_scan_fini(&c->scan);
-    c->scan.file = NULL;
+    segment_reader_fini(&c->reader);
+    c->reading = false;
 }
 
 static bool sources_left(const struct compaction *c)
@@ -190,62 +189,37 @@ static bool sources_left(const struct compaction *c)
     return c->source < c->sources_count && c->sources[c->source].base < c->mapped_to;
 }
 
-static int scan_failed(const struct compaction *c, int rc, struct errmsg *msg)
-{
-    if (rc != ERR_AGAIN && rc != ERR_CORRUPT)
-        return err_set(msg, rc, "%s", err_text(rc));
-    rc = err_set(msg, ERR_CORRUPT, "the batch is damaged or truncated");
-    foreign_explain(&c->scan, rc, "the segment", msg);
-    return rc;
-}
-
-int compaction__read_batch(struct compaction *c, const uint8_t **batch, struct errmsg *msg)
-{
-    size_t size;
-    int rc = batch_scan_whole(&c->scan, batch, &size);
-    return rc ? scan_failed(c, rc, msg) : batch_check_crc(*batch, msg);
-}
-
-// The base offset is outside the checksum, and a wrong one would supersede the wrong records.
-static int read_header(struct compaction *c, const uint8_t **header, size_t *size, struct errmsg *msg)
-{
-    int rc = batch_scan_header(&c->scan, header, size);
-    if (rc)
-        return scan_failed(c, rc, msg);
-    log_offset base = batch_base_offset(*header);
-    if (base < c->next_offset || batch_last_offset_delta(*header) >= c->sources[c->source].end - base)
-        return err_set(msg, ERR_CORRUPT, "offset %lld is out of order", (long long)base);
-    c->next_offset = batch_next_offset(*header);
-    return 0;
-}
-
+// Closes the source after its last batch.
 static int process_batch(struct compaction *c, struct errmsg *msg)
 {
-    const uint8_t *header;
-    size_t size, buffered = c->output.buffer.len;
-    int rc = read_header(c, &header, &size, msg);
-    c->scan.no_readahead = c->source_cached && size >= SKIP_BYTES_MIN;
-    if (rc == 0)
-        rc = c->phase == COMPACTION_MAP ? compaction__map_batch(c, header, msg)
-                                        : compaction__copy_batch(c, header, msg);
+    struct slice b;
+    size_t buffered = c->output.buffer.len;
+    int rc = segment_reader_next(&c->reader, &b);
+    if (rc == ERR_NOTFOUND)
+        source_close(c);
+    if (rc)
+        return rc == ERR_CORRUPT ? segment_reader_error(&c->reader, c->dir, msg) : 0;
+    rc = c->phase == COMPACTION_MAP ? compaction__map_batch(c, b.data, msg)
+                                    : compaction__copy_batch(c, b.data, msg);
     if (rc) {
         err_prefix(msg, "%s/%020lld.log at byte %llu", c->dir, (long long)c->sources[c->source].base,
-                   (unsigned long long)c->scan.pos);
+                   (unsigned long long)c->reader.pos);
         return rc;
     }
-    batch_scan_skip(&c->scan, size);
-    c->io_bytes += size;
+    c->io_bytes += b.len;
     return c->output.buffer.len > buffered ? compaction__output_added(c, buffered, msg) : 0;
 }
 
 // ---- the two walks ----------------------------------------------------------------------------------------
 static int advance_map(struct compaction *c, struct errmsg *msg)
 {
-    if (!c->scan.file)
+    if (!c->reading)
         return source_open(c, msg);
-    if (c->scan.pos < c->scan.end && c->next_offset < c->mapped_to)
-        return process_batch(c, msg);
-    source_close(c);
+    if (c->reader.next >= c->mapped_to)
+        source_close(c);
+    int rc = c->reading ? process_batch(c, msg) : 0;
+    if (c->reading)
+        return rc;
     c->source++;
     if (!sources_left(c)) {
         offset_map_seal(&c->map, c->plan.first_dirty, c->mapped_to);
@@ -282,11 +256,11 @@ static int advance_copy(struct compaction *c, struct plog_doomed *replaced, stru
 {
     if (!c->output.segment)
         return sources_left(c) ? compaction__output_open(c, msg) : complete(c);
-    if (!c->scan.file)
+    if (!c->reading)
         return source_open(c, msg);
-    if (c->scan.pos < c->scan.end)
-        return process_batch(c, msg);
-    source_close(c);
+    int rc = process_batch(c, msg);
+    if (c->reading)
+        return rc;
     c->output.differs |= c->sources[c->source].given_up;
     c->stats.bytes_before += c->sources[c->source++].size;
     if (sources_left(c) && source_fits(c))

@@ -3,9 +3,8 @@
 #ifndef KRAFT_STORAGE_COMPACTION_IMPL_H
 #define KRAFT_STORAGE_COMPACTION_IMPL_H
 
-#include "storage/format/batch_scan.h"
 #include "storage/compaction/compaction.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 #include "storage/compaction/offset_map.h"
 
 // Kept with a log whose last pass failed.
@@ -60,10 +59,9 @@ struct compaction {
     struct txn_index aborted;              // aborted transactions, by producer and offset
 
     enum compaction_phase phase;
-    unsigned source;        // index of the segment that is being read
-    struct batch_scan scan; // position in it; holds a reference to `file`, which is NULL between segments
-    bool source_cached;     // it is in the page cache, so that skipping ahead is cheap
-    log_offset next_offset; // after the last batch that was read
+    unsigned source;              // index of the segment that is being read
+    struct segment_reader reader; // of it
+    bool reading;                 // `reader` is set up
     struct offset_map map;
     log_offset mapped_to;     // the map covers [plan.first_dirty, mapped_to)
     struct hmap transactions; // set of producers with data since their last marker
@@ -80,15 +78,13 @@ struct compaction {
 // The log, or NULL if it is gone or the pass is canceled. Takes `lock`; the answer holds while `io_lock`
 // does.
 struct partition_log *compaction__log(struct compaction *c);
-// Reads all of the current batch and verifies its checksum.
-int compaction__read_batch(struct compaction *c, const uint8_t **batch, struct errmsg *msg);
 
 // ---- compaction_rules.c
 void compaction__sort_lookups(struct compaction *c); // `producers` and `aborted`, once they are complete
 // Enters the current batch into the map; lowers `mapped_to` if the map fills up.
-int compaction__map_batch(struct compaction *c, const uint8_t *header, struct errmsg *msg);
+int compaction__map_batch(struct compaction *c, const uint8_t *b, struct errmsg *msg);
 // Appends what survives of the current batch to the output's buffer.
-int compaction__copy_batch(struct compaction *c, const uint8_t *header, struct errmsg *msg);
+int compaction__copy_batch(struct compaction *c, const uint8_t *b, struct errmsg *msg);
 
 // ---- compaction_output.c
 int compaction__output_open(struct compaction *c, struct errmsg *msg); // at the current source

@@ -153,14 +153,10 @@ static int map_keys(struct compaction *c, const uint8_t *b, struct errmsg *msg)
     return keys_close(&k);
 }
 
-int compaction__map_batch(struct compaction *c, const uint8_t *header, struct errmsg *msg)
+int compaction__map_batch(struct compaction *c, const uint8_t *b, struct errmsg *msg)
 {
-    if (batch_last_offset(header) < c->plan.first_dirty)
+    if (batch_last_offset(b) < c->plan.first_dirty || batch_count(b) == 0 || find_aborted(c, b))
         return 0;
-    const uint8_t *b;
-    int rc = compaction__read_batch(c, &b, msg);
-    if (rc || batch_count(b) == 0 || find_aborted(c, b))
-        return rc;
     if (!batch_is_control(b)) {
         note_data(c, b);
         return map_keys(c, b, msg);
@@ -229,31 +225,26 @@ static void select_control(struct compaction *c, const uint8_t *b, struct surviv
         s->count = batch_count(b); // copied as it is
 }
 
-// *b is the batch's header, and becomes the whole batch unless the header shows that nothing survives.
-static int select_records(struct compaction *c, const uint8_t **b, struct survivors *s, struct errmsg *msg)
+static int select_records(struct compaction *c, const uint8_t *b, struct survivors *s, struct errmsg *msg)
 {
-    bool control = batch_is_control(*b);
-    if (!control)
-        note_data(c, *b);
-    if (!control && batch_base_offset(*b) >= c->map.from && batch_last_offset(*b) < c->map.to) {
-        select_by_offset(c, *b, s);
-        return s->count ? compaction__read_batch(c, b, msg) : 0;
+    if (batch_is_control(b)) {
+        select_control(c, b, s);
+        return 0;
     }
-    int rc = compaction__read_batch(c, b, msg);
-    if (rc == 0 && control)
-        select_control(c, *b, s);
-    else if (rc == 0 && batch_count(*b) != 0 && !find_aborted(c, *b))
-        rc = select_by_key(c, *b, s, msg);
-    return rc;
+    note_data(c, b);
+    if (batch_base_offset(b) >= c->map.from && batch_last_offset(b) < c->map.to)
+        select_by_offset(c, b, s);
+    else if (batch_count(b) != 0 && !find_aborted(c, b))
+        return select_by_key(c, b, s, msg);
+    return 0;
 }
 
-int compaction__copy_batch(struct compaction *c, const uint8_t *header, struct errmsg *msg)
+int compaction__copy_batch(struct compaction *c, const uint8_t *b, struct errmsg *msg)
 {
-    const uint8_t *b = header;
     bool has_horizon = batch_has_delete_horizon(b);
     struct survivors s = {.past_horizon =
                               has_horizon && !c->plan.keep_expired && c->plan.now >= batch_base_timestamp(b)};
-    int rc = select_records(c, &b, &s, msg);
+    int rc = select_records(c, b, &s, msg);
     if (rc)
         return rc;
     if (s.purged)

@@ -3,12 +3,22 @@
 #include "storage/format/batch_scan.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "core/record/legacy_message.h"
+
+#define TRUSTED_SIZE_MAX (8U << 20) // a larger batch must pass its checksum before memory is allocated for it
 
 void batch_scan_init(struct batch_scan *s, struct vfs_file *file, uint64_t pos, uint64_t end, uint8_t *buf,
                      size_t cap)
 {
-    *s = (struct batch_scan){.file = file, .pos = pos, .end = end, .buf = buf, .cap = cap};
+    *s = (struct batch_scan){.file = file,
+                             .pos = pos,
+                             .end = end,
+                             .buf = buf,
+                             .cap = cap,
+                             .readahead = cap,
+                             .readahead_max = cap,
+                             .readahead_to = end};
     if (!buf)
         s->buf = s->owned = mem_alloc(cap);
 }
@@ -18,49 +28,78 @@ void batch_scan_fini(struct batch_scan *s)
     mem_free(s->owned);
 }
 
-// Makes `want` bytes at `pos` available; reads ahead as far as the buffer and `end` allow.
-static int fill(struct batch_scan *s, size_t want)
+static bool is_buffered(const struct batch_scan *s, size_t len)
 {
-    if (s->pos >= s->buf_pos && s->pos + want <= s->buf_pos + s->buf_len)
-        return 0;
-    if (want > s->cap) {
-        uint8_t *bigger = mem_alloc(want);
+    return s->pos >= s->buf_pos && s->pos + len <= s->buf_pos + s->buf_len;
+}
+
+// Makes the buffer begin at `pos` and hold up to `len` bytes. What it has of them is not read again.
+static int refill(struct batch_scan *s, size_t len)
+{
+    size_t kept = is_buffered(s, 1) ? (size_t)(s->buf_pos + s->buf_len - s->pos) : 0, got = 0;
+    uint8_t *buf = len > s->cap ? mem_alloc(len) : s->buf;
+    if (kept)
+        memmove(buf, s->buf + (s->pos - s->buf_pos), kept);
+    if (len > s->cap) {
         mem_free(s->owned);
-        s->buf = s->owned = bigger;
-        s->cap = want;
+        s->buf = s->owned = buf;
+        s->cap = len;
     }
-    uint64_t left = s->end - s->pos;
-    size_t len = left < s->cap ? (size_t)left : s->cap;
-    if (s->no_readahead && len > want + BATCH_HEADER_BYTES)
-        len = want + BATCH_HEADER_BYTES;
-    size_t got = 0;
-    s->buf_len = 0;
-    if (s->nowait && !s->file->fs->ops->cached(s->file, s->pos, len))
-        return ERR_BUSY;
-    int rc = s->file->fs->ops->pread(s->file, s->buf, len, s->pos, &got);
-    if (rc)
-        return rc;
     s->buf_pos = s->pos;
-    s->buf_len = got;
-    return got < want ? ERR_AGAIN : 0; // the file is shorter than it was said to be
+    s->buf_len = kept;
+    if (s->nowait && !s->file->fs->ops->cached(s->file, s->pos + kept, len - kept))
+        return ERR_BUSY;
+    int rc = s->file->fs->ops->pread(s->file, buf + kept, len - kept, s->pos + kept, &got);
+    s->buf_len += rc ? 0 : got;
+    return rc;
+}
+
+// A bad sector among the bytes that are only read ahead is no error.
+int batch_scan_fetch(struct batch_scan *s, size_t len)
+{
+    if (is_buffered(s, len))
+        return 0;
+    uint64_t left = s->readahead_to > s->pos ? s->readahead_to - s->pos : 0;
+    size_t ahead = left < s->readahead ? (size_t)left : s->readahead;
+    int rc = refill(s, ahead > len ? ahead : len);
+    size_t doubled = 2 * (s->readahead > BATCH_SCAN_BYTES ? s->readahead : BATCH_SCAN_BYTES);
+    s->readahead = rc == ERR_IO ? 0 : doubled < s->readahead_max ? doubled : s->readahead_max;
+    if (rc == ERR_IO && ahead > len)
+        rc = refill(s, len);
+    return rc == 0 && s->buf_len < len ? ERR_AGAIN : rc; // the file is shorter than it was said to be
+}
+
+static bool is_header(const uint8_t *b)
+{
+    return batch_length(b) >= BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES &&
+           batch_length(b) <= BATCH_BYTES_MAX && batch_magic(b) == BATCH_MAGIC &&
+           batch_last_offset_delta(b) >= 0 && batch_base_offset(b) >= 0;
+}
+
+bool batch_scan_peek(const struct batch_scan *s, uint8_t *header)
+{
+    size_t got = BATCH_HEADER_BYTES;
+    if (s->pos + BATCH_HEADER_BYTES > s->end)
+        return false;
+    if (is_buffered(s, BATCH_HEADER_BYTES))
+        memcpy(header, s->buf + (s->pos - s->buf_pos), BATCH_HEADER_BYTES);
+    else if (s->file->fs->ops->pread(s->file, header, BATCH_HEADER_BYTES, s->pos, &got) != 0)
+        return false;
+    return got == BATCH_HEADER_BYTES && is_header(header);
 }
 
 int batch_scan_header(struct batch_scan *s, const uint8_t **header, size_t *size)
 {
     *size = 0;
-    for (unsigned i = 0; i < s->holes_count; i++)
-        if (s->pos >= s->holes[i].pos && s->pos < s->holes[i].end)
-            s->pos = s->holes[i].end;
     if (s->pos >= s->end)
         return ERR_NOTFOUND;
     if (s->end - s->pos < BATCH_HEADER_BYTES)
         return ERR_AGAIN;
-    int rc = fill(s, BATCH_HEADER_BYTES);
+    int rc = batch_scan_fetch(s, BATCH_HEADER_BYTES);
     if (rc)
         return rc;
     const uint8_t *b = s->buf + (s->pos - s->buf_pos);
-    if (batch_length(b) < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES || batch_length(b) > BATCH_BYTES_MAX ||
-        batch_magic(b) != BATCH_MAGIC || batch_last_offset_delta(b) < 0 || batch_base_offset(b) < 0)
+    if (!is_header(b))
         return ERR_CORRUPT;
     *size = batch_size(b);
     if (*size > s->end - s->pos)
@@ -73,10 +112,34 @@ int batch_scan_whole(struct batch_scan *s, const uint8_t **batch, size_t *size)
 {
     int rc = batch_scan_header(s, batch, size);
     if (rc == 0)
-        rc = fill(s, *size);
+        rc = batch_scan_fetch(s, *size);
     if (rc == 0)
         *batch = s->buf + (s->pos - s->buf_pos);
     return rc;
+}
+
+static int check_in_pieces(const struct batch_scan *s, size_t size, uint32_t stored)
+{
+    struct batch_scan rest;
+    batch_scan_init(&rest, s->file, s->pos + BATCH_CRC_START, s->pos + size, NULL, BATCH_SCAN_LONG_BYTES);
+    uint32_t crc = 0;
+    int rc = 0;
+    while (rest.pos < rest.end && (rc = batch_scan_fetch(&rest, 1)) == 0) {
+        crc = crc32c_extend(crc, rest.buf, rest.buf_len);
+        batch_scan_skip(&rest, rest.buf_len);
+    }
+    batch_scan_fini(&rest);
+    return rc == 0 && crc != stored ? ERR_CORRUPT : rc;
+}
+
+int batch_scan_checked(struct batch_scan *s, const uint8_t **batch, size_t *size)
+{
+    int rc = batch_scan_header(s, batch, size);
+    if (rc == 0 && *size > TRUSTED_SIZE_MAX && !is_buffered(s, *size))
+        rc = check_in_pieces(s, *size, batch_crc(*batch));
+    if (rc == 0)
+        rc = batch_scan_whole(s, batch, size);
+    return rc == 0 && batch_check_crc(*batch, NULL) != 0 ? ERR_CORRUPT : rc;
 }
 
 int batch_scan_legacy(struct batch_scan *s, const uint8_t **message, size_t *size)
@@ -84,11 +147,11 @@ int batch_scan_legacy(struct batch_scan *s, const uint8_t **message, size_t *siz
     *size = 0;
     if (s->pos >= s->end)
         return ERR_NOTFOUND;
-    int rc = s->end - s->pos < LEGACY_HEAD_BYTES ? ERR_AGAIN : fill(s, LEGACY_HEAD_BYTES);
+    int rc = s->end - s->pos < LEGACY_HEAD_BYTES ? ERR_AGAIN : batch_scan_fetch(s, LEGACY_HEAD_BYTES);
     if (rc)
         return rc;
     *size = legacy_message_size(s->buf + (s->pos - s->buf_pos));
-    rc = *size == 0 ? ERR_CORRUPT : *size > s->end - s->pos ? ERR_AGAIN : fill(s, *size);
+    rc = *size == 0 ? ERR_CORRUPT : *size > s->end - s->pos ? ERR_AGAIN : batch_scan_fetch(s, *size);
     if (rc == 0)
         *message = s->buf + (s->pos - s->buf_pos);
     return rc;

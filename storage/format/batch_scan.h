@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Walks the batches of a segment file, headers only or whole, with one read for as many as fit.
 //
-// Trusts nothing: what is cut off or cannot be a batch ends the walk with a code that says which.
+// It knows nothing of the log, so it cannot tell whether a batch belongs there. Use
+// storage/log/segment_reader.h; the lint lists the few other users.
 #ifndef KRAFT_STORAGE_BATCH_SCAN_H
 #define KRAFT_STORAGE_BATCH_SCAN_H
 
@@ -11,16 +12,6 @@
 
 #define BATCH_SCAN_BYTES 4096u             // of a short look: what lies between two index entries
 #define BATCH_SCAN_LONG_BYTES (256u << 10) // of a long walk (recovery, replay)
-
-// A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
-// segments behind it are missing.
-struct batch_hole {
-    uint64_t pos, end;    // the bytes [pos, end)
-    log_offset from, to;  // the offsets [from, to)
-    log_offset undecided; // transactions from this offset on may have ended in the hole, and no transaction
-                          // index says so; -1 if the indexes include the hole's batches
-    bool skipped;         // producer state or a snapshot was built without them
-};
 
 struct batch_scan {
     struct vfs_file *file; // borrowed
@@ -32,10 +23,9 @@ struct batch_scan {
     size_t buf_len;        // bytes in `buf`
     uint8_t *owned;        // allocated here, or NULL where `buf` is the caller's
     bool nowait;           // ERR_BUSY instead of reading what is not in the page cache
-    bool no_readahead;     // read only what is asked for, and the header behind it
-
-    const struct batch_hole *holes; // skipped by the scan, in file order; borrowed
-    unsigned holes_count;           // of them
+    size_t readahead;      // bytes of the next read; doubles up to `readahead_max`, and is 0 after an error
+    size_t readahead_max;
+    uint64_t readahead_to; // no byte from here on is read before it is asked for
 };
 
 // `buf` NULL: memory of its own, `cap` bytes, freed by fini.
@@ -51,6 +41,12 @@ void batch_scan_fini(struct batch_scan *s);
 int batch_scan_header(struct batch_scan *s, const uint8_t **header, size_t *size);
 // The same with all bytes of the batch. Does not check the checksum.
 int batch_scan_whole(struct batch_scan *s, const uint8_t **batch, size_t *size);
+// The same, but ERR_CORRUPT if the checksum is wrong.
+int batch_scan_checked(struct batch_scan *s, const uint8_t **batch, size_t *size);
+// Brings `len` bytes from `pos` on into the buffer.
+int batch_scan_fetch(struct batch_scan *s, size_t len);
+// Copies the header at `pos` and leaves the buffer as it is. False: there is none, or it cannot be read.
+bool batch_scan_peek(const struct batch_scan *s, uint8_t *header);
 // For a position without a batch: all bytes of the v0 or v1 message there, with the errors above. Does not
 // check the checksum.
 int batch_scan_legacy(struct batch_scan *s, const uint8_t **message, size_t *size);

@@ -42,9 +42,3 @@ size_t foreign_old_message_at(struct vfs_file *file, uint64_t pos, uint64_t end)
     mem_free(message);
     return valid ? size : 0;
 }
-
-void foreign_explain(const struct batch_scan *scan, int rc, const char *path, struct errmsg *msg)
-{
-    if (rc == ERR_CORRUPT && msg && foreign_old_message_at(scan->file, scan->pos, scan->end) > 0)
-        (void)foreign_error(msg, FOREIGN_OLD_MESSAGES, path);
-}

@@ -4,7 +4,6 @@
 #define KRAFT_STORAGE_FOREIGN_H
 
 #include "core/base/err.h"
-#include "storage/format/batch_scan.h"
 #include "storage/vfs.h"
 
 enum foreign_kind {
@@ -20,8 +19,5 @@ int foreign_error(struct errmsg *msg, enum foreign_kind kind, const char *path);
 // For a reader that finds no good batch at `pos` of a segment of `end` bytes. Returns the size of the v0 or
 // v1 message there, if its checksum is right. Returns 0 otherwise, and if it cannot be read. Blocks.
 size_t foreign_old_message_at(struct vfs_file *file, uint64_t pos, uint64_t end);
-// For a scan that has failed with `rc` and set `msg`. If an old message has stopped it, replaces the message,
-// which would suggest damage. `path` names the log or the segment. Blocks.
-void foreign_explain(const struct batch_scan *scan, int rc, const char *path, struct errmsg *msg);
 
 #endif

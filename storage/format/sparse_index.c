@@ -63,6 +63,20 @@ void sparse_index_note(struct sparse_index *ix, log_offset base, int64_t interva
     ix->bytes_since += (int64_t)size;
 }
 
+void sparse_index_break(struct sparse_index *ix, uint64_t pos)
+{
+    if (pos > sparse_index_before(ix, UINT64_MAX))
+        ix->bytes_since = (int64_t)INT32_MAX + 1;
+}
+
+void sparse_index_reopen(struct sparse_index *ix, log_offset base)
+{
+    const struct time_entry *last = ix->times_count ? &ix->times[ix->times_count - 1] : NULL;
+    ix->bytes_since = 0;
+    ix->max_timestamp = last ? last->timestamp : -1;
+    ix->max_timestamp_offset = last ? base + last->offset : -1;
+}
+
 void sparse_index_close(struct sparse_index *ix, log_offset base)
 {
     if (ix->max_timestamp_offset >= 0)

@@ -41,6 +41,10 @@ void sparse_index_clear(struct sparse_index *ix);
 // A batch was written at `pos`: adds entries as Kafka does, each `interval` bytes.
 void sparse_index_note(struct sparse_index *ix, log_offset base, int64_t interval, uint64_t pos, size_t size,
                        log_offset last_offset, time_ms max_timestamp);
+// Damage ends at `pos`: the next batch gets an entry, so that it does not share an extent with the damage.
+void sparse_index_break(struct sparse_index *ix, uint64_t pos);
+// Restores bytes_since and max_timestamp for noting the batches from the last offset entry on again.
+void sparse_index_reopen(struct sparse_index *ix, log_offset base);
 // The entry that is forced at roll and close, so that the last one is the segment's largest timestamp.
 void sparse_index_close(struct sparse_index *ix, log_offset base);
 // Removes what belongs to offsets at or above `base` + relative `offset`. bytes_since and max_timestamp must

@@ -66,10 +66,11 @@ void log_config_unref(struct log_config *c);
 
 // ---- open and close ---------------------------------------------------------------------------------------
 // What a recovery
-// found and did. `cut_*` describe the last cut; kept beside the log, never thrown away.
+// found and did. `cut_*` describe the last cut; kept beside the log if there is room.
 struct plog_recovery {
     bool scanned;          // segments were read because there was no clean stop
     bool cut;              // something was cut off
+    bool dropped;          // and there was no room to keep it
     bool metadata_missing; // no partition.metadata was there (it is written anew, nothing is deleted)
     bool unreadable; // the first bad batch was whole by its header but its checksum or content wrong (else:
                      // torn)

@@ -1,72 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-// One step of verifying a log: note what to read under the lock, walk it without, record the result under it.
+// One step of verifying a log: set up a reader under the lock, read without it, record the result under it.
 #include "storage/log/log_check.h"
 
 #include "core/base/hash.h"
-#include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_holes.h"
-
-#define ANCHORS_MAX 12 // index entries to try, each twice as far back as the one before
-
-// A batch in front of the first one to check. It gives the walk the offset and epoch to expect.
-struct anchor {
-    uint64_t pos;
-    log_offset last_offset; // that the index promises; -1 behind a hole, which needs no confirmation
-};
 
 struct check {
     const struct plog_check_args *args;
     struct plog_check_result *out;
     const struct partition_log *log; // only to recognize it again
     uint64_t generation;             // of the log
-    struct segment_walk walk;        // its file is NULL if that is gone
-    struct epoch_cache epochs;       // a copy
-    struct anchor anchors[ANCHORS_MAX];
-    unsigned anchors_count;
-    log_offset from;        // args->from, or the first offset that the log has
-    log_offset start;       // of the log
-    uint64_t good_from;     // the bytes from here to the walk's position are good
-    uint64_t stop_after;    // do not stop before this position, so that a known hole is read whole
-    bool found;             // `hole` is valid
-    bool at_gap;            // the segment's batches end before the next segment begins
-    struct batch_hole hole; // what was found
-    // Spans the damage below the log start, if its `to` is above 0. It needs no repair, but reads must skip
-    // it.
-    struct batch_hole deleted;
+    struct segment_reader reader;
+    log_offset from;     // args->from, or the first offset that the log has
+    uint64_t good_from;  // the bytes from here
+    uint64_t good_to;    // to here are good
+    uint64_t stop_after; // do not stop before this position, so that a known hole is read whole
+    bool at_end;         // of the segment
+    bool found;          // the step has ended at `reader.hole`
+    // Spans the damage in front of `from`, if its `to` is above 0. Reads must skip it to find their start.
+    struct batch_hole passed;
 };
-
-static void choose_anchors(struct check *c, struct partition_log *log, unsigned i)
-{
-    const struct segment *s = log->loaded->segments[i];
-    const struct batch_hole *ahead = plog__hole_from(s, c->from);
-    uint64_t limit = s->size, floor = 0;
-    if (ahead && ahead->from <= c->from) {
-        limit = ahead->pos;
-        c->stop_after = ahead->end;
-    }
-    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= c->from; k++)
-        floor = s->holes[k].end;
-    if (c->from > s->base && plog__index(log, i, false, NULL) == 0) {
-        const struct offset_entry *entries = s->index->offsets;
-        unsigned before = 0;
-        for (unsigned high = s->index->offsets_count; before < high;) {
-            unsigned middle = before + (high - before) / 2;
-            if (s->base + entries[middle].offset < c->from && entries[middle].pos < limit)
-                before = middle + 1;
-            else
-                high = middle;
-        }
-        for (unsigned back = 1; back <= before && c->anchors_count + 1 < ANCHORS_MAX; back *= 2) {
-            const struct offset_entry *e = &entries[before - back];
-            if (e->pos >= floor)
-                c->anchors[c->anchors_count++] = (struct anchor){e->pos, s->base + e->offset};
-        }
-    }
-    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= c->from; k++)
-        c->walk.next = s->holes[k].to;
-    c->anchors[c->anchors_count++] = (struct anchor){floor, -1};
-}
 
 static int open_segment(struct partition_log *log, struct segment *s, bool direct, struct vfs_file **out,
                         struct errmsg *msg)
@@ -90,47 +44,33 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
-    c->start = plog_start_offset(log);
-    c->out->next = c->from = c->from > c->start ? c->from : c->start;
+    c->out->next = c->from = c->from > plog_start_offset(log) ? c->from : plog_start_offset(log);
     if (l->count == 0 || c->from >= plog_end_offset(log) || c->from >= c->args->bound)
         return ERR_NOTFOUND;
     unsigned i = plog__segment_index(log, c->from);
-    struct vfs_file *file = NULL;
-    rc = open_segment(log, l->segments[i], c->args->spare_cache, &file, msg);
-    if (rc && rc != ERR_NOTFOUND)
-        return rc;
+    struct segment *s = l->segments[i];
     c->log = log;
     c->generation = l->generation;
-    plog__walk_init(&c->walk, log, i, rc ? NULL : file);
-    c->walk.end = plog__segment_end(log, i);
-    c->epochs = (struct epoch_cache){.count = l->epochs.count, .cap = l->epochs.count};
-    c->epochs.list = mem_calloc(l->epochs.count + 1, sizeof *c->epochs.list);
-    for (unsigned k = 0; k < l->epochs.count; k++)
-        c->epochs.list[k] = l->epochs.list[k];
-    c->walk.epochs = &c->epochs;
-    c->walk.history = l->segments[i]->holes_count ? &c->epochs : NULL;
-    if (rc == 0)
-        choose_anchors(c, log, i);
-    return 0;
-}
-
-// Leaves the walk at the first anchor that holds the batch which the index promises.
-static void drop_anchor(struct check *c)
-{
-    struct segment_walk *w = &c->walk;
-    log_offset fallback = w->next;
-    for (const struct anchor *a = c->anchors; a < c->anchors + c->anchors_count; a++) {
-        const uint8_t *b;
-        size_t size;
-        c->good_from = w->scan.pos = a->pos;
-        w->next = fallback;
-        if (a->last_offset < 0 || batch_scan_header(&w->scan, &b, &size) != 0 ||
-            batch_base_offset(b) != a->last_offset - batch_last_offset_delta(b))
-            continue;
-        w->next = batch_base_offset(b);
-        if (segment_walk_batch(w, &b, &size) == 0)
-            return;
+    struct vfs_file *file;
+    rc = open_segment(log, s, c->args->spare_cache, &file, msg);
+    if (rc == ERR_NOTFOUND) {
+        c->found = true;
+        c->reader.base = s->base;
+        c->reader.flaw = FLAW_BYTES;
+        c->reader.hole = (struct batch_hole){0, s->size, s->base, plog__segment_end(log, i), -1, false};
     }
+    if (rc)
+        return c->found ? 0 : rc;
+    plog__reader_init(&c->reader, log, i, file);
+    vfs_file_unref(file);
+    c->reader.reread = true;
+    segment_reader_seek(&c->reader, c->from);
+    const struct batch_hole *known = plog__hole_from(s, c->from);
+    if (known && known->from <= c->from) {
+        segment_reader_seek_byte(&c->reader, known->pos - (known->pos > 0 && known->pos == s->size));
+        c->stop_after = known->end;
+    }
+    return 0;
 }
 
 static uint64_t digest_of(const uint8_t *batch)
@@ -138,90 +78,97 @@ static uint64_t digest_of(const uint8_t *batch)
     return hash_bytes(batch, BATCH_HEADER_BYTES); // the header has the checksum of the rest
 }
 
-static void note_deleted(struct check *c)
+static void note_passed(struct check *c, const struct batch_hole *hole)
 {
-    if (c->hole.to > c->start || c->hole.to <= c->hole.from)
-        return;
-    if (c->deleted.to == 0)
-        c->deleted = c->hole;
-    c->deleted.to = c->hole.to;
-    c->deleted.end = c->hole.end;
+    if (c->passed.to == 0)
+        c->passed = *hole;
+    c->passed.to = hole->to;
+    c->passed.end = hole->end;
 }
 
-static void walk(struct check *c)
+static void read_step(struct check *c)
 {
-    struct segment_walk *w = &c->walk;
-    drop_anchor(c);
-    uint64_t lead_in = 0; // bytes between the anchor and the first batch to check
-    while (w->next < c->args->bound && (c->out->bytes - lead_in < c->args->max_bytes || w->next <= c->from ||
-                                        w->scan.pos < c->stop_after || w->scan.pos == w->scan.end)) {
-        if (w->next <= c->from)
-            lead_in = c->out->bytes;
-        const uint8_t *b;
-        size_t size;
-        uint64_t pos = w->scan.pos;
-        int rc = segment_walk_batch(w, &b, &size);
-        if (rc == ERR_IO) // a bad sector fails again
-            rc = segment_walk_batch(w, &b, &size);
-        if (rc == 0 && batch_base_offset(b) >= c->args->bound) {
-            w->next = batch_base_offset(b);
-        } else if (rc == 0) {
-            c->out->digest += batch_last_offset(b) >= c->from ? digest_of(b) : 0;
-            c->out->bytes += size;
-            segment_walk_accept(w, b);
-        } else if (segment_walk_old_message(w) || segment_walk_wide_batch(w)) {
-            c->out->bytes += w->scan.pos - pos;
-        } else {
-            c->hole = segment_walk_skip(w);
-            c->out->bytes += c->hole.end - c->hole.pos;
-            c->at_gap = rc == ERR_NOTFOUND;
-            c->found = c->hole.to > c->from && c->hole.to > c->hole.from;
-            if (c->found || w->scan.pos == w->scan.end)
-                return;
-            note_deleted(c);
-            c->good_from = w->scan.pos;
+    struct segment_reader *r = &c->reader;
+    uint64_t wanted = 0; // bytes from `from` on
+    c->good_from = c->good_to = segment_reader_at(r);
+    while (c->out->next < c->args->bound && (wanted < c->args->max_bytes || wanted == 0 ||
+                                             c->good_to < c->stop_after || c->good_to == r->scan.end)) {
+        struct slice b;
+        int rc = segment_reader_next(r, &b);
+        c->at_end = rc == ERR_NOTFOUND;
+        if (c->at_end)
+            return;
+        if (rc == 0 && batch_base_offset(b.data) >= c->args->bound) {
+            c->out->next = batch_base_offset(b.data);
+            return;
         }
+        uint64_t bytes = rc ? r->hole.end - r->hole.pos : b.len;
+        c->out->bytes += bytes;
+        wanted += r->next > c->from ? bytes : 0;
+        c->out->digest += rc == 0 && r->next > c->from ? digest_of(b.data) : 0;
+        if (rc && !segment_reader_met_foreign(r)) {
+            c->found = r->hole.to > c->from || r->hole.to <= r->hole.from;
+            if (c->found)
+                return;
+            note_passed(c, &r->hole);
+            c->good_from = r->hole.end;
+        }
+        c->good_to = segment_reader_at(r);
+        c->out->next = r->next > c->from ? r->next : c->from;
     }
 }
 
 // A range that was unreadable may be good on a later reading. Returns whether any was.
-static bool forget_good_holes(const struct check *c, struct partition_log *log, unsigned i)
+static bool forget_good_holes(const struct check *c, struct partition_log *log, struct segment *s)
 {
-    struct segment *s = log->loaded->segments[i];
-    uint64_t good_to = c->hole.to >= 0 && c->hole.pos >= c->good_from ? c->hole.pos : c->walk.scan.pos;
     unsigned before = s->holes_count;
     for (unsigned k = s->holes_count; k-- > 0;) {
         const struct batch_hole *h = &s->holes[k];
-        bool is_tail = h->end == s->size && k + 1 == s->holes_count;
-        bool was_read = h->pos >= c->good_from && h->end <= good_to && h->to <= c->walk.next;
-        if (was_read && h->undecided < 0 && !(is_tail && c->found))
+        if (h->pos >= c->good_from && h->end <= c->good_to && h->to <= c->out->next && h->undecided < 0)
             plog__hole_remove(log, s, h);
     }
     return s->holes_count < before;
 }
 
-// Returns whether the log's damage has changed.
-static bool record(struct check *c, struct partition_log *log)
+// Offsets may be missing behind the last batch of a closed segment, or bytes may follow it that are none.
+static void judge_end(struct check *c, struct partition_log *log, struct segment *s)
 {
-    unsigned i = plog__segment_index(log, c->walk.base);
-    struct segment *s = log->loaded->segments[i];
-    const struct batch_hole *known = c->found ? plog__hole_from(s, c->hole.to - 1) : NULL;
-    if (c->found && c->at_gap && !known && plog__gap_is_valid(log, c->hole.from, c->hole.to, c->walk.sparse))
-        c->found = false;
-    bool changed = forget_good_holes(c, log, i);
-    if (c->deleted.to > 0)
-        changed |= plog__hole_add(log, s, c->deleted);
-    c->out->next = c->walk.next;
+    struct segment_reader *r = &c->reader;
+    r->hole = (struct batch_hole){c->good_to, c->good_to, r->next, r->end, -1, false};
+    r->flaw = FLAW_BYTES;
+    c->found = r->next < r->end &&
+               (plog__hole_from(s, r->end - 1) || !plog__gap_is_valid(log, r->next, r->end, r->sparse));
     if (!c->found)
+        c->out->next = r->end;
+    if (r->next == r->end && s != plog__active(log) && c->good_to < r->scan.end) {
+        log->size -= s->size - c->good_to;
+        s->size = s->synced = c->good_to;
+    }
+}
+
+// Returns whether the log's damage has changed.
+static bool record(struct check *c, struct partition_log *log, unsigned i)
+{
+    struct segment *s = log->loaded->segments[i];
+    const struct batch_hole *hole = &c->reader.hole;
+    if (c->at_end)
+        judge_end(c, log, s);
+    bool changed = forget_good_holes(c, log, s);
+    if (c->passed.to > 0)
+        changed |= plog__hole_add(log, s, c->passed);
+    if (c->found && hole->to <= hole->from) // stray bytes, which hide no offset
+        c->out->next = hole->to > c->from ? hole->to : c->from + 1;
+    if (!c->found || hole->to <= hole->from)
         return changed;
     c->out->damaged = true;
-    c->out->discovered = plog__hole_add(log, s, c->hole);
+    c->out->discovered = plog__hole_add(log, s, *hole);
     plog__holes_lost_markers(log, i);
-    c->out->damage = plog__damage_of(s, plog__hole_from(s, c->hole.from));
+    c->out->damage = plog__damage_of(s, plog__hole_from(s, hole->from));
     c->out->next = c->out->damage.to;
     return changed || c->out->discovered;
 }
 
+// ERR_BUSY: the index was at fault, and the step must be repeated.
 static int end(struct check *c, const struct plog_owner *owner, struct errmsg *msg)
 {
     mutex_lock(owner->io_lock);
@@ -232,35 +179,48 @@ static int end(struct check *c, const struct plog_owner *owner, struct errmsg *m
         rc = err_set(msg, ERR_CANCELED, "the log is not loaded");
     else if (log != c->log || log->loaded->generation != c->generation)
         rc = err_set(msg, ERR_AGAIN, "the log has changed");
-    bool changed = rc == 0 && record(c, log);
+    unsigned i = rc ? 0 : plog__segment_index(log, c->reader.base);
+    if (rc == 0 && log->loaded->segments[i]->base != c->reader.base)
+        rc = err_set(msg, ERR_AGAIN, "the log has changed");
+    if (rc == 0 && (c->found || c->passed.to > 0) && plog__index_misled(log, i, &c->reader, owner->lock))
+        rc = ERR_BUSY;
+    bool changed = rc == 0 && record(c, log, i);
+    if (rc == 0 && !c->args->spare_cache) // a reader may have left a position that it took from bad bytes
+        plog__hints_clear(log);
+    bool store = changed || (rc == 0 && log->loaded->holes_unstored);
     mutex_unlock(owner->lock);
-    if (changed) // without the file, the damage is found again after a restart
+    if (store) // without the file, the damage is found again after a restart
         (void)plog__holes_store_owned(owner, NULL);
     mutex_unlock(owner->io_lock);
     return rc;
 }
 
-int plog_check(const struct plog_owner *owner, const struct plog_check_args *args,
-               struct plog_check_result *out, struct errmsg *msg)
+static int check(const struct plog_owner *owner, const struct plog_check_args *args,
+                 struct plog_check_result *out, bool *again, struct errmsg *msg)
 {
     *out = (struct plog_check_result){.next = args->from};
-    struct check c = {.args = args, .out = out, .from = args->from, .hole.to = -1};
+    struct check c = {.args = args, .out = out, .from = args->from};
     plog_preload_index(owner, args->from);
     mutex_lock(owner->io_lock); // a missing file must not be one that is just being renamed
     mutex_lock(owner->lock);
     int rc = begin(&c, *owner->log, msg);
     mutex_unlock(owner->lock);
     mutex_unlock(owner->io_lock);
+    *again = false;
     if (rc)
         return rc == ERR_NOTFOUND ? 0 : rc;
-    if (c.walk.scan.file) {
-        walk(&c);
-        vfs_file_unref(c.walk.scan.file);
-    } else {
-        c.hole = (struct batch_hole){0, c.walk.scan.end, c.walk.base, c.walk.end, -1, false};
-        c.found = true;
-    }
-    batch_scan_fini(&c.walk.scan);
-    epoch_cache_fini(&c.epochs);
-    return end(&c, owner, msg);
+    if (!c.found)
+        read_step(&c);
+    rc = end(&c, owner, msg);
+    segment_reader_fini(&c.reader);
+    *again = rc == ERR_BUSY;
+    return *again ? err_set(msg, ERR_AGAIN, "the index has changed") : rc;
+}
+
+int plog_check(const struct plog_owner *owner, const struct plog_check_args *args,
+               struct plog_check_result *out, struct errmsg *msg)
+{
+    bool again;
+    int rc = check(owner, args, out, &again, msg);
+    return again ? check(owner, args, out, &again, msg) : rc;
 }

@@ -3,81 +3,33 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_holes.h"
-
-static int read_error(const struct partition_log *log, int rc, struct errmsg *msg)
-{
-    return rc == ERR_IO
-               ? err_set(msg, rc, "cannot read %s-%d: %s", log->topic, (int)log->partition, err_text(rc))
-               : 0;
-}
-
-struct segment_start {
-    leader_epoch epoch; // of the first batch; -1 if there is none
-    bool confirmed;     // no second batch has another
-};
-
-static int read_start(struct partition_log *log, unsigned i, struct segment_start *out, struct errmsg *msg)
-{
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    int rc = plog__open(log, s, &file, msg);
-    if (rc)
-        return rc;
-    struct batch_scan scan;
-    segment_scan_init(&scan, s, file, 0, NULL, BATCH_SCAN_BYTES);
-    const uint8_t *b;
-    size_t len;
-    rc = batch_scan_header(&scan, &b, &len);
-    if (rc == 0) {
-        out->epoch = batch_leader_epoch(b);
-        batch_scan_skip(&scan, len);
-        rc = batch_scan_header(&scan, &b, &len);
-        out->confirmed = rc == ERR_NOTFOUND || (rc == 0 && batch_leader_epoch(b) == out->epoch);
-    }
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return read_error(log, rc, msg);
-}
 
 // Corrects the cache by the segment's good batches below `upto`. *epoch: of the last batch so far. `behind`:
 // of the next segment's first batch, or -1.
 static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, leader_epoch *epoch,
                         leader_epoch behind, struct errmsg *msg)
 {
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    int rc = plog__open(log, s, &file, msg);
+    struct segment_reader r;
+    int rc = plog__reader_open(&r, log, i, msg);
     if (rc)
         return rc;
-    struct segment_walk w;
-    plog__walk_init(&w, log, i, file);
-    w.epoch = *epoch;
-    w.epoch_behind = behind;
-    while (rc != ERR_IO && w.next < upto && w.scan.pos < w.scan.end) {
-        const uint8_t *b;
-        size_t len;
-        const struct batch_hole *hole = plog__hole_from(s, w.next);
-        if (hole && hole->from <= w.next) {
-            w.scan.pos = hole->end;
-            w.next = hole->to;
-        } else if ((rc = segment_walk_batch(&w, &b, &len)) == 0) {
-            if (batch_base_offset(b) >= upto)
-                break;
-            plog__note_epoch(log, b);
-            epoch_cache_forget_within(&log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
-            segment_walk_accept(&w, b);
-        } else if (w.next >= plog_recovery_point(log)) {
+    r.history_below = 0;
+    r.epoch = *epoch;
+    r.epoch_behind = behind;
+    r.unindexed_from = 0;
+    struct slice b;
+    while (r.next < upto && (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND) {
+        if (rc && r.flaw != FLAW_KNOWN && r.hole.from >= plog_recovery_point(log))
             break; // what follows may be left over from an unfinished write
-        } else if (!segment_walk_old_message(&w) && !segment_walk_wide_batch(&w)) {
-            (void)segment_walk_skip(&w);
+        if (rc == 0 && batch_base_offset(b.data) < upto) {
+            plog__note_epoch(log, b.data);
+            epoch_cache_forget_within(&log->loaded->epochs, batch_base_offset(b.data), r.next - 1);
         }
     }
-    *epoch = w.epoch;
-    batch_scan_fini(&w.scan);
-    vfs_file_unref(file);
-    return read_error(log, rc, msg);
+    *epoch = r.epoch;
+    segment_reader_fini(&r);
+    return 0;
 }
 
 // Epochs never fall, so a segment is not read if the cache and the first batches agree that it lies within
@@ -85,20 +37,18 @@ static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, 
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    struct segment_start first = {.epoch = -1};
-    leader_epoch last = -1;
-    int rc = l->count ? read_start(log, 0, &first, msg) : 0;
+    leader_epoch first = plog__first_epoch(log, 0, NULL), last = -1;
+    int rc = 0;
     for (unsigned i = 0; i < l->count && l->segments[i]->base < upto && rc == 0; i++) {
-        struct segment_start next = {.epoch = -1};
-        if (i + 1 < l->count)
-            rc = read_start(log, i + 1, &next, msg);
-        bool settled = next.confirmed && next.epoch >= 0 && next.epoch == first.epoch &&
-                       epoch_cache_at(&l->epochs, l->segments[i]->base) == first.epoch &&
-                       epoch_cache_at(&l->epochs, l->segments[i + 1]->base) == first.epoch;
+        bool confirmed = false;
+        leader_epoch next = plog__first_epoch(log, i + 1, &confirmed);
+        bool settled = confirmed && next == first &&
+                       epoch_cache_at(&l->epochs, l->segments[i]->base) == first &&
+                       epoch_cache_at(&l->epochs, l->segments[i + 1]->base) == first;
         if (settled)
-            last = first.epoch;
-        else if (rc == 0)
-            rc = scan_segment(log, i, upto, &last, next.epoch, msg);
+            last = first;
+        else
+            rc = scan_segment(log, i, upto, &last, next, msg);
         first = next;
     }
     return rc;
@@ -108,25 +58,10 @@ int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errm
 // read contradicts nothing.
 static bool batch_contradicts(struct partition_log *log, log_offset offset)
 {
-    unsigned i = plog__segment_index(log, offset);
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    if (plog__index(log, i, false, NULL) || plog__open(log, s, &file, NULL))
-        return false;
-    uint64_t pos;
-    log_offset base;
-    bool differs = false;
-    if (segment_find(s, file, offset, false, &pos, &base) == 0 && base >= plog_start_offset(log)) {
-        struct batch_scan scan;
-        const uint8_t *b;
-        size_t len;
-        segment_scan_init(&scan, s, file, pos, NULL, BATCH_SCAN_BYTES);
-        differs = batch_scan_header(&scan, &b, &len) == 0 && batch_leader_epoch(b) >= 0 &&
-                  batch_leader_epoch(b) != epoch_cache_at(&log->loaded->epochs, batch_base_offset(b));
-        batch_scan_fini(&scan);
-    }
-    vfs_file_unref(file);
-    return differs;
+    struct plog_found found;
+    return plog__find(log, plog__segment_index(log, offset), offset, &found, NULL) == 0 && found.epoch >= 0 &&
+           found.base >= plog_start_offset(log) &&
+           found.epoch != epoch_cache_at(&log->loaded->epochs, found.base);
 }
 
 int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg)
@@ -175,10 +110,13 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
             rc = ERR_CORRUPT;
             upto = plog_recovery_point(log); // a power failure may be the cause; recovery judges the rest
         }
+        if (rc == 0 && recorded != CHECKSUM_UNKNOWN)
+            l->history_below = plog_recovery_point(log);
         // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
         l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
     }
-    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
+    l->epochs.dirty = l->epochs.dirty || rc == ERR_IO;
+    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT && rc != ERR_IO)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;
     l->checksums.epochs = 0; // a damaged file must not be trusted at the next load either
     rc = plog__rebuild_epochs(log, upto, msg);

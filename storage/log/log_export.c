@@ -181,6 +181,7 @@ int plog_export_open(struct partition_log *log, log_offset from, struct mutex *l
     out->end = plog__segment_end(log, i);
     rc = collect_producers(log, i, lock, out, msg);
     rc = rc ? rc : collect_aborted(log, i, lock, out, msg);
+    rc = rc ? rc : plog__index_unlocking(log, i, false, lock, msg);
     const struct batch_hole *hole = plog__hole_from(l->segments[i], from);
     if (hole)
         return plog__damage_error(log, l->segments[i], hole, msg);
@@ -189,42 +190,29 @@ int plog_export_open(struct partition_log *log, log_offset from, struct mutex *l
     if (rc)
         return rc;
     plog_epoch_history(log, out->end, &out->epochs);
-    plog__walk_init(&out->walk, log, i, file);
-    out->walk.epochs = &out->epochs;
+    plog__reader_init(&out->reader, log, i, file);
+    vfs_file_unref(file);
+    segment_reader_seek(&out->reader, from);
     return 0;
 }
 
 int plog_export_next(struct plog_export *x, struct slice *batch, uint64_t *pos, struct errmsg *msg)
 {
-    struct segment_walk *w = &x->walk;
-    for (;;) {
-        log_offset expected = w->next;
-        *pos = w->scan.pos;
-        int rc = segment_walk_batch(w, &batch->data, &batch->len);
-        if (rc == 0) {
-            segment_walk_accept(w, batch->data);
-            if (w->next > x->from)
-                return 0;
-            continue;
-        }
-        if (rc == ERR_NOTFOUND && (w->next == x->end || !w->dense || w->sparse))
-            return rc;
-        if (rc != ERR_NOTFOUND && expected < x->from && segment_walk_skip(w).to <= x->from)
-            continue; // the damage lies in what was copied before
-        w->next = expected;
-        if (rc == ERR_NOTFOUND || rc == ERR_AGAIN || rc == ERR_CORRUPT)
-            return err_set(msg, ERR_CORRUPT, "%020lld.log is damaged at offset %lld", (long long)w->base,
-                           (long long)expected);
-        return err_set(msg, rc, "cannot read %020lld.log: %s", (long long)w->base, err_text(rc));
-    }
+    struct segment_reader *r = &x->reader;
+    int rc;
+    do // what lies in front of `from` was copied before, and may be damaged
+        rc = segment_reader_next(r, batch);
+    while (rc != ERR_NOTFOUND && r->next <= x->from);
+    *pos = r->pos;
+    if (rc == 0 || (rc == ERR_NOTFOUND && (r->next == x->end || r->compacted || r->sparse)))
+        return rc;
+    return err_set(msg, ERR_CORRUPT, "%020lld.log is damaged at offset %lld", (long long)r->base,
+                   (long long)(rc == ERR_CORRUPT ? r->hole.from : r->next));
 }
 
 void plog_export_close(struct plog_export *x)
 {
-    if (x->walk.scan.file) {
-        vfs_file_unref(x->walk.scan.file);
-        batch_scan_fini(&x->walk.scan);
-    }
+    segment_reader_fini(&x->reader);
     epoch_cache_fini(&x->epochs);
     txn_index_fini(&x->aborted);
     mem_free((void *)(uintptr_t)x->producers.data);

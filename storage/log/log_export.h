@@ -6,7 +6,7 @@
 #include "core/base/mutex.h"
 #include "storage/format/txn_index.h"
 #include "storage/log/log.h"
-#include "storage/log/segment_walk.h"
+#include "storage/log/segment_reader.h"
 
 // When a closed segment is due: at this age, or with this many bytes after it. -1: never for that reason.
 struct plog_copy_lag {
@@ -31,18 +31,18 @@ int plog_roll_unlocking(struct partition_log *log, time_ms now, struct mutex *lo
 
 // A closed segment, usable without any lock. It must not be moved.
 struct plog_export {
-    log_offset from, end;     // the offsets to copy
-    struct segment_walk walk; // from the segment's start; its file bypasses the page cache unless it is in it
-    struct epoch_cache epochs; // those that begin below `end`
-    struct txn_index aborted;  // the transactions that overlap the offsets
-    struct slice producers;    // the snapshot at `end`
+    log_offset from, end;         // the offsets to copy
+    struct segment_reader reader; // its file bypasses the page cache unless it is in it
+    struct epoch_cache epochs;    // those that begin below `end`
+    struct txn_index aborted;     // the transactions that overlap the offsets
+    struct slice producers;       // the snapshot at `end`
 };
 // Exports the closed segment that holds `from`, whose end the caller knows to be stable. `lock` is as in
 // log_prepare.h. ERR_CORRUPT: those offsets have known damage. Slow.
 int plog_export_open(struct partition_log *log, log_offset from, struct mutex *lock, struct plog_export *out,
                      struct errmsg *msg);
 // The next verified batch that reaches `from`, and its position in the file. ERR_NOTFOUND after the last one.
-// ERR_CORRUPT: damage at walk.next. No lock.
+// ERR_CORRUPT: damage. No lock.
 int plog_export_next(struct plog_export *x, struct slice *batch, uint64_t *pos, struct errmsg *msg);
 void plog_export_close(struct plog_export *x); // also after a failed open; no lock
 

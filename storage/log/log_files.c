@@ -8,10 +8,7 @@
 #include "storage/log/log_files.h"
 #include <stdlib.h>
 #include "core/base/mem.h"
-#include "core/record/batch.h"
-#include "core/record/legacy_message.h"
-#include "storage/format/batch_scan.h"
-#include "storage/log/segment.h"
+#include "storage/log/segment_reader.h"
 #include "storage/small_file.h"
 
 struct found {
@@ -59,7 +56,7 @@ static int remove_file(struct vfs *fs, const char *dir, struct found *f, bool *c
     return rc && rc != ERR_NOTFOUND ? err_set(msg, rc, "cannot remove %s: %s", path, err_text(rc)) : 0;
 }
 
-// Offset after the last whole batch of a swap file.
+// Offset after the last good batch of a swap file, or the last old message if Apache Kafka was compacting.
 static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_offset *end,
                     struct errmsg *msg)
 {
@@ -73,22 +70,15 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
         return rc;
     rc = fs->ops->size(file, &size);
     *end = f->what.offset + 1; // an empty one still replaces the segment of its name
-    struct batch_scan scan;
-    batch_scan_init(&scan, file, 0, size, NULL, BATCH_SCAN_LONG_BYTES);
-    const uint8_t *b;
-    size_t len;
-    while (rc == 0) {
-        rc = batch_scan_header(&scan, &b, &len);
-        if (rc == 0)
-            *end = batch_next_offset(b);
-        else if (rc != ERR_IO && (rc = batch_scan_legacy(&scan, &b, &len)) == 0 &&
-                 legacy_message_is_valid(b, len) && batch_base_offset(b) < INT64_MAX)
-            *end = batch_base_offset(b) + 1; // Apache Kafka was compacting
-        batch_scan_skip(&scan, len);
-    }
-    batch_scan_fini(&scan);
+    struct segment_reader r;
+    struct slice b;
+    segment_reader_init(&r, &(struct segment){.base = f->what.offset, .size = size}, NULL, file);
     vfs_file_unref(file);
-    return rc == ERR_IO ? err_set(msg, rc, "cannot read %s: %s", path, err_text(rc)) : 0;
+    r.compacted = true;
+    while (segment_reader_next(&r, &b) != ERR_NOTFOUND)
+        *end = r.next > *end ? r.next : *end;
+    segment_reader_fini(&r);
+    return rc ? err_set(msg, rc, "cannot read %s: %s", path, err_text(rc)) : 0;
 }
 
 // Removes the old segments that a .log.swap replaces. Later ones of which nothing had survived may stay;

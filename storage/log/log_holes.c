@@ -117,6 +117,10 @@ bool plog__hole_add(struct partition_log *log, struct segment *s, struct batch_h
 void plog__hole_remove(struct partition_log *log, struct segment *s, const struct batch_hole *hole)
 {
     take_out(s, (unsigned)(hole - s->holes));
+    if (s->index_partial && s != plog__active(log) && !s->pin) {
+        segment_index_drop(s);
+        s->max_timestamp = SEGMENT_TIME_UNKNOWN;
+    }
     s->patch = NULL;
     plog__hints_clear(log);
     plog__holes_changed(log);
@@ -178,21 +182,4 @@ int plog__check_decided(const struct partition_log *log, log_offset from, log_of
                 return plog__damage_error(log, s, h, msg);
     }
     return 0;
-}
-
-void plog__walk_init(struct segment_walk *w, const struct partition_log *log, unsigned i,
-                     struct vfs_file *file)
-{
-    const struct log_loaded *l = log->loaded;
-    const struct segment *s = l->segments[i];
-    *w = (struct segment_walk){.base = s->base,
-                               .end = i + 1 < l->count ? l->segments[i + 1]->base : -1,
-                               .next = s->base,
-                               .epoch = -1,
-                               .epoch_behind = -1,
-                               .history_below = plog_recovery_point(log),
-                               .has_gaps = l->gap_limit >= 0,
-                               .dense =
-                                   !plog__gap_is_valid(log, s->base, s->base + 1, false) && l->gap_limit < 0};
-    batch_scan_init(&w->scan, file, 0, s->size, NULL, BATCH_SCAN_LONG_BYTES);
 }

@@ -6,7 +6,7 @@
 #include "storage/log/log_damage.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_impl.h"
-#include "storage/log/segment_walk.h"
+#include "storage/log/segment_reader.h"
 
 // The first hole of the segment that ends behind `offset`, or NULL.
 struct batch_hole *plog__hole_from(const struct segment *s, log_offset offset);
@@ -35,20 +35,37 @@ int plog__damage_error(const struct partition_log *log, const struct segment *s,
 // ERR_CORRUPT if a transaction with records in [from, to) may have been aborted inside a hole.
 int plog__check_decided(const struct partition_log *log, log_offset from, log_offset to, struct errmsg *msg);
 
-// Sets up a walk over segment `i` from its start. Free it with batch_scan_fini.
-void plog__walk_init(struct segment_walk *w, const struct partition_log *log, unsigned i,
-                     struct vfs_file *file);
+// ---- log_reader.c
+// Gives a reader of segment `i` what the log knows: the segment's end, the epoch history, whether it has
+// gaps.
+void plog__reader_configure(struct segment_reader *r, const struct partition_log *log, unsigned i);
+// Sets up such a reader at the start of the segment. Load the index first, if there is one.
+void plog__reader_init(struct segment_reader *r, const struct partition_log *log, unsigned i,
+                       struct vfs_file *file);
+int plog__reader_open(struct segment_reader *r, struct partition_log *log, unsigned i, struct errmsg *msg);
+// Leader epoch of the first batch of segment `i`; -1 if there is no such segment or no good one. *confirmed,
+// if given, is set if no second batch has another.
+leader_epoch plog__first_epoch(struct partition_log *log, unsigned i, bool *confirmed);
+// Reads the rest of segment `i` and adds the holes that it has, except a bad end whose offsets are not known.
+// Returns whether any is new, or the index was rebuilt. `lock` is as in log_prepare.h, or NULL. Slow.
+bool plog__holes_read(struct partition_log *log, unsigned i, struct segment_reader *r, struct mutex *lock);
+// The same from the segment's start.
+bool plog__holes_discover(struct partition_log *log, unsigned i, struct mutex *lock);
+
+struct plog_found {
+    uint64_t pos;       // of the batch, of the damage in its place, or the segment's size
+    log_offset base;    // of that batch or damage; -1 at the end of the segment
+    leader_epoch epoch; // of that batch; else -1
+    bool damaged;
+};
+// Finds the first batch of segment `i` that holds or follows `offset`, and adds the holes in front of it.
+int plog__find(struct partition_log *log, unsigned i, log_offset offset, struct plog_found *out,
+               struct errmsg *msg);
 
 // ---- log_holes_file.c
 // Finds the holes of a log whose segments have just been listed: stored ones, and missing segments.
 // The caller must rebuild the producer state from loaded->patched on, if that is set. Slow.
 int plog__holes_load(struct partition_log *log, const struct log_files *files, struct errmsg *msg);
-// Reads all of segment `i` and adds the holes that it has. Returns whether any is new. `active_end`: the
-// offset at which the active segment ends; with -1 a bad end of it is no hole. Slow.
-bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end);
-// The same if a batch with offsets in [from, to) is bad. Otherwise it reads little more than those batches.
-bool plog__holes_discover_in(struct partition_log *log, unsigned i, log_offset from, log_offset to,
-                             log_offset active_end);
 // Writes LOG_DAMAGE_NAME durably, or removes it.
 int plog__holes_store(struct partition_log *log, struct errmsg *msg);
 // The same under the owner's io_lock alone.

@@ -5,7 +5,6 @@
 // where to look: the load reads each segment that it names and believes what it finds. The file may therefore
 // be older than a patch, a truncation or a copy that an operator has put back.
 #include "core/base/mem.h"
-#include "core/record/batch.h"
 #include "storage/format/text_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
@@ -65,120 +64,28 @@ int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
 }
 
 // ---- reading ----------------------------------------------------------------------------------------------
-// Adds the holes that the walk finds, and the good batches to `index` unless it is NULL. Returns whether any
-// hole is new; *bad_end: the active segment ends in something that is no batch.
-static bool walk_segment(struct partition_log *log, struct segment *s, struct segment_walk *w,
-                         struct sparse_index *index, bool tail_is_suspect, bool *bad_end)
-{
-    bool added = false;
-    for (;;) {
-        const uint8_t *b;
-        size_t size;
-        int rc = segment_walk_batch(w, &b, &size);
-        if (rc == 0) {
-            if (index)
-                sparse_index_note(index, s->base, log->config->index_interval_bytes, w->scan.pos, size,
-                                  batch_last_offset(b), batch_max_timestamp(b));
-            segment_walk_accept(w, b);
-            continue;
-        }
-        if (segment_walk_old_message(w) || segment_walk_wide_batch(w))
-            continue;
-        struct batch_hole hole = segment_walk_skip(w);
-        bool is_gap = rc == ERR_NOTFOUND && !tail_is_suspect && hole.to > hole.from &&
-                      plog__gap_is_valid(log, hole.from, hole.to, w->sparse);
-        if (hole.to > hole.from && !is_gap)
-            added |= plog__hole_add(log, s, hole);
-        *bad_end = hole.to < 0 && rc != ERR_NOTFOUND;
-        if (w->scan.pos == w->scan.end)
-            return added;
-    }
-}
-
-bool plog__holes_discover(struct partition_log *log, unsigned i, log_offset active_end)
-{
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    if (plog__open(log, s, &file, NULL))
-        return false;
-    struct segment_walk w;
-    plog__walk_init(&w, log, i, file);
-    w.end = w.end < 0 ? active_end : w.end;
-    bool bad_end, added = walk_segment(log, s, &w, NULL, false, &bad_end);
-    batch_scan_fini(&w.scan);
-    vfs_file_unref(file);
-    return added;
-}
-
-// Moves the walk to the last index entry at or below `offset`, if its batch has the offset that it promises.
-static void start_near(struct segment_walk *w, struct partition_log *log, unsigned i, log_offset offset)
-{
-    const struct segment *s = log->loaded->segments[i];
-    if (offset <= s->base || plog__index(log, i, false, NULL) != 0)
-        return;
-    unsigned count = s->index->offsets_count;
-    while (count > 0 && s->base + s->index->offsets[count - 1].offset > offset)
-        count--;
-    if (count == 0)
-        return;
-    const struct offset_entry *e = &s->index->offsets[count - 1];
-    const uint8_t *b;
-    size_t size;
-    w->scan.pos = e->pos;
-    if (batch_scan_header(&w->scan, &b, &size) == 0 &&
-        batch_base_offset(b) == s->base + e->offset - batch_last_offset_delta(b))
-        w->next = batch_base_offset(b);
-    else
-        w->scan.pos = 0;
-}
-
-bool plog__holes_discover_in(struct partition_log *log, unsigned i, log_offset from, log_offset to,
-                             log_offset active_end)
-{
-    struct vfs_file *file;
-    if (plog__open(log, log->loaded->segments[i], &file, NULL))
-        return false;
-    struct segment_walk w;
-    plog__walk_init(&w, log, i, file);
-    w.end = w.end < 0 ? active_end : w.end;
-    start_near(&w, log, i, from);
-    const uint8_t *b;
-    size_t size;
-    int rc = 0;
-    while (w.next < to && (rc = segment_walk_batch(&w, &b, &size)) == 0)
-        segment_walk_accept(&w, b);
-    batch_scan_fini(&w.scan);
-    vfs_file_unref(file);
-    return (rc == ERR_CORRUPT || rc == ERR_AGAIN) && plog__holes_discover(log, i, active_end);
-}
-
-// Reads all of segment `i`, adds the holes that it has and rebuilds its indexes. `tail_is_suspect`: a gap
-// behind its last batch is a hole even in a compacted log.
+// Reads all of segment `i` and adds the holes that it has. `tail_is_suspect`: a gap behind its last batch is
+// a hole even in a compacted log. A bad end of the active segment is left to recovery.
 static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspect, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
-    char dir[LAYOUT_PATH_BYTES];
-    struct segment_place at;
-    plog__place(log, dir, &at);
-    struct vfs_file *file;
-    int rc = segment_open(s, &at, 0, &file, msg);
+    const struct checksums_segment *line = plog__load_listed_indexes(log, i);
+    struct segment_reader r;
+    int rc = plog__reader_open(&r, log, i, msg);
     if (rc)
         return rc;
-    struct segment_walk w;
-    plog__walk_init(&w, log, i, file);
+    if (line && (line->size < s->size || r.end < 0))
+        r.unindexed_from = sparse_index_before(s->index, s->size);
     struct epoch_cache history; // the log's own is not loaded yet
     plog__read_verified_epochs(log, &history);
-    w.history = &history;
-    bool bad_end; // is left to recovery
-    (void)walk_segment(log, s, &w, segment_index_make(s), tail_is_suspect, &bad_end);
+    segment_reader_use_history(&r, &history, plog_recovery_point(log));
     epoch_cache_fini(&history);
-    batch_scan_fini(&w.scan);
-    vfs_file_unref(file);
-    sparse_index_close(s->index, s->base);
-    if (!bad_end && segment_write_indexes(s, &at, NULL) == 0)
-        log->loaded->names_changed++;
-    log->changed = true;
+    (void)plog__holes_read(log, i, &r, NULL);
+    if (r.next < r.end && (tail_is_suspect || !plog__gap_is_valid(log, r.next, r.end, r.sparse)))
+        (void)plog__hole_add(log, s, (struct batch_hole){s->size, s->size, r.next, r.end, -1, false});
+    segment_reader_fini(&r);
     segment_index_drop(s);
+    log->changed = true;
     return 0;
 }
 

@@ -55,6 +55,7 @@ struct log_loaded {
     uint64_t index_swept;    // its value at the last plog_drop_idle_indexes
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
+    log_offset history_below;                      // `epochs` can be relied on below this offset
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
@@ -180,6 +181,13 @@ int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, str
 // Rebuilds an index that was read and leads to no batch, once. If the batches are at fault, the old one
 // stays.
 int plog__renew_index(struct partition_log *log, unsigned i, struct mutex *lock, struct errmsg *msg);
+// For a reader of segment `i` that has met damage: whether the index was at fault, and has been rebuilt.
+struct segment_reader;
+bool plog__index_misled(struct partition_log *log, unsigned i, const struct segment_reader *r,
+                        struct mutex *lock);
+// During a load: loads both indexes of segment `i` if they are those that `checksums` lists, whatever was
+// appended since. Returns that line, or NULL.
+const struct checksums_segment *plog__load_listed_indexes(struct partition_log *log, unsigned i);
 // Returns ERR_AGAIN with *lack filled in, or the error of the last attempt to load it.
 int plog__lack(struct segment *s, enum plog_lack_kind kind, struct plog_lack *lack, struct errmsg *msg);
 time_ms plog__segment_time(struct partition_log *log, unsigned i); // largest timestamp; -1 none
@@ -244,7 +252,10 @@ void plog__snapshots_note(struct partition_log *log, log_offset offset);
 // State as of `upto`: newest good snapshot at or below `base`, then the batches from there on. Snapshots that
 // cannot be read are removed.
 int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offset upto, struct errmsg *msg);
-// The same for the batches below `offset`, into `out`. The log's own state stays as it is.
+// Takes the state from the snapshot at `offset` alone. False: that cannot be used.
+bool plog__producers_load(struct partition_log *log, log_offset offset);
+// The same as plog__producers_rebuild for the batches below `offset`, into `out`. The log's own state stays
+// as it is.
 int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,
                        struct errmsg *msg);
 // Makes the transaction index of segment `i` anew, and leaves the producer state alone.

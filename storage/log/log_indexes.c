@@ -6,7 +6,7 @@
 // needs the owner's I/O lock.
 #include "storage/log/log_indexes.h"
 #include "core/base/mem.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 // ---- the cache --------------------------------------------------------------------------------------------
 static size_t cached_bytes(const struct segment *s)
@@ -100,7 +100,7 @@ static bool times_are_complete(struct segment *s, const struct segment_place *at
 
 static bool needs_rebuild(int rc)
 {
-    return rc == ERR_NOTFOUND || rc == ERR_CORRUPT;
+    return rc == ERR_NOTFOUND || rc == ERR_CORRUPT || rc == ERR_IO;
 }
 
 // No lock.
@@ -116,7 +116,8 @@ static int read_indexes(struct index_load *w, bool times, struct errmsg *msg)
 static int rebuild_indexes(struct index_load *w, bool write, struct errmsg *msg)
 {
     int rc = segment_rebuild_index(&w->copy, &w->at, w->interval, msg);
-    w->written = rc == 0 && write && segment_write_indexes(&w->copy, &w->at, NULL) == 0;
+    w->written =
+        rc == 0 && write && !w->copy.index_partial && segment_write_indexes(&w->copy, &w->at, NULL) == 0;
     return rc;
 }
 
@@ -129,6 +130,7 @@ static void adopt_indexes(struct partition_log *log, struct segment *s, struct i
     s->offsets_loaded = copy->offsets_loaded;
     s->times_loaded = copy->times_loaded;
     s->index_read = copy->index_read;
+    s->index_partial = copy->index_partial;
     s->index_unsynced |= copy->index_unsynced;
     s->load_error = 0;
     for (enum layout_kind kind = LAYOUT_INDEX; kind <= LAYOUT_TIMEINDEX; kind++)
@@ -167,13 +169,10 @@ static void reacquire(struct partition_log *log, const struct index_load *w, str
         plog__reacquire(log, lock);
 }
 
-int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
-                          struct errmsg *msg)
+static int read_or_rebuild(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
+                           struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
-    s->index_used = log->loaded->index_clock;
-    if (s->offsets_loaded && (!times || s->times_loaded))
-        return 0;
     struct index_load w;
     struct errmsg why;
     load_init(&w, log, i);
@@ -186,6 +185,38 @@ int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, str
         adopt_indexes(log, s, &w);
     segment_copy_fini(&w.copy, w.at.files);
     return rc ? err_set(msg, rc, "%s", why.text) : 0;
+}
+
+int plog__index_unlocking(struct partition_log *log, unsigned i, bool times, struct mutex *lock,
+                          struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    s->index_used = log->loaded->index_clock;
+    if (s->offsets_loaded && (!times || s->times_loaded))
+        return 0;
+    int rc = read_or_rebuild(log, i, times, lock, msg);
+    if (rc == ERR_CORRUPT && i + 1 < log->loaded->count && plog__holes_discover(log, i, lock))
+        rc = read_or_rebuild(log, i, times, lock, msg);
+    return rc;
+}
+
+const struct checksums_segment *plog__load_listed_indexes(struct partition_log *log, unsigned i)
+{
+    struct segment *s = log->loaded->segments[i];
+    const struct checksums_segment *line = checksums_find(&log->loaded->checksums.recorded, s->base);
+    if (!line || line->size > s->size || line->indexes[0] == CHECKSUM_UNKNOWN ||
+        line->indexes[1] == CHECKSUM_UNKNOWN)
+        return NULL;
+    struct index_load w;
+    load_init(&w, log, i);
+    w.closed = false;
+    segment_set_checksum(&w.copy, LAYOUT_INDEX, (uint32_t)line->indexes[0]);
+    segment_set_checksum(&w.copy, LAYOUT_TIMEINDEX, (uint32_t)line->indexes[1]);
+    bool loaded = read_indexes(&w, true, NULL) == 0;
+    if (loaded)
+        adopt_indexes(log, s, &w);
+    segment_copy_fini(&w.copy, w.at.files);
+    return loaded ? line : NULL;
 }
 
 int plog__index(struct partition_log *log, unsigned i, bool times, struct errmsg *msg)
@@ -208,6 +239,16 @@ int plog__renew_index(struct partition_log *log, unsigned i, struct mutex *lock,
     log->changed |= rc == 0 && !w.closed;    // a clean stop writes it
     segment_copy_fini(&w.copy, w.at.files);
     return rc;
+}
+
+// An index that was first seen without a checksum is only known to be well formed.
+bool plog__index_misled(struct partition_log *log, unsigned i, const struct segment_reader *r,
+                        struct mutex *lock)
+{
+    const struct segment *s = log->loaded->segments[i];
+    const struct batch_hole *known = plog__hole_from(s, r->hole.from);
+    return s->index_read && (r->flaw == FLAW_MISPLACED || r->flaw == FLAW_TORN) &&
+           !(known && known->pos <= r->hole.end) && plog__renew_index(log, i, lock, NULL) == 0;
 }
 
 // ---- for an owner -----------------------------------------------------------------------------------------

@@ -30,15 +30,14 @@ static int free_path(const struct plog_keep *k, log_offset offset, char path[LAY
 static int find_tail(struct partition_log *log, struct plog_keep *k, unsigned i, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
-    int rc = plog__index(log, i, false, msg);
+    struct plog_found found;
+    int rc = plog__find(log, i, k->offset, &found, msg);
     if (rc == 0)
         rc = plog__open(log, s, &k->tail.file, msg);
     if (rc)
         return rc;
-    rc = segment_find(s, k->tail.file, k->offset, false, &k->tail.pos, &k->tail_offset);
-    if (rc)
-        return err_set(msg, rc, "cannot find offset %lld in %s: %s", (long long)k->offset, k->path,
-                       err_text(rc));
+    k->tail.pos = found.pos;
+    k->tail_offset = found.base;
     k->tail.len = (size_t)(s->size - k->tail.pos);
     return 0;
 }
@@ -59,10 +58,6 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     if (!k->restart && plog__survives_cut(log, k->offset) &&
         (k->offset > l->segments[first]->base || first == 0)) {
         rc = find_tail(log, k, first, msg);
-        if (rc == ERR_CORRUPT && plog__holes_discover(log, first, k->end)) {
-            plog_range_release(&k->tail);
-            rc = find_tail(log, k, first, msg);
-        }
         first++;
     }
     k->unsynced = mem_calloc(l->count, sizeof(struct vfs_file *));

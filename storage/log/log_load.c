@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loads a log from its directory. After a clean stop it reads only the tail behind the last index entry.
-#include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 
@@ -37,26 +35,6 @@ static int add_segments(struct partition_log *log, const struct log_files *files
     return 0;
 }
 
-// Checksums of the batches behind the last index entry: the log end is taken from their headers.
-static int check_tail(struct partition_log *log, struct segment *s, const struct segment_place *at,
-                      struct errmsg *msg)
-{
-    struct vfs_file *file;
-    int rc = segment_open(s, at, 0, &file, msg);
-    if (rc)
-        return rc;
-    struct batch_scan scan;
-    const uint8_t *b;
-    size_t len;
-    uint64_t from = s->index->offsets_count ? s->index->offsets[s->index->offsets_count - 1].pos : 0;
-    segment_scan_init(&scan, s, file, from, NULL, BATCH_SCAN_LONG_BYTES);
-    while ((rc = batch_scan_whole(&scan, &b, &len)) == 0 && (rc = batch_check_crc(b, msg)) == 0)
-        batch_scan_skip(&scan, len);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return rc == ERR_NOTFOUND ? 0 : rc;
-}
-
 // After a clean stop: the active segment's index from its files, the log end from its tail. `promised`: what
 // the manifest says that it is; 0: not known.
 static int load_tail(struct partition_log *log, log_offset promised, struct errmsg *msg)
@@ -77,8 +55,6 @@ static int load_tail(struct partition_log *log, log_offset promised, struct errm
     if (rc == 0 && promised && next != promised)
         rc = err_set(msg, ERR_CORRUPT, "%s ends at offset %lld, but ended at %lld at its clean shutdown", dir,
                      (long long)next, (long long)promised);
-    else if (rc == 0 && !promised)
-        rc = check_tail(log, s, &at, msg);
     if (rc)
         return rc;
     segment_read_first(s, &at);
@@ -138,6 +114,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (rc == 0 && files.has_gap_limit)
         rc = plog__gap_limit_load(log, msg);
     struct log_loaded *l = log->loaded;
+    l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;
     if (rc == 0)
         rc = plog__holes_load(log, &files, msg);
@@ -170,8 +147,10 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     for (unsigned i = 0; i < l->count; i++)
         log->size += l->segments[i]->size;
     log_offset end = plog__load(&log->end), start = plog__load(&log->start);
-    if (end < start) // nothing of what may be read is left
+    if (end < start) { // nothing of what may be read is left
+        l->history_below = INT64_MAX;
         return plog_truncate_fully(log, start, msg);
+    }
     if (plog__load(&log->recovery) > end || l->count == 0)
         plog__store(&log->recovery, end);
     if (l->count == 0)
@@ -181,11 +160,12 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
         rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
     if (rc == 0)
-        rc = plog__check_epochs(log, clean || end < intact_below ? end : intact_below, msg);
+        rc = plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
     if (rc)
         return rc;
     epoch_cache_truncate_end(&l->epochs, end);
     epoch_cache_truncate_start(&l->epochs, start);
+    l->history_below = INT64_MAX;
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);

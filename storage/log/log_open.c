@@ -38,6 +38,7 @@ static struct log_loaded *loaded_new(void)
     l->producers_saved = -1;
     l->unflushed_since = -1;
     l->gap_limit = -1;
+    l->history_below = INT64_MAX;
     l->checksums.epochs = l->checksums.written = CHECKSUM_UNKNOWN;
     for (int i = 0; i < LOG_HINTS; i++)
         l->hints[i].offset = -1;

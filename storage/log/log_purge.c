@@ -2,7 +2,6 @@
 // Tracks the purged range of a log through copies and restarts.
 #include "storage/log/log_purge.h"
 #include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_holes.h"
 
 struct log_purge plog_purge_state(const struct partition_log *log)
@@ -47,39 +46,25 @@ void plog_purge_inherit(struct partition_log *log, log_offset source_below, stru
     }
 }
 
-// Damage is repaired, and is no sign of a purge.
-static log_offset skip_hole(const struct segment *s, log_offset offset)
-{
-    const struct batch_hole *hole = plog__hole_from(s, offset);
-    return hole && hole->from <= offset ? hole->to : offset;
-}
-
+// A known hole is repaired, and is no sign of a purge.
 static int scan_for_gaps(struct partition_log *log, unsigned i, struct errmsg *msg)
 {
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    int rc = plog__open(log, s, &file, msg);
+    struct segment_reader r;
+    int rc = plog__reader_open(&r, log, i, msg);
     if (rc)
         return rc;
     struct log_purge *purge = &log->loaded->purge;
-    log_offset next = s->base, end = plog__segment_end(log, i);
-    struct batch_scan scan;
-    segment_scan_init(&scan, s, file, 0, NULL, BATCH_SCAN_LONG_BYTES);
-    const uint8_t *b;
-    size_t size;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) >= next &&
-           batch_last_offset_delta(b) < end - batch_base_offset(b)) {
-        assume_purged(purge, skip_hole(s, next), b);
-        next = batch_next_offset(b);
-        batch_scan_skip(&scan, size);
+    struct slice b;
+    for (log_offset next = r.next; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND; next = r.next) {
+        if (rc == 0)
+            assume_purged(purge, next, b.data);
+        else if (r.flaw != FLAW_KNOWN)
+            raise_to(purge, r.next);
     }
-    if (skip_hole(s, next) < end)
-        raise_to(purge, end);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return rc == ERR_IO ? err_set(msg, rc, "cannot read segment %lld of %s-%d", (long long)s->base,
-                                  log->topic, (int)log->partition)
-                        : 0;
+    if (r.next < r.end)
+        raise_to(purge, r.end);
+    segment_reader_fini(&r);
+    return 0;
 }
 
 int plog__purge_load(struct partition_log *log, const struct checksums *recorded, struct errmsg *msg)

@@ -3,7 +3,7 @@
 //
 // Start: a remembered position, else the index and the headers behind its entry. End: the end of the segment,
 // the position of the bound (found the same way) or the last batch end within max_bytes. No batch is ever cut
-// in two.
+// in two. Only headers are read, so a range is not known to be right until log_verify.h says so.
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
@@ -16,6 +16,32 @@ static int need_index(struct partition_log *log, unsigned i, const struct plog_r
     if (args->lack && !s->offsets_loaded)
         return plog__lack(s, PLOG_LACKS_OFFSETS, args->lack, msg);
     return plog__index(log, i, false, msg);
+}
+
+// Walks the headers from the index entry for `offset` on, between the holes on both sides.
+static int find_batch(const struct segment *s, struct vfs_file *file, log_offset offset, bool nowait,
+                      uint64_t *pos)
+{
+    uint32_t relative = (uint32_t)(offset - s->base > INT32_MAX ? INT32_MAX : offset - s->base);
+    uint64_t entry = sparse_index_position(s->index, relative), from = entry;
+    const struct batch_hole *ahead = plog__hole_from(s, offset);
+    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= offset; k++)
+        from = s->holes[k].end > from ? s->holes[k].end : from;
+    struct batch_scan scan;
+    uint8_t buf[BATCH_SCAN_BYTES];
+    batch_scan_init(&scan, file, from, ahead ? ahead->pos : s->size, buf, sizeof buf);
+    scan.nowait = nowait;
+    const uint8_t *b;
+    size_t size;
+    int rc;
+    while ((rc = batch_scan_header(&scan, &b, &size)) == 0 &&
+           batch_base_offset(b) < offset - batch_last_offset_delta(b))
+        batch_scan_skip(&scan, size);
+    if (rc == 0 && scan.pos == entry && entry > 0 && batch_base_offset(b) > offset)
+        rc = ERR_CORRUPT; // an entry with a wrong offset would hide what lies before
+    *pos = scan.pos;
+    batch_scan_fini(&scan);
+    return rc == ERR_NOTFOUND ? 0 : rc == ERR_AGAIN ? ERR_CORRUPT : rc;
 }
 
 // Position of the first batch of segment i that holds or follows `offset`; the segment's size if there is
@@ -35,9 +61,8 @@ static int position_of(struct partition_log *log, unsigned i, struct vfs_file *f
         return 0;
     }
     int rc = need_index(log, i, args, msg);
-    log_offset base;
     if (rc == 0)
-        rc = segment_find(s, file, offset, args->nowait, pos, &base);
+        rc = find_batch(s, file, offset, args->nowait, pos);
     if (rc == ERR_CORRUPT)
         rc = err_set(msg, ERR_CORRUPT, "%s-%d: segment %lld cannot be read at byte %llu", log->topic,
                      (int)log->partition, (long long)s->base, (unsigned long long)*pos);

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Recovery of a log after a stop that was not clean.
 //
-// Every segment from the one that holds the recovery point on is read batch by batch (segment_walk.h). A bad
-// batch that cannot be an unfinished write becomes a hole, and the records behind it stay. At any other the
-// log ends: what follows is copied to OFFSET.cutoff (later segments are renamed to BASE.log.cutoff), counted
-// and reported. Indexes, the transaction index, leader epochs and producer state are made from what was read.
+// Reading begins at the last sync point: a producer snapshot at or below the recovery point, in a segment
+// whose indexes match `checksums`. Without one it begins at the start of the segment that holds the recovery
+// point. Damage below the recovery point becomes a hole, and the records behind it stay. Above it the first
+// bad batch ends the log: what follows is set aside (log_salvage.h) and reported. Indexes, the transaction
+// index, leader epochs and producer state are continued with what was read.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
-#include "storage/format/foreign.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
 
@@ -21,6 +20,7 @@ struct recovery {
     struct segment_place at;
     unsigned first;           // first segment that is read
     log_offset durable;       // the recovery point: everything below it was on disk
+    log_offset replay_from;   // side files and producers have the batches below
     log_offset next;          // offset after the last good batch
     leader_epoch epoch;       // of it
     struct txn_index aborted; // of the segment being read
@@ -44,6 +44,8 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
         s->first_timestamp = batch_max_timestamp(b);
     sparse_index_note(s->index, s->base, r->log->config->index_interval_bytes, pos, len, batch_last_offset(b),
                       batch_max_timestamp(b));
+    if (batch_last_offset(b) < r->replay_from)
+        return;
     plog__note_epoch(r->log, b);
     epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
     plog__note_producer(r->log, b, len, &r->aborted);
@@ -66,113 +68,123 @@ static bool skips_the_end(const struct recovery *r, log_offset from, log_offset 
     return from < promised && to >= promised;
 }
 
+// The end of what `checksums` lists of the segment bounds a hole too, if it was synced.
+static void bound_by_listed_end(const struct recovery *r, const struct segment *s, struct segment_reader *w)
+{
+    const struct checksums_segment *line = checksums_find(&r->log->loaded->checksums.recorded, s->base);
+    struct batch_hole *hole = &w->hole;
+    if (!line || line->end > r->durable || line->end <= hole->from || line->size <= hole->pos ||
+        line->size > hole->end || (hole->to >= 0 && hole->to < line->end))
+        return;
+    hole->end = line->size;
+    hole->to = line->end;
+    segment_reader_resume(w, hole->end, hole->to);
+}
+
 // Whether what lies behind the hole belongs to the log. It does not if the hole may be a write that a power
 // failure left unfinished: then it can be the rest of that write, or batches that a truncation had removed.
-static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_walk *w,
-                      const struct batch_hole *hole)
+static bool is_damage(const struct recovery *r, const struct segment *s, const struct segment_reader *w)
 {
-    const struct batch_hole *known = plog__hole_from(s, hole->from);
-    if (r->log->no_producers || hole->to <= hole->from)
+    const struct batch_hole *hole = &w->hole;
+    if (r->log->no_producers || hole->to <= hole->from || skips_the_end(r, hole->from, hole->to - 1))
         return false;
-    if (skips_the_end(r, hole->from, hole->to - 1))
-        return false;
-    bool is_known = known && known->from < hole->to;
+    if (w->flaw == FLAW_KNOWN)
+        return true;
     // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
-    if (!is_known && hole->to > r->durable && is_at_the_end(r, s, hole))
+    if (hole->from >= r->durable || (hole->to > r->durable && is_at_the_end(r, s, hole)))
         return false;
-    if (hole->from < r->durable || is_known)
-        return hole->pos < hole->end || known || !plog__gap_is_valid(r->log, hole->from, hole->to, w->sparse);
-    return segment_walk_is_flipped_bit(w, hole);
+    return hole->pos < hole->end || !plog__gap_is_valid(r->log, hole->from, hole->to, w->sparse);
 }
 
-// Leader epoch of the first batch of segment `i`; -1 if there is none.
-static leader_epoch first_epoch(const struct recovery *r, unsigned i)
+// Returns false if the log ends at the reader's hole.
+static bool pass_hole(struct recovery *r, struct segment *s, struct segment_reader *w, log_offset end)
 {
-    const struct log_loaded *l = r->log->loaded;
-    struct vfs_file *file;
-    if (i >= l->count || segment_open(l->segments[i], &r->at, 0, &file, NULL) != 0)
-        return -1;
-    struct batch_scan scan;
-    uint8_t buf[BATCH_HEADER_BYTES];
-    const uint8_t *b;
-    size_t size;
-    batch_scan_init(&scan, file, 0, l->segments[i]->size, buf, sizeof buf);
-    leader_epoch epoch = batch_scan_header(&scan, &b, &size) == 0 ? batch_leader_epoch(b) : -1;
-    vfs_file_unref(file);
-    return epoch;
+    if (w->flaw != FLAW_KNOWN && w->hole.to < 0)
+        w->hole.to = end;
+    if (w->flaw != FLAW_KNOWN)
+        bound_by_listed_end(r, s, w);
+    if (!is_damage(r, s, w))
+        return false;
+    w->next = w->hole.to;
+    sparse_index_break(s->index, w->hole.end);
+    (void)plog__hole_add(r->log, s, w->hole);
+    if (w->hole.to > r->replay_from)
+        (void)plog__hole_passed(plog__hole_from(s, w->hole.from), r->log->loaded->producers, true);
+    return true;
 }
 
-// An offset that the segment which ends at `end` (-1: the last) may have reached. Any, if Apache Kafka wrote
-// last: it takes a base offset as it finds it.
-static log_offset vouched_offset(const struct recovery *r, log_offset end)
+// Leaves the index ready for the first batch that is to be noted, and returns the position of that batch.
+static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_reader *w)
 {
-    if (end >= 0 || r->log->dir->used_by_others)
-        return end >= 0 ? end : INT64_MAX;
+    struct segment *s = r->log->loaded->segments[i];
     struct log_dir_saved saved;
     log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
-    return saved.watermark > r->durable ? saved.watermark : r->durable;
+    w->vouched = w->end >= 0 ? INT64_MAX : saved.watermark > w->vouched ? saved.watermark : w->vouched;
+    w->end = w->end <= r->durable ? w->end : -1;
+    w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
+    w->sparse = r->sparse;
+    if (r->replay_from <= s->base) {
+        w->next = r->next;
+        w->epoch = r->epoch;
+        w->unindexed_from = 0;
+        segment_index_make(s);
+        return 0;
+    }
+    segment_reader_approach(w, r->replay_from - 1);
+    sparse_index_truncate(s->index, (uint32_t)(r->replay_from - s->base));
+    sparse_index_reopen(s->index, s->base);
+    return w->unindexed_from;
 }
 
 // Reads up to the end of the segment, or to the first bad batch that is_damage does not explain.
 static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, struct errmsg *msg)
 {
     struct segment *s = r->log->loaded->segments[i];
-    struct segment found = {.base = s->base}; // collects the holes
-    struct segment_walk w;
-    plog__walk_init(&w, r->log, i, file);
+    struct segment_reader w;
+    plog__reader_init(&w, r->log, i, file);
     log_offset end = w.end;
-    w.end = end <= r->durable ? end : -1;
-    w.history = s->holes_count ? &r->log->loaded->epochs : NULL;
-    w.history_below = r->durable;
-    w.vouched = vouched_offset(r, end);
-    w.next = r->next;
-    w.epoch = r->epoch;
-    w.sparse = r->sparse;
-    w.epoch_behind = first_epoch(r, i + 1);
-    segment_index_make(s);
-    enum foreign_kind foreign = FOREIGN_OLD_MESSAGES;
+    uint64_t noted_from = begin_segment(r, i, &w);
     int rc = 0;
-    while (rc == 0) {
-        const uint8_t *b;
-        size_t len;
-        rc = segment_walk_batch(&w, &b, &len);
-        if (rc == 0 && skips_the_end(r, w.next, batch_base_offset(b)))
-            rc = ERR_CORRUPT;
+    for (bool more = true; more;) {
+        struct slice b;
         r->next = w.next;
-        r->end = w.scan.pos;
-        if (rc == 0)
-            rc = write_again(r, file, w.scan.pos, b, len);
-        if (rc == 0) {
-            note_batch(r, s, w.scan.pos, b, len);
-            segment_walk_accept(&w, b);
-        } else if (segment_walk_old_message(&w)) {
-            rc = ERR_UNSUPPORTED;
-        } else if (segment_walk_wide_batch(&w)) {
-            foreign = FOREIGN_WIDE_SEGMENT;
-            rc = ERR_UNSUPPORTED;
-        } else if (rc == ERR_NOTFOUND || rc == ERR_AGAIN || rc == ERR_CORRUPT) {
-            struct batch_hole hole = segment_walk_skip(&w);
-            w.next = hole.to = hole.to < 0 ? end : hole.to;
-            if (!is_damage(r, s, &w, &hole))
-                break;
-            (void)plog__hole_passed(&hole, r->log->loaded->producers, true);
-            (void)plog__hole_add(r->log, &found, hole);
-            rc = 0;
+        r->end = segment_reader_at(&w);
+        rc = segment_reader_next(&w, &b);
+        if (rc == 0 && skips_the_end(r, r->next, batch_base_offset(b.data))) {
+            w.flaw = FLAW_MISPLACED;
+            rc = ERR_CORRUPT;
+            break;
+        }
+        if (rc == ERR_NOTFOUND) { // offsets may be missing behind the last batch
+            w.hole = (struct batch_hole){s->size, s->size, w.next, end, -1, false};
+            w.flaw = FLAW_NONE;
+        }
+        if (rc) {
+            r->next = w.hole.from;
+            r->end = w.hole.pos;
+            more = !segment_reader_met_foreign(&w) && pass_hole(r, s, &w, end);
+        } else if ((rc = write_again(r, file, w.pos, b.data, b.len)) != 0) {
+            more = false;
+        } else if (w.pos >= noted_from) {
+            note_batch(r, s, w.pos, b.data, b.len);
         }
     }
     r->epoch = w.epoch;
     r->sparse = w.sparse;
-    r->bad = rc == ERR_AGAIN || rc == ERR_CORRUPT;
-    r->torn = rc == ERR_AGAIN;
-    batch_scan_fini(&w.scan);
-    mem_free(s->holes);
-    s->holes = found.holes;
-    s->holes_count = found.holes_count;
-    if (rc == ERR_NOTFOUND || r->bad)
-        return 0;
-    if (rc == ERR_UNSUPPORTED)
-        return foreign_error(msg, foreign, r->at.dir);
-    return err_set(msg, rc, "cannot read %s/%020lld.log: %s", r->at.dir, (long long)s->base, err_text(rc));
+    r->bad = rc == ERR_CORRUPT && !segment_reader_met_foreign(&w);
+    r->torn = w.flaw == FLAW_TORN;
+    if (rc == ERR_NOTFOUND || r->bad) {
+        rc = 0;
+    } else if (rc == ERR_CORRUPT) {
+        (void)segment_reader_error(&w, r->at.dir, msg);
+        rc = ERR_UNSUPPORTED;
+    } else {
+        (void)err_set(msg, rc, "cannot write %s/%020lld.log: %s", r->at.dir, (long long)s->base,
+                      err_text(rc));
+    }
+    segment_reader_fini(&w);
+    segment_read_first(s, &r->at);
+    return rc;
 }
 
 // ---- side files of a closed segment -----------------------------------------------------------------------
@@ -263,6 +275,7 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     if (rc)
         return rc;
     r->report->cut = true;
+    r->report->dropped = kept.dropped;
     r->report->unreadable = !r->torn;
     r->report->cut_segment = s->base;
     r->report->cut_pos = r->end;
@@ -271,6 +284,8 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     r->report->batches_after = kept.batches;
     (void)snprintf(r->report->kept_as, sizeof(r->report->kept_as), "%s", kept.name);
     s->size = r->end;
+    while (s->holes_count && s->holes[s->holes_count - 1].from >= r->next)
+        plog__hole_remove(r->log, s, &s->holes[s->holes_count - 1]);
     return drop_after(r, at, msg);
 }
 // A segment that was finished as a closed one is the last one after all.
@@ -329,6 +344,32 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
     return 0;
 }
 
+// Takes the side files of the first segment as they were at the last sync point. False: there is none.
+static bool resume_at_sync_point(struct recovery *r)
+{
+    struct partition_log *log = r->log;
+    const struct log_loaded *l = log->loaded;
+    const struct segment *s = l->segments[r->first];
+    log_offset point = -1;
+    for (unsigned k = 0; k < l->snapshots_count && l->snapshots[k] <= r->durable; k++)
+        point = l->snapshots[k];
+    if (point <= s->base || point - s->base > INT32_MAX || l->history_below < point || log->no_producers)
+        return false;
+    const struct checksums_segment *line = plog__load_listed_indexes(log, r->first);
+    if (!line || line->end < point)
+        return false;
+    int64_t checksum = line->indexes[LAYOUT_TXNINDEX - LAYOUT_INDEX];
+    if (checksum == CHECKSUM_UNKNOWN ||
+        (checksum != 0 && plog__read_aborted(&r->at, s->base, &checksum, &r->aborted, NULL) != 0) ||
+        !plog__producers_load(log, point)) {
+        txn_index_fini(&r->aborted);
+        return false;
+    }
+    txn_index_truncate(&r->aborted, point);
+    r->replay_from = point;
+    return true;
+}
+
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg)
 {
@@ -343,17 +384,14 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     r.first = plog__segment_index(log, point > 0 ? point - 1 : point);
     if (l->count)
         r.next = l->segments[r.first]->base;
-    if (r.next < plog__load(&log->recovery)) {
-        plog__store(&log->recovery,
-                    r.next); // what is read may not be synced, whatever an old checkpoint says
-        log_dir__touch(log->dir, false);
-    }
-    plog__snapshots_distrust_above(log, r.next); // they may be of batches that a truncation removed
+    r.replay_from = r.next;
+    bool resumed = l->count && resume_at_sync_point(&r);
+    plog__snapshots_distrust_above(log, r.replay_from); // they may be of batches that a truncation removed
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
     // is the end of may have gone before a flush.
     if (l->count && r.first == 0)
         l->segments[0]->index_unsynced = true;
-    int rc = plog__producers_rebuild(log, r.next, r.next, msg);
+    int rc = resumed ? 0 : plog__producers_rebuild(log, r.next, r.next, msg);
     for (unsigned i = r.first; i < l->count && rc == 0; i++)
         rc = recover_segment(&r, i, intact_below, msg);
     txn_index_fini(&r.aborted);

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
-#include "storage/format/foreign.h"
 #include "storage/log/log_holes.h"
 
 struct replay {
@@ -24,19 +22,10 @@ struct replay {
 static bool batch_is_gone(struct partition_log *log, log_offset base_offset)
 {
     unsigned i = plog__segment_index(log, base_offset);
-    struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    if (base_offset < s->base)
-        return true;
-    const struct batch_hole *hole = plog__hole_from(s, base_offset);
-    if ((hole && hole->from <= base_offset) || plog__index(log, i, false, NULL) ||
-        plog__open(log, s, &file, NULL))
-        return false;
-    uint64_t pos;
-    log_offset found;
-    int rc = segment_find(s, file, base_offset, false, &pos, &found);
-    vfs_file_unref(file);
-    return rc == 0 && found != base_offset;
+    struct plog_found found;
+    return base_offset < log->loaded->segments[i]->base ||
+           (plog__find(log, i, base_offset, &found, NULL) == 0 && !found.damaged &&
+            found.base != base_offset);
 }
 
 // Whether `states`, read from the snapshot at `at`, can be replayed onto. The oldest snapshot has no
@@ -90,7 +79,7 @@ static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
         rc = producer_states_decode(r->states, slice_of(data, len), &why);
         mem_free(data);
     }
-    if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) {
+    if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND || rc == ERR_IO) {
         (void)plog__snapshot_remove(r->log, at);
         return ERR_NOTFOUND;
     }
@@ -134,49 +123,35 @@ static void pass_holes(struct replay *r, struct segment *s, unsigned *next, log_
     }
 }
 
-// Checks the last batch, which can be bad without being a hole, and with `aborted` every batch, because the
-// result outlives them as a transaction index.
+// ERR_CORRUPT: it has met damage that is no hole yet.
 static int feed_segment(struct replay *r, unsigned i, struct txn_index *aborted, struct errmsg *msg)
 {
     struct partition_log *log = r->log;
     struct segment *s = log->loaded->segments[i];
-    struct vfs_file *file;
-    int rc = plog__open(log, s, &file, msg);
+    struct segment_reader reader;
+    (void)plog__index(log, i, false, NULL);
+    r->holes_changed |= log->loaded->holes_unstored && s->holes_count > 0;
+    int rc = plog__reader_open(&reader, log, i, msg);
     if (rc)
         return rc;
-    uint64_t pos = 0;
-    log_offset base;
-    if (r->from > s->base && plog__index(log, i, false, msg) == 0 &&
-        segment_find(s, file, r->from, false, &pos, &base))
-        pos = 0;
-    struct batch_scan scan;
-    segment_scan_init(&scan, s, file, pos, NULL, BATCH_SCAN_LONG_BYTES);
-    const uint8_t *b;
-    size_t size;
+    reader.stop_at_damage = true;
+    segment_reader_seek(&reader, r->from);
+    struct slice b;
     unsigned holes = 0;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) < r->upto) {
-        bool verify = aborted || scan.pos + size == scan.end;
-        if (verify || batch_is_control(b))
-            rc = batch_scan_whole(&scan, &b, &size);
-        if (rc == 0 && verify && batch_check_crc(b, NULL))
-            rc = ERR_CORRUPT;
-        if (rc)
+    while (reader.next < r->upto && (rc = segment_reader_next(&reader, &b)) != ERR_NOTFOUND) {
+        if (rc && reader.flaw == FLAW_KNOWN)
+            continue;
+        if (rc || batch_base_offset(b.data) >= r->upto)
             break;
-        pass_holes(r, s, &holes, batch_base_offset(b));
-        if (batch_base_offset(b) >= r->from)
-            plog__feed_producers(log, r->states, b, size, aborted);
-        batch_scan_skip(&scan, size);
+        pass_holes(r, s, &holes, batch_base_offset(b.data));
+        if (batch_base_offset(b.data) >= r->from)
+            plog__feed_producers(log, r->states, b.data, b.len, aborted);
     }
     pass_holes(r, s, &holes, r->upto);
-    if (rc == ERR_NOTFOUND)
-        rc = 0;
-    else if (rc)
-        rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc,
-                     "%s-%d: %020lld.log has no complete batch at byte %llu", log->topic, (int)log->partition,
-                     (long long)s->base, (unsigned long long)scan.pos);
-    foreign_explain(&scan, rc, log->topic, msg);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    rc = rc == ERR_CORRUPT && reader.flaw != FLAW_KNOWN ? segment_reader_error(&reader, dir, msg) : 0;
+    segment_reader_fini(&reader);
     return rc;
 }
 
@@ -235,12 +210,8 @@ static int try_replay(struct replay *r, log_offset base, struct errmsg *msg)
     int rc = begin(r, base, msg);
     for (unsigned i = plog__segment_index(r->log, r->from);
          rc == 0 && r->from < r->upto && i < l->count && l->segments[i]->base < r->upto; i++) {
-        // A replay up to an offset may belong to a load, which leaves a bad last batch to recovery.
-        log_offset active_end = r->upto == INT64_MAX ? plog_end_offset(r->log) : -1;
-        // A flipped bit in a header could leave a transaction open for good.
-        r->holes_changed |= plog__holes_discover_in(r->log, i, r->from, r->upto, active_end);
         rc = replay_segment(r, i, msg);
-        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, active_end)) {
+        if (rc == ERR_CORRUPT && plog__holes_discover(r->log, i, NULL)) {
             r->holes_changed = true;
             return ERR_AGAIN;
         }
@@ -262,6 +233,12 @@ int plog__producers_rebuild(struct partition_log *log, log_offset base, log_offs
         return 0;
     struct replay r = {.log = log, .states = plog__producers(log), .upto = upto, .renew_from = INT64_MAX};
     return replay(&r, base, msg);
+}
+
+bool plog__producers_load(struct partition_log *log, log_offset offset)
+{
+    struct replay r = {.log = log, .states = plog__producers(log)};
+    return load_snapshot(&r, offset, NULL) == 0;
 }
 
 int plog__producers_at(struct partition_log *log, log_offset offset, struct producer_states *out,

@@ -3,41 +3,26 @@
 #include "storage/log/log_salvage.h"
 #include <stdio.h>
 #include "core/base/mem.h"
-#include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/segment_reader.h"
 
 #define COPY_BYTES (256u << 10)
-#define SEARCH_BYTES (1u << 20) // of a file are held while looking for batches
-#define NAMES_MAX 1000          // .cutoff, .cutoff.1, ...
+#define SECTOR_BYTES 4096U
+#define NAMES_MAX 1000 // .cutoff, .cutoff.1, ...
 
 // ---- counting ---------------------------------------------------------------------------------------------
-// Whole
-// batches with a good checksum from `pos` on, wherever they begin. Cheap checks first: nearly every byte is
-// no beginning.
-static uint32_t count_batches(struct vfs_file *file, uint64_t pos, uint64_t size, log_offset next)
+// The good batches from `pos` on that can be reached. Only for the report.
+static uint32_t count_batches(const struct salvage_args *a, struct vfs_file *file, uint64_t pos,
+                              log_offset next)
 {
+    struct segment_reader r;
+    struct slice b;
     uint32_t found = 0;
-    struct batch_scan scan;
-    batch_scan_init(&scan, file, pos, size, NULL, SEARCH_BYTES);
-    while (scan.pos + BATCH_HEADER_BYTES <= size) {
-        const uint8_t *b;
-        size_t len;
-        int rc = batch_scan_header(&scan, &b, &len);
-        if (rc == 0 && batch_base_offset(b) >= next && batch_base_offset(b) - next <= INT32_MAX)
-            rc = batch_scan_whole(&scan, &b, &len);
-        else if (rc == 0)
-            rc = ERR_CORRUPT;
-        if (rc == 0 && batch_check_crc(b, NULL) == 0) {
-            found++;
-            batch_scan_skip(&scan, len);
-        } else if (rc == 0 || rc == ERR_CORRUPT || rc == ERR_AGAIN) {
-            batch_scan_skip(&scan, 1);
-        } else {
-            break; // it cannot be read: then it cannot be counted
-        }
-    }
-    batch_scan_fini(&scan);
+    segment_reader_init(&r, &(struct segment){.base = a->base, .size = a->size}, a->at->dir, file);
+    segment_reader_resume(&r, pos, next);
+    for (int rc; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND;)
+        found += rc == 0;
+    segment_reader_fini(&r);
     return found;
 }
 
@@ -58,6 +43,22 @@ static int free_name(const struct salvage_args *a, const char *stem, char *name,
     return ERR_EXISTS;
 }
 
+// Sectors that cannot be read become zeros.
+static int read_what_is_left(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got)
+{
+    int rc = file->fs->ops->pread(file, buf, len, pos, got);
+    if (rc != ERR_IO)
+        return rc;
+    for (size_t done = 0, piece = 0; done < len; done += piece) {
+        piece = SECTOR_BYTES - (pos + done) % SECTOR_BYTES;
+        piece = piece < len - done ? piece : len - done;
+        if (file->fs->ops->pread(file, buf + done, piece, pos + done, got) != 0 || *got < piece)
+            memset(buf + done, 0, piece);
+    }
+    *got = len;
+    return 0;
+}
+
 int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,
                      bool *zeros)
 {
@@ -70,7 +71,7 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
     *zeros = true;
     for (uint64_t pos = begin; pos < end && rc == 0;) {
         size_t want = end - pos < COPY_BYTES ? (size_t)(end - pos) : COPY_BYTES, got = 0;
-        rc = fs->ops->pread(from, buf, want, pos, &got);
+        rc = read_what_is_left(from, buf, want, pos, &got);
         if (rc || got == 0)
             break;
         for (size_t i = 0; i < got && *zeros; i++)
@@ -94,7 +95,7 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
 
 int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct errmsg *msg)
 {
-    *out = (struct salvage){0, ""};
+    *out = (struct salvage){0};
     struct vfs *fs = a->at->fs;
     char path[LAYOUT_PATH_BYTES], kept[LAYOUT_PATH_BYTES], stem[32];
     (void)snprintf(stem, sizeof(stem), "%020lld", (long long)a->next);
@@ -106,13 +107,15 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
         return rc;
     bool zeros = false;
     if (a->pos < a->size) {
-        out->batches = count_batches(file, a->pos, a->size, a->next);
+        out->batches = count_batches(a, file, a->pos, a->next);
         rc = free_name(a, stem, out->name, sizeof(out->name), kept);
         if (rc == 0)
             rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(a->dir))
             rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
-        if (zeros)
+        out->dropped = rc == ERR_NOSPACE;
+        rc = out->dropped ? 0 : rc;
+        if (zeros || out->dropped)
             out->name[0] = 0;
     }
     if (rc) {
@@ -131,7 +134,7 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
 
 int log_salvage_segment(const struct salvage_args *a, struct salvage *out, struct errmsg *msg)
 {
-    *out = (struct salvage){0, ""};
+    *out = (struct salvage){0};
     struct vfs *fs = a->at->fs;
     char path[LAYOUT_PATH_BYTES], kept[LAYOUT_PATH_BYTES], stem[32];
     (void)snprintf(stem, sizeof(stem), "%020lld.log", (long long)a->base);
@@ -141,7 +144,7 @@ int log_salvage_segment(const struct salvage_args *a, struct salvage *out, struc
     int rc = fs->ops->open(fs, path, VFS_READ, &file, msg);
     if (rc)
         return rc;
-    out->batches = count_batches(file, 0, a->size, a->base);
+    out->batches = count_batches(a, file, 0, a->base);
     vfs_file_unref(file);
     rc = free_name(a, stem, out->name, sizeof(out->name), kept);
     if (rc == 0)

@@ -19,6 +19,7 @@ struct salvage_args {
 };
 struct salvage {
     uint32_t batches; // whole batches with a good checksum in what was cut off
+    bool dropped;     // there was no room for a copy
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };
 
@@ -27,7 +28,7 @@ struct salvage {
 int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,
                      bool *zeros);
 // Copies bytes [pos, size) of the segment to NEXT.cutoff, then cuts the file there. Nothing is cut before the
-// copy is on disk.
+// copy is on disk, unless there is no room for it.
 int log_salvage_tail(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);
 // Renames a whole segment to BASE.log.cutoff and removes its indexes.
 int log_salvage_segment(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);

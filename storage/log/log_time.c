@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Offsets by time, exact to the record, also inside compressed batches.
 #include "core/record/batch.h"
-#include "storage/format/batch_scan.h"
 #include "storage/log/log_holes.h"
-
-#define TIME_SCAN_BYTES (64u << 10) // usual reach of a search: an index interval and a batch
 
 // What a batch is asked for.
 struct wanted {
@@ -48,60 +45,40 @@ static int look_inside(const uint8_t *batch, const struct wanted *w, struct plog
 static int search_segment(struct partition_log *log, unsigned i, uint32_t rel, const struct wanted *w,
                           struct plog_timestamp *out, bool *found, struct errmsg *msg)
 {
+    struct segment_reader r;
     int rc = plog__index_unlocking(log, i, false, w->lock, msg);
-    struct vfs_file *file;
     if (rc == 0)
-        rc = plog__open(log, log->loaded->segments[i], &file, msg);
+        rc = plog__reader_open(&r, log, i, msg);
     if (rc)
         return rc;
-    uint64_t pos = sparse_index_position(log->loaded->segments[i]->index, rel);
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    struct segment copy, *s = &copy;
-    segment_copy_init(s, log->loaded->segments[i]);
-    if (w->lock) // appends may go on: they only add bytes behind the copy's size
+    log_offset first = log->loaded->segments[i]->base + rel;
+    segment_reader_seek(&r, first);
+    if (w->lock) // appends may go on: they only add bytes behind the reader's end
         mutex_unlock(w->lock);
-    struct batch_scan scan;
-    segment_scan_init(&scan, s, file, pos, NULL, TIME_SCAN_BYTES);
-    const uint8_t *b;
-    size_t size;
+    bool damaged = false;
     *found = false;
-    while (rc == 0 && (rc = batch_scan_header(&scan, &b, &size)) == 0 && batch_base_offset(b) < w->bound) {
-        if (scan.pos == pos && pos > 0 && batch_base_offset(b) > s->base + rel) {
-            batch_scan_fini(&scan); // an index entry with a wrong offset: read all
-            pos = 0;
-            segment_scan_init(&scan, s, file, pos, NULL, TIME_SCAN_BYTES);
-            continue;
-        }
+    while (rc == 0 && !damaged && r.next < w->bound && (w->largest || !*found)) {
+        struct slice b;
+        int read = segment_reader_next(&r, &b);
+        if (read == ERR_NOTFOUND)
+            break;
+        damaged =
+            read && (r.flaw != FLAW_KNOWN || (!w->largest && r.hole.to > first && r.hole.from < w->bound));
         time_ms least = w->largest ? later(out->timestamp) : w->timestamp;
-        bool counts = w->largest || !batch_is_control(b); // as in Kafka, a marker can have the largest time
-        if (counts && batch_max_timestamp(b) >= least && batch_last_offset(b) >= w->from) {
-            bool here;
-            rc = batch_scan_whole(&scan, &b, &size);
-            if (rc == 0)
-                rc = look_inside(b, w, out, &here, msg);
-            if (rc == 0 && here)
-                *found = true;
-            if (rc == 0 && here && !w->largest)
-                break;
-        }
-        batch_scan_skip(&scan, size);
+        bool here = false; // as in Kafka, a marker can have the largest time
+        if (read == 0 && (w->largest || !batch_is_control(b.data)) && batch_max_timestamp(b.data) >= least &&
+            r.next > w->from)
+            rc = look_inside(b.data, w, out, &here, msg);
+        *found |= here;
     }
     if (w->lock)
         mutex_lock(w->lock);
-    const struct batch_hole *hole = w->largest ? NULL : plog__hole_from(s, s->base + rel);
-    if ((rc == 0 || rc == ERR_NOTFOUND) && hole && hole->end <= scan.pos && hole->from < w->bound)
-        rc = plog__damage_error(log, s, hole, msg); // the first such record may be in there
-    else if (rc == ERR_NOTFOUND)
-        rc = 0;
-    else if (rc)
-        rc =
-            err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log cannot be read at byte %llu: %s",
-                    dir, (long long)s->base, (unsigned long long)scan.pos, err_text(rc));
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    segment_copy_fini(s, log_dir__files(log->dir));
-    return rc;
+    char dir[LAYOUT_PATH_BYTES];
+    plog__dir(log, dir);
+    bool again = damaged && plog__index_misled(log, i, &r, w->lock);
+    rc = damaged ? segment_reader_error(&r, dir, msg) : rc;
+    segment_reader_fini(&r);
+    return again ? search_segment(log, i, rel, w, out, found, msg) : rc;
 }
 
 // Whether all records of the segment are known to be older, without a look at its index: there may be

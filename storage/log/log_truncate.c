@@ -64,19 +64,16 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
 {
     struct segment *s = plog__active(log);
     struct vfs_file *file;
-    int rc = segment_open(s, at, 0, &file, msg);
+    struct plog_found found;
+    int rc = plog__find(log, log->loaded->count - 1, offset, &found, msg);
+    if (rc == 0 && found.base >= 0 && found.base < plog__load(&log->start))
+        return ERR_RANGE; // nothing from the log start on would be left
+    if (rc == 0)
+        rc = segment_open(s, at, 0, &file, msg);
     if (rc)
         return rc;
-    uint64_t pos;
-    log_offset batch_base;
-    rc = segment_find(s, file, offset, false, &pos, &batch_base);
-    if (rc == 0 && batch_base >= 0 && batch_base < plog__load(&log->start)) {
-        vfs_file_unref(file);
-        return ERR_RANGE; // nothing from the log start on would be left
-    }
-    if (rc == 0)
-        pos = plog__holes_cut(s, pos);
-    if (rc == 0 && pos < s->size) {
+    uint64_t pos = plog__holes_cut(s, found.pos);
+    if (pos < s->size) {
         rc = at->fs->ops->truncate(file, pos);
         if (rc == 0) {
             log->size -= s->size - pos;
@@ -89,19 +86,12 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     if (rc)
         return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir,
                        (long long)s->base, (long long)offset, err_text(rc));
-    *end = batch_base >= 0 && batch_base < offset ? batch_base : offset; // a batch is cut off whole
+    *end = found.base >= 0 && found.base < offset ? found.base : offset; // a batch is cut off whole
     sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
     while (s->index->offsets_count && s->index->offsets[s->index->offsets_count - 1].pos >= s->size)
         s->index->offsets_count--;
     rc = segment_scan_tail(s, at, end, msg); // a log cannot end in a gap: a restart would find another end
     return rc == 0 && *end < plog__load(&log->start) ? ERR_RANGE : rc;
-}
-
-static int cut_last(struct partition_log *log, const struct segment_place *at, bool was_closed,
-                    log_offset offset, log_offset *end, struct errmsg *msg)
-{
-    int rc = make_active(log, at, was_closed, msg);
-    return rc ? rc : cut_active(log, at, offset, end, msg);
 }
 
 // A load would take a gap that compaction leaves later for damage that is still stored.
@@ -137,12 +127,13 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     }
     if (rc)
         return rc;
-    // The place of the cut and the new log end come from the headers of these batches.
-    (void)plog__holes_discover_in(log, l->count - 1, offset - 1, offset + 1, last_end);
     log_offset end = offset;
-    rc = cut_last(log, &at, closed, offset, &end, msg);
-    if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, last_end))
-        rc = cut_last(log, &at, closed, offset, &end, msg);
+    plog__store(&log->end, last_end);
+    rc = make_active(log, &at, closed, msg);
+    if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, NULL))
+        rc = make_active(log, &at, closed, msg);
+    if (rc == 0)
+        rc = cut_active(log, &at, offset, &end, msg);
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);

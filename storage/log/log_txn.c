@@ -31,7 +31,7 @@ int plog__read_aborted(const struct segment_place *at, log_offset base, int64_t 
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
     int rc = file_cache_read_small(at->files, at->fs, path, &data, &len, msg);
     if (rc)
-        return rc;
+        return rc == ERR_IO ? ERR_CORRUPT : rc;
     uint32_t crc = crc32c(data, len);
     if (*checksum != CHECKSUM_UNKNOWN && *checksum != crc)
         rc = err_set(msg, ERR_CORRUPT, "%s does not match its checksum", path);

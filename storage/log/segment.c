@@ -5,9 +5,8 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
-#include "storage/format/batch_scan.h"
-#include "storage/format/foreign.h"
 #include "storage/format/txn_index.h"
+#include "storage/log/segment_reader.h"
 
 struct segment *segment_new(log_offset base)
 {
@@ -61,7 +60,7 @@ struct sparse_index *segment_index_make(struct segment *s)
         sparse_index_clear(s->index);
     }
     s->offsets_loaded = s->times_loaded = true;
-    s->index_read = false;
+    s->index_read = s->index_partial = false;
     return s->index;
 }
 
@@ -90,14 +89,6 @@ int segment_open(struct segment *s, const struct segment_place *at, int flags, s
     if (!layout_path(path, at->dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
     return file_cache_get(at->files, &s->file, at->fs, path, VFS_WRITE | flags, out, msg);
-}
-
-void segment_scan_init(struct batch_scan *scan, const struct segment *s, struct vfs_file *file, uint64_t pos,
-                       uint8_t *buf, size_t cap)
-{
-    batch_scan_init(scan, file, pos, s->size, buf, cap);
-    scan->holes = s->holes;
-    scan->holes_count = s->holes_count;
 }
 
 // ---- index files ------------------------------------------------------------------------------------------
@@ -162,12 +153,17 @@ int segment_write_file(const struct segment_place *at, log_offset base, enum lay
     if (!layout_path(path, at->dir, base, kind, LAYOUT_PLAIN))
         return err_set(msg, ERR_TOO_LARGE, "the path of %s is too long", at->dir);
     struct vfs_file *f;
-    int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &f, msg);
+    int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE | VFS_CREATE, &f, msg);
     if (rc)
         return rc;
     struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};
+    uint64_t size = 0;
     if (bytes.len)
         rc = at->fs->ops->pwritev(f, &iov, 1, 0);
+    if (rc == 0)
+        rc = at->fs->ops->size(f, &size);
+    if (rc == 0 && size > bytes.len)
+        rc = at->fs->ops->truncate(f, bytes.len);
     vfs_file_unref(f);
     return rc ? err_set(msg, rc, "cannot write %s: %s", path, err_text(rc)) : 0;
 }
@@ -196,35 +192,48 @@ int segment_write_indexes(struct segment *s, const struct segment_place *at, str
     return rc;
 }
 
-int segment_rebuild_index(struct segment *s, const struct segment_place *at, int64_t interval,
-                          struct errmsg *msg)
+// ---- batches ----------------------------------------------------------------------------------------------
+static int open_reader(struct segment_reader *r, struct segment *s, const struct segment_place *at,
+                       struct errmsg *msg)
 {
     struct vfs_file *file;
     int rc = segment_open(s, at, 0, &file, msg);
     if (rc)
         return rc;
-    struct sparse_index *ix = segment_index_make(s);
-    struct batch_scan scan;
-    segment_scan_init(&scan, s, file, 0, NULL, BATCH_SCAN_LONG_BYTES);
-    const uint8_t *b;
-    size_t size;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
-        sparse_index_note(ix, s->base, interval, scan.pos, size, batch_last_offset(b),
-                          batch_max_timestamp(b));
-        batch_scan_skip(&scan, size);
-    }
-    if (rc != ERR_NOTFOUND)
-        rc = err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no batch at byte %llu",
-                     at->dir, (long long)s->base, (unsigned long long)scan.pos);
-    else
-        rc = 0;
-    foreign_explain(&scan, rc, at->dir, msg);
-    batch_scan_fini(&scan);
+    segment_reader_init(r, s, NULL, file);
     vfs_file_unref(file);
-    sparse_index_close(ix, s->base);
-    if (rc) // a part of it would pass for the whole
-        segment_index_drop(s);
+    r->stop_at_damage = true;
+    return 0;
+}
+
+static int close_reader(struct segment_reader *r, int rc, const struct segment_place *at, struct errmsg *msg)
+{
+    rc = rc == ERR_CORRUPT ? segment_reader_error(r, at->dir, msg) : 0;
+    segment_reader_fini(r);
     return rc;
+}
+
+int segment_rebuild_index(struct segment *s, const struct segment_place *at, int64_t interval,
+                          struct errmsg *msg)
+{
+    struct segment_reader r;
+    segment_index_drop(s);
+    int rc = open_reader(&r, s, at, msg);
+    if (rc)
+        return rc;
+    struct sparse_index *ix = segment_index_make(s);
+    struct slice b;
+    while ((rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND && (rc == 0 || r.flaw == FLAW_KNOWN)) {
+        if (rc == 0)
+            sparse_index_note(ix, s->base, interval, r.pos, b.len, r.next - 1, batch_max_timestamp(b.data));
+        else
+            sparse_index_break(ix, r.hole.end);
+    }
+    sparse_index_close(ix, s->base);
+    s->index_partial = s->holes_count > 0;
+    if (rc == ERR_CORRUPT) // a part of it would pass for the whole
+        segment_index_drop(s);
+    return close_reader(&r, rc, at, msg);
 }
 
 int segment_scan_tail(struct segment *s, const struct segment_place *at, log_offset *next, struct errmsg *msg)
@@ -232,97 +241,39 @@ int segment_scan_tail(struct segment *s, const struct segment_place *at, log_off
     struct sparse_index *ix = s->index;
     MUST(ix && s->offsets_loaded && s->times_loaded);
     *next = s->base;
-    ix->bytes_since = 0;
-    ix->max_timestamp = ix->max_timestamp_offset = -1;
-    if (ix->times_count) {
-        ix->max_timestamp = ix->times[ix->times_count - 1].timestamp;
-        ix->max_timestamp_offset = s->base + ix->times[ix->times_count - 1].offset;
-    }
+    sparse_index_reopen(ix, s->base);
     if (s->size == 0)
         return 0;
-    struct vfs_file *file;
-    int rc = segment_open(s, at, 0, &file, msg);
+    struct segment_reader r;
+    int rc = open_reader(&r, s, at, msg);
     if (rc)
         return rc;
-    uint64_t from = ix->offsets_count ? ix->offsets[ix->offsets_count - 1].pos : 0;
-    struct batch_scan scan;
-    uint8_t buf[BATCH_SCAN_BYTES];
-    segment_scan_init(&scan, s, file, from, buf, sizeof(buf));
-    const uint8_t *b;
-    size_t size;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
-        if (scan.pos == 0)
-            s->first_timestamp = batch_max_timestamp(b);
-        if (batch_max_timestamp(b) > ix->max_timestamp) {
-            ix->max_timestamp = batch_max_timestamp(b);
-            ix->max_timestamp_offset = batch_last_offset(b);
-        }
-        ix->bytes_since += (int64_t)size;
-        *next = batch_next_offset(b);
-        batch_scan_skip(&scan, size);
+    segment_reader_seek_byte(&r, s->size);
+    struct slice b;
+    while ((rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND && (rc == 0 || r.flaw == FLAW_KNOWN)) {
+        if (rc == 0 && r.pos == 0)
+            s->first_timestamp = batch_max_timestamp(b.data);
+        if (rc == 0) // adds no entry
+            sparse_index_note(ix, s->base, INT64_MAX, r.pos, b.len, r.next - 1, batch_max_timestamp(b.data));
+        else
+            sparse_index_break(ix, r.hole.end);
+        *next = r.next;
     }
-    if (rc == ERR_NOTFOUND)
-        rc = 0;
-    else
-        rc =
-            err_set(msg, rc == ERR_AGAIN ? ERR_CORRUPT : rc, "%s/%020lld.log: no complete batch at byte %llu",
-                    at->dir, (long long)s->base, (unsigned long long)scan.pos);
-    foreign_explain(&scan, rc, at->dir, msg);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
-    return rc;
+    return close_reader(&r, rc, at, msg);
 }
 
 void segment_read_first(struct segment *s, const struct segment_place *at)
 {
-    struct vfs_file *file;
-    if (s->first_timestamp != SEGMENT_TIME_UNKNOWN || s->size == 0 || segment_open(s, at, 0, &file, NULL))
+    struct segment_reader r;
+    struct slice b;
+    if (s->first_timestamp != SEGMENT_TIME_UNKNOWN || s->size == 0 || open_reader(&r, s, at, NULL))
         return;
-    struct batch_scan scan;
-    uint8_t buf[BATCH_HEADER_BYTES];
-    segment_scan_init(&scan, s, file, 0, buf, sizeof(buf));
-    const uint8_t *b;
-    size_t size;
-    if (batch_scan_header(&scan, &b, &size) == 0)
-        s->first_timestamp = batch_max_timestamp(b);
-    batch_scan_fini(&scan);
-    vfs_file_unref(file);
+    if (segment_reader_next(&r, &b) == 0)
+        s->first_timestamp = batch_max_timestamp(b.data);
+    segment_reader_fini(&r);
 }
 
-// ---- look-up ----------------------------------------------------------------------------------------------
-int segment_find(struct segment *s, struct vfs_file *file, log_offset offset, bool nowait, uint64_t *pos,
-                 log_offset *batch_base)
-{
-    MUST(s->index && s->offsets_loaded);
-    uint32_t rel =
-        offset <= s->base ? 0 : (uint32_t)(offset - s->base > INT32_MAX ? INT32_MAX : offset - s->base);
-    struct batch_scan scan;
-    uint8_t buf[BATCH_SCAN_BYTES];
-    uint64_t from = sparse_index_position(s->index, rel);
-    segment_scan_init(&scan, s, file, from, buf, sizeof(buf));
-    scan.nowait = nowait;
-    const uint8_t *b;
-    size_t size;
-    int rc;
-    *batch_base = -1;
-    while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
-        if (scan.pos == from && from > 0 && batch_base_offset(b) > offset) {
-            rc = ERR_CORRUPT; // an entry with a wrong offset would hide what lies before
-            break;
-        }
-        if (batch_last_offset(b) >= offset) {
-            *batch_base = batch_base_offset(b);
-            break;
-        }
-        batch_scan_skip(&scan, size);
-    }
-    *pos = scan.pos;
-    batch_scan_fini(&scan);
-    if (rc == ERR_NOTFOUND)
-        rc = 0;
-    return rc == ERR_AGAIN ? ERR_CORRUPT : rc;
-}
-
+// ---- names ------------------------------------------------------------------------------------------------
 int segment_remove_files(log_offset base, const struct segment_place *at, enum layout_state state,
                          bool snapshot)
 {

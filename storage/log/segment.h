@@ -10,12 +10,21 @@
 #include "core/base/types.h"
 #include "storage/file_cache.h"
 #include "storage/layout.h"
-#include "storage/format/batch_scan.h"
 #include "storage/format/checksums.h"
 #include "storage/format/sparse_index.h"
 #include "storage/vfs.h"
 
 #define SEGMENT_TIME_UNKNOWN (-2) // not read from the disk yet
+
+// A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
+// segments behind it are missing.
+struct batch_hole {
+    uint64_t pos, end;    // the bytes [pos, end)
+    log_offset from, to;  // the offsets [from, to)
+    log_offset undecided; // transactions from this offset on may have ended in the hole, and no transaction
+                          // index says so; -1 if the indexes include the hole's batches
+    bool skipped;         // producer state or a snapshot was built without them
+};
 
 // Stands in for a segment's files while compaction renames them. Its indexes stay in memory meanwhile.
 struct segment_pin {
@@ -35,6 +44,7 @@ struct segment {
     bool offsets_loaded;              // `index` has the offset index
     bool times_loaded;                // `index` has the time index
     bool index_read;                  // the offset index is that of the file
+    bool index_partial;               // it was rebuilt without the batches of holes, and is not written
     bool cut_unsynced;                // was cut since the last sync
     bool index_unsynced;              // index files were written and not synced
     bool has_aborted;                 // there is a .txnindex, or there should be
@@ -91,33 +101,25 @@ static inline const struct txn_index *segment_cached_aborted(const struct segmen
 // The .log, counted.
 int segment_open(struct segment *s, const struct segment_place *at, int flags, struct vfs_file **out,
                  struct errmsg *msg);
-// batch_scan_init from `pos` to the segment's end, skipping its holes.
-void segment_scan_init(struct batch_scan *scan, const struct segment *s, struct vfs_file *file, uint64_t pos,
-                       uint8_t *buf, size_t cap);
 // Reads index files of a closed segment. ERR_NOTFOUND, ERR_CORRUPT: must be rebuilt.
 int segment_load_offsets(struct segment *s, const struct segment_place *at, struct errmsg *msg);
 int segment_load_times(struct segment *s, const struct segment_place *at, struct errmsg *msg);
-// Overwrites one index file (not synced). No lock.
+// Overwrites one index file in place, so that a crash leaves its old entries (not synced). No lock.
 int segment_write_file(const struct segment_place *at, log_offset base, enum layout_kind kind,
                        struct slice bytes, struct errmsg *msg);
 // Writes both index files from memory (not synced).
 int segment_write_indexes(struct segment *s, const struct segment_place *at, struct errmsg *msg);
-// Reads the batches of the file and makes the index anew (not written). `interval`: index.interval.bytes. On
-// an error none is in memory.
+// Verifies the batches outside the holes and makes the index anew (not written). `interval`:
+// index.interval.bytes. On an error, which any other damage is, none is in memory.
 int segment_rebuild_index(struct segment *s, const struct segment_place *at, int64_t interval,
                           struct errmsg *msg);
-// Walks from the last offset entry to the end: sets bytes_since, max_timestamp and gives the next offset
-// (base if empty). ERR_CORRUPT where the tail is not whole batches.
+// Verifies the last extent: sets bytes_since, max_timestamp and gives the next offset (base if empty).
+// ERR_CORRUPT if it has damage that is no hole yet.
 int segment_scan_tail(struct segment *s, const struct segment_place *at, log_offset *next,
                       struct errmsg *msg);
 // The time that segment.ms counts from, where the walk to the end did not pass the first batch. One that
 // cannot be read leaves it unknown.
 void segment_read_first(struct segment *s, const struct segment_place *at);
-// First batch at or after the index entry whose last offset is >= offset: its position, and its base offset.
-// At the end of the segment: position = size, *batch_base = -1. nowait: ERR_BUSY with *pos, *len the bytes to
-// bring in.
-int segment_find(struct segment *s, struct vfs_file *file, log_offset offset, bool nowait, uint64_t *pos,
-                 log_offset *batch_base);
 int segment_remove_files(log_offset base, const struct segment_place *at, enum layout_state state,
                          bool snapshot);
 // Gives one file another state suffix. ERR_NOTFOUND: it does not exist.

@@ -121,7 +121,7 @@ static int cut_chunks(struct plog_export *x, struct remote_footer *f, struct rem
     struct slice batch;
     uint64_t pos;
     int rc;
-    part->file = x->walk.scan.file;
+    part->file = x->reader.scan.file;
     while ((rc = plog_export_next(x, &batch, &pos, msg)) == 0 && batch_base_offset(batch.data) < entry->end) {
         if (call && call->canceled && atomic_load(call->canceled))
             return err_set(msg, ERR_CANCELED, "the upload was canceled");

@@ -89,7 +89,7 @@ static int upload_one(struct tier_step *step, struct remote_head *next, struct r
         m->segments = mem_realloc(m->segments, (m->segments_count + 1) * sizeof *m->segments);
         m->segments[m->segments_count++] = entry;
         next->end = entry.end;
-        next->last_epoch = x.walk.next == x.end ? x.walk.epoch : epoch_cache_last(&x.epochs);
+        next->last_epoch = x.reader.next == x.end ? x.reader.epoch : epoch_cache_last(&x.epochs);
         tier_objects_add(&proposal->fresh, entry.ref.id, REMOTE_SEGMENT, 0);
         proposal->copied_bytes += entry.bytes;
         proposal->copied_segments++;

@@ -30,7 +30,7 @@ static void append_all(struct replica *r, const struct batch_spec *specs)
 void replica_init(struct replica *r, const struct batch_spec *specs, bool flushed)
 {
     store_init(&r->store, 1);
-    r->store.config.index_interval_bytes = 200;
+    r->store.config.index_interval_bytes = 0; // each batch is an extent
     owner_init(&r->locks, store_create(&r->store, "t"));
     r->owner = (struct plog_owner){&r->locks.io_lock, &r->locks.lock, &r->locks.log};
     append_all(r, specs);

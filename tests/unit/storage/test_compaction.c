@@ -340,9 +340,9 @@ static void a_failure_is_forgotten_with_the_segments_that_caused_it(void **state
 {
     struct world w;
     world_init(&w, 4, 1);
-    vfs_faulty_fail(w.store.disk, VFS_CALL_READ, 1, ERR_IO, false, false);
+    assert_int_equal(vfs_faulty_corrupt(w.store.disk, "/data/t-0/00000000000000000000.log", 70, 1), 0);
     assert_true(begin(&w));
-    assert_int_equal(owner_finish(&w.owner), ERR_IO);
+    assert_int_equal(owner_finish(&w.owner), ERR_CORRUPT);
     assert_int_equal(plog_advance_start(w.owner.log, plog_end_offset(w.owner.log), NULL), 0);
     w.store.now += 1000;
     assert_false(begin(&w));

@@ -25,7 +25,8 @@ static void flip_and_repair(int batch, size_t byte, enum restart how)
     come_up(&r, how);
     (void)check_all(&r, 300);
     struct plog_damage damage = only_damage(&r);
-    if (damage.from != batch * RECORDS || damage.to > (batch + 2) * RECORDS)
+    bool unindexed = how == KILLED && batch >= BATCHES - PER_SEGMENT; // no sync point has indexed it
+    if (damage.from != (batch - unindexed) * RECORDS || damage.to > (unindexed ? END : (batch + 2) * RECORDS))
         fail_msg("batch %d, byte %zu: [%lld, %lld)", batch, byte, (long long)damage.from,
                  (long long)damage.to);
     assert_int_equal(plog_end_offset(r.locks.log), END);
@@ -104,25 +105,25 @@ static void readers_stop_in_front_of_the_damage_and_can_go_on_behind_it(void **s
     }
 }
 
-// Above the recovery point, only a single flipped bit can be told from an unfinished write.
-static void recovery_keeps_unflushed_records_behind_a_flipped_bit(void **state)
+// Above the recovery point, damage cannot be told from an unfinished write, unless it was known before.
+static void recovery_ends_the_log_at_new_damage_among_unflushed_records(void **state)
 {
-    static const size_t bytes[] = {7, 11, 16, 18, 30, 70};
-    for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++) {
+    for (int known = 0; known < 2; known++) {
         struct replica r;
         replica_init(&r, NULL, false);
+        flip(&r, 13, 70, 4);
+        if (known)
+            (void)check_all(&r, UINT64_MAX);
         go_down(&r, KILLED);
-        flip(&r, 13, bytes[i], 4);
         come_up(&r, KILLED);
-        assert_int_equal(plog_end_offset(r.locks.log), END);
-        assert_int_equal(only_damage(&r).from, 26);
-        patch_all(&r);
-        assert_whole(&r);
+        assert_int_equal(plog_end_offset(r.locks.log), known ? END : 26);
+        assert_int_equal(plog_is_damaged(r.locks.log), known);
+        assert_int_equal(vfs_faulty_exists(r.store.disk, segment_path(26, ".cutoff")), !known);
         replica_fini(&r);
     }
 }
 
-static void recovery_keeps_unflushed_records_behind_a_flipped_bit_that_follows_a_gap(void **state)
+static void recovery_keeps_flushed_records_behind_damage_that_follows_a_gap(void **state)
 {
     static const size_t bytes[] = {11, 16, 18, 70};
     for (size_t i = 0; i < sizeof bytes / sizeof *bytes; i++) {
@@ -133,6 +134,8 @@ static void recovery_keeps_unflushed_records_behind_a_flipped_bit_that_follows_a
         for (log_offset base = END; base < END + 21; base += 7)
             store_append_ok(&r.store, r.locks.log,
                             &(struct batch_spec){.base = base, .count = RECORDS, .epoch = 5});
+        assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+        assert_int_equal(log_dir_checkpoint(r.store.dir, NULL), 0);
         go_down(&r, KILLED);
         flip(&r, BATCHES + 1, bytes[i], 4);
         come_up(&r, KILLED);
@@ -155,8 +158,10 @@ static void damage_in_the_last_batch_does_not_span_offsets_that_were_never_flush
     vfs_faulty_replace(r.store.disk, path, slice_of(file.data, PER_SEGMENT * r.batch_bytes));
     flip(&r, BATCHES - 1, 70, 4);
     come_up(&r, KILLED);
-    assert_false(plog_is_damaged(r.locks.log));
-    assert_int_equal(plog_end_offset(r.locks.log), END - RECORDS);
+    assert_int_equal(only_damage(&r).to, END);
+    assert_int_equal(plog_end_offset(r.locks.log), END);
+    patch_all(&r);
+    assert_whole(&r);
     replica_fini(&r);
 }
 
@@ -586,8 +591,8 @@ int main(void)
         cmocka_unit_test(batches_without_a_leader_epoch_are_not_damage),
         cmocka_unit_test(digests_do_not_depend_on_the_steps),
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
-        cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit),
-        cmocka_unit_test(recovery_keeps_unflushed_records_behind_a_flipped_bit_that_follows_a_gap),
+        cmocka_unit_test(recovery_ends_the_log_at_new_damage_among_unflushed_records),
+        cmocka_unit_test(recovery_keeps_flushed_records_behind_damage_that_follows_a_gap),
         cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
         cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),

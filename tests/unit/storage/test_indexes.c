@@ -111,10 +111,10 @@ static void a_failed_load_is_reported_by_one_read(void **state)
 {
     struct plog_lack lack;
     assert_int_equal(read_in(0, &lack), ERR_AGAIN);
-    vfs_faulty_fail(s.disk, VFS_CALL_READ, 1, ERR_IO, true, false);
+    vfs_faulty_fail(s.disk, VFS_CALL_OPEN, 1, ERR_BUSY, true, false);
     assert_false(plog_load_index(&owner, lack));
     vfs_faulty_heal(s.disk);
-    assert_int_equal(read_in(0, &lack), ERR_IO);
+    assert_int_equal(read_in(0, &lack), ERR_BUSY);
     load_and_read(0);
 }
 

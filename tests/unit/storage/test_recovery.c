@@ -95,7 +95,7 @@ static void a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_
     store_fini(&s);
 }
 
-static void damage_in_the_length_does_not_hide_the_batches_behind_it(void **state)
+static void the_batches_behind_a_damaged_length_are_kept_aside_uncounted(void **state)
 {
     struct store s;
     killed(&s, 1 << 20);
@@ -104,7 +104,8 @@ static void damage_in_the_length_does_not_hide_the_batches_behind_it(void **stat
     struct plog_recovery rec;
     struct partition_log *log = store_reopen(&s, "t", false, &rec);
     assert_int_equal(plog_end_offset(log), 10);
-    assert_int_equal(rec.batches_after, 34);
+    assert_int_equal(rec.batches_after, 0);
+    assert_int_equal(size_of(&s, "/data/t-0/00000000000000000010.cutoff"), 35 * batch);
     plog_drop(log);
     store_fini(&s);
 }
@@ -248,10 +249,15 @@ static void damage_after_a_clean_stop_is_no_torn_tail(void **state)
     uint64_t magic_of_last = last + 16;
     assert_int_equal(vfs_faulty_corrupt(s.disk, path, magic_of_last, 0xff), 0);
     struct errmsg msg = {""};
-    assert_int_equal(plog_load(log, &msg), ERR_CORRUPT);
+    assert_int_equal(plog_load(log, &msg), 0);
+    assert_true(plog_is_damaged(log));
     assert_int_equal(plog_end_offset(log), 80);
     assert_int_equal(vfs_faulty_peek(s.disk, path, false).len, size);
     assert_int_equal(vfs_faulty_corrupt(s.disk, path, magic_of_last, 0xff), 0); // read well again
+    assert_int_equal(plog_close(log, NULL), 0);
+    store_close_dir(&s);
+    store_open_dir(&s);
+    log = store_reopen(&s, "t", true, NULL);
     assert_int_equal(plog_load(log, &msg), 0);
     assert_int_equal(plog_end_offset(log), 80);
     assert_int_equal(store_verify(log), 40);
@@ -259,7 +265,7 @@ static void damage_after_a_clean_stop_is_no_torn_tail(void **state)
     store_fini(&s);
 }
 
-static void damage_that_stays_is_cut_off_when_that_is_asked_for(void **state)
+static void a_log_that_was_cut_short_after_a_clean_stop_is_loaded_only_on_request(void **state)
 {
     struct store s;
     killed(&s, 1 << 20);
@@ -274,7 +280,7 @@ static void damage_that_stays_is_cut_off_when_that_is_asked_for(void **state)
     for (size_t at = 0;
          at < bytes.len && batch_parse(slice_of(bytes.data + at, bytes.len - at), &len, NULL) == 0; at += len)
         last = at;
-    assert_int_equal(vfs_faulty_corrupt(s.disk, path, last + 16, 0xff), 0);
+    cut_file(&s, path, last + 16);
     struct errmsg msg = {""};
     struct plog_recovery r;
     assert_int_equal(plog_load(log, &msg), ERR_CORRUPT);
@@ -694,14 +700,14 @@ static void recovery_does_not_cut_a_wide_segment(void **state)
         int count;
         log_offset by;
         const char *watermarks;
-    } wide[] = {{2, bit, NULL}, {1, bit + 5, NULL}, {1, bit, "0\n1\nt 0 2\n"}};
+    } wide[] = {{2, bit, NULL}, {1, bit + 5, "0\n1\nt 0 2\n"}, {1, bit, "0\n1\nt 0 2\n"}};
     uint64_t lost;
     for (size_t i = 0; i < sizeof wide / sizeof *wide; i++) {
         assert_int_equal(recover_widened(wide[i].count, wide[i].by, wide[i].watermarks, &lost),
                          ERR_UNSUPPORTED);
         assert_int_equal(lost, 0);
     }
-    // One flipped bit in a log that Kraft wrote last is damage.
+    // Kraft writes no such batch, so in a log that it wrote last a single one is damage.
     assert_int_equal(recover_widened(1, bit, NULL, &lost), 0);
     assert_true(lost > 0);
 }
@@ -758,7 +764,7 @@ int main(void)
         cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),
         cmocka_unit_test(a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted),
-        cmocka_unit_test(damage_in_the_length_does_not_hide_the_batches_behind_it),
+        cmocka_unit_test(the_batches_behind_a_damaged_length_are_kept_aside_uncounted),
         cmocka_unit_test(segments_behind_the_damage_are_set_aside_whole),
         cmocka_unit_test(damage_below_what_must_be_intact_is_refused_and_nothing_is_changed),
         cmocka_unit_test(zeros_behind_the_last_batch_are_cut_and_not_kept),
@@ -766,7 +772,7 @@ int main(void)
         cmocka_unit_test(every_side_file_may_be_missing_after_a_clean_stop),
         cmocka_unit_test(damage_after_a_clean_stop_is_no_torn_tail),
         cmocka_unit_test(a_topic_id_whose_sync_failed_is_written_again),
-        cmocka_unit_test(damage_that_stays_is_cut_off_when_that_is_asked_for),
+        cmocka_unit_test(a_log_that_was_cut_short_after_a_clean_stop_is_loaded_only_on_request),
         cmocka_unit_test(a_missing_partition_metadata_is_reported_and_written_anew),
         cmocka_unit_test(what_was_flushed_keeps_its_topic_id_at_a_crash),
         cmocka_unit_test(a_directory_of_another_topic_id_is_refused),

@@ -266,7 +266,11 @@ static void a_log_that_rotted_after_its_clean_stop_is_never_silently_another_one
         store_open_dir(&s);
         log = store_reopen(&s, "t", true, NULL);
         assert_int_equal(plog_end_offset(log), 20);
-        struct plog_read_args args = {.offset = 0, .bound = 20, .max_bytes = 1000, .min_one = true};
+        struct plog_read_args args = {.offset = 0, .bound = 20, .max_bytes = 9000, .min_one = true};
+        assert_int_equal(plog_read(log, &args, &r, &msg), 0);
+        assert_int_equal(r.next_offset, 18);
+        plog_range_release(&r);
+        args.offset = 18;
         assert_int_equal(plog_read(log, &args, &r, &msg), ERR_CORRUPT);
         assert_int_equal(plog_end_offset(log), 20);
         plog_drop(log);

@@ -1,0 +1,443 @@
+// SPDX-License-Identifier: Apache-2.0
+// Verifies a segment extent by extent, and finds the bounds of what is damaged.
+#include "storage/log/segment_reader.h"
+
+#include "core/base/bytes.h"
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/format/foreign.h"
+#include "storage/small_file.h"
+
+#define BUFFERED_BYTES_MAX (8U << 20) // a larger extent is read again while its batches are handed out
+
+// ---- setting up -------------------------------------------------------------------------------------------
+static void init(struct segment_reader *r, const struct segment *s, struct vfs_file *file)
+{
+    *r = (struct segment_reader){.next = s->base,
+                                 .epoch = -1,
+                                 .end = -1,
+                                 .vouched = INT64_MAX,
+                                 .epoch_behind = -1,
+                                 .unindexed_from = s->offsets_loaded ? UINT64_MAX : 0,
+                                 .base = s->base,
+                                 .anchored = true,
+                                 .holes_count = s->holes_count};
+    vfs_file_ref(file);
+    batch_scan_init(&r->scan, file, 0, s->size, NULL, BATCH_SCAN_BYTES);
+    r->scan.readahead_max = BATCH_SCAN_LONG_BYTES;
+    if (s->holes_count)
+        r->holes = mem_dup(s->holes, s->holes_count * sizeof *s->holes);
+}
+
+static void copy_entries(struct segment_reader *r, const struct sparse_index *ix, unsigned from, unsigned to)
+{
+    r->entries_count = to - from;
+    if (r->entries_count)
+        r->entries = mem_dup(ix->offsets + from, r->entries_count * sizeof *r->entries);
+}
+
+// How many of the entries lie at or before `pos`.
+static unsigned entries_up_to(const struct offset_entry *entries, unsigned count, uint64_t pos)
+{
+    unsigned low = 0;
+    while (low < count) {
+        unsigned middle = low + (count - low) / 2;
+        if (entries[middle].pos <= pos)
+            low = middle + 1;
+        else
+            count = middle;
+    }
+    return low;
+}
+
+void segment_reader_init(struct segment_reader *r, const struct segment *s, const char *dir,
+                         struct vfs_file *file)
+{
+    char path[LAYOUT_PATH_BYTES];
+    init(r, s, file);
+    if (s->offsets_loaded)
+        copy_entries(r, s->index, 0, s->index->offsets_count);
+    else if (dir && layout_path(path, dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN))
+        r->index_path = mem_strdup(path);
+}
+
+void segment_reader_init_range(struct segment_reader *r, const struct segment *s, struct vfs_file *file,
+                               uint64_t pos, uint64_t end)
+{
+    const struct sparse_index *ix = s->index;
+    unsigned first = entries_up_to(ix->offsets, ix->offsets_count, pos);
+    unsigned last = entries_up_to(ix->offsets, ix->offsets_count, end - 1);
+    init(r, s, file);
+    copy_entries(r, ix, first - (first > 0), last + (last < ix->offsets_count));
+    r->stop_at_damage = true;
+    r->scan.readahead_to = last < ix->offsets_count ? ix->offsets[last].pos : s->size;
+    r->scan.readahead = BATCH_SCAN_LONG_BYTES;
+    segment_reader_seek_byte(r, pos);
+}
+
+void segment_reader_fini(struct segment_reader *r)
+{
+    if (r->scan.file)
+        vfs_file_unref(r->scan.file);
+    batch_scan_fini(&r->scan);
+    mem_free(r->index_path);
+    mem_free(r->entries);
+    mem_free(r->holes);
+    epoch_cache_fini(&r->history);
+    r->scan = (struct batch_scan){0};
+    r->index_path = NULL;
+    r->entries = NULL;
+    r->holes = NULL;
+}
+
+void segment_reader_use_history(struct segment_reader *r, const struct epoch_cache *history, log_offset below)
+{
+    epoch_cache_fini(&r->history);
+    r->history_below = below;
+    r->history.count = r->history.cap = history->count;
+    if (history->count)
+        r->history.list = mem_dup(history->list, history->count * sizeof *history->list);
+}
+
+// The file may be stale or damaged anywhere. That does no harm, because the batch must confirm its entry.
+static void load_index_file(struct segment_reader *r)
+{
+    char *data = NULL;
+    size_t len = 0;
+    if (r->index_path && small_file_read(r->scan.file->fs, r->index_path, &data, &len, NULL) == 0)
+        r->entries = mem_calloc(len / OFFSET_INDEX_ENTRY_BYTES + 1, sizeof *r->entries);
+    uint32_t before = 0;
+    for (size_t at = 0; at + OFFSET_INDEX_ENTRY_BYTES <= len; at += OFFSET_INDEX_ENTRY_BYTES) {
+        const uint8_t *bytes = (const uint8_t *)data + at;
+        struct offset_entry e = {bytes_load_be32(bytes), bytes_load_be32(bytes + 4)};
+        if (e.pos > before && e.pos < r->scan.end) {
+            r->entries[r->entries_count++] = e;
+            before = e.pos;
+        }
+    }
+    mem_free(data);
+    mem_free(r->index_path);
+    r->index_path = NULL;
+}
+
+// ---- moving -----------------------------------------------------------------------------------------------
+static void move_to(struct segment_reader *r, uint64_t pos)
+{
+    r->scan.pos = r->good_to = pos;
+    r->entry = entries_up_to(r->entries, r->entries_count, pos);
+}
+
+void segment_reader_resume(struct segment_reader *r, uint64_t pos, log_offset next)
+{
+    move_to(r, pos);
+    r->next = next;
+    r->anchored = true;
+}
+
+// Extent 0 begins at the start of the file, and extent k at entry k - 1.
+static uint64_t extent_start(const struct segment_reader *r, unsigned k)
+{
+    return k ? r->entries[k - 1].pos : 0;
+}
+
+static void seek_extent(struct segment_reader *r, unsigned k)
+{
+    move_to(r, extent_start(r, k));
+    r->next = r->base;
+    r->epoch = -1;
+    r->anchored = k == 0;
+    r->holes_passed = 0;
+    while (r->holes_passed < r->holes_count && r->holes[r->holes_passed].pos < r->scan.pos &&
+           r->holes[r->holes_passed].end <= r->scan.pos)
+        r->holes_passed++;
+}
+
+static unsigned extent_of(const struct segment_reader *r, log_offset offset)
+{
+    unsigned low = 0;
+    for (unsigned high = r->entries_count; low < high;) {
+        unsigned middle = low + (high - low) / 2;
+        if (r->base + r->entries[middle].offset <= offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+void segment_reader_seek(struct segment_reader *r, log_offset offset)
+{
+    seek_extent(r, extent_of(r, offset));
+}
+
+void segment_reader_seek_byte(struct segment_reader *r, uint64_t pos)
+{
+    seek_extent(r, entries_up_to(r->entries, r->entries_count, pos));
+}
+
+void segment_reader_approach(struct segment_reader *r, log_offset offset)
+{
+    unsigned k = extent_of(r, offset);
+    r->unindexed_from = extent_start(r, k);
+    seek_extent(r, k - (k > 0));
+}
+
+static const struct batch_hole *hole_ahead(const struct segment_reader *r)
+{
+    return !r->reread && r->holes_passed < r->holes_count ? &r->holes[r->holes_passed] : NULL;
+}
+
+// ---- verifying --------------------------------------------------------------------------------------------
+// What the batches of an extent have shown so far.
+struct verdict {
+    log_offset first, next; // base offset of the first one; offset behind the last one
+    leader_epoch epoch;     // of the last one that has any
+    leader_epoch risen;     // the epoch before, if the last one raised it without the history; else INT32_MAX
+    bool after_gap;         // the last one does not begin where the one before ends
+    bool wide;
+};
+
+static enum segment_flaw read_flaw(int rc)
+{
+    if (rc == ERR_AGAIN)
+        return FLAW_TORN;
+    return rc == ERR_CORRUPT || rc == ERR_NOTFOUND ? FLAW_MISPLACED : FLAW_BYTES;
+}
+
+// A batch that Kafka has converted from v0 or v1 has the epoch -1, and fits anywhere.
+static bool epoch_fits(const struct segment_reader *r, const uint8_t *b, struct verdict *v)
+{
+    leader_epoch epoch = batch_leader_epoch(b), before = v->epoch;
+    log_offset last = batch_last_offset(b);
+    leader_epoch known = last < r->history_below ? epoch_cache_at(&r->history, last) : -1;
+    v->risen = known < 0 && epoch > before ? before : INT32_MAX;
+    if (epoch == -1)
+        return true;
+    v->epoch = epoch;
+    return known >= 0 ? epoch == known : epoch >= before;
+}
+
+// Verifies the batch at the scan's position, which must end by `limit`, and moves past it.
+static enum segment_flaw check_batch(struct segment_reader *r, uint64_t limit, struct verdict *v)
+{
+    const uint8_t *b;
+    size_t size;
+    int rc = batch_scan_header(&r->scan, &b, &size);
+    if (rc)
+        return read_flaw(rc);
+    if (size > limit - r->scan.pos)
+        return FLAW_MISPLACED;
+    rc = batch_scan_checked(&r->scan, &b, &size);
+    if (rc)
+        return rc == ERR_AGAIN ? FLAW_TORN : FLAW_BYTES;
+    log_offset base = batch_base_offset(b);
+    if (base < v->next || base >= (r->end < 0 ? INT64_MAX : r->end) - batch_last_offset_delta(b) ||
+        !epoch_fits(r, b, v))
+        return FLAW_MISPLACED;
+    v->wide |= r->scan.pos > INT32_MAX || batch_last_offset(b) - r->base > INT32_MAX;
+    v->after_gap = base > v->next;
+    v->first = v->first < 0 ? base : v->first;
+    v->next = batch_next_offset(b);
+    batch_scan_skip(&r->scan, size);
+    return FLAW_NONE;
+}
+
+// No checksum covers a base offset or an epoch. If the last batch has raised one, what follows must not
+// contradict it. A header that is itself wrong contradicts nothing.
+static bool is_contradicted(const struct segment_reader *r, const struct verdict *v,
+                            const struct offset_entry *following)
+{
+    if (!v->after_gap && v->risen == INT32_MAX)
+        return false;
+    uint8_t b[BATCH_HEADER_BYTES];
+    bool followed =
+        batch_scan_peek(&r->scan, b) &&
+        (!following || batch_base_offset(b) == r->base + following->offset - batch_last_offset_delta(b));
+    leader_epoch behind = followed ? batch_leader_epoch(b) : -1;
+    if (r->scan.pos == r->scan.end)
+        behind = r->epoch_behind;
+    if (behind >= 0 && behind >= v->risen && behind < v->epoch)
+        return true;
+    if (followed)
+        return v->after_gap && batch_base_offset(b) < v->next;
+    return v->after_gap && r->end < 0 && v->next > r->vouched && (v->wide || !(r->sparse || r->compacted));
+}
+
+static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
+{
+    uint64_t start = r->scan.pos, limit = r->scan.end;
+    bool indexed = start < r->unindexed_from;
+    const struct offset_entry *following = NULL;
+    if (indexed && r->entry < r->entries_count) {
+        following = &r->entries[r->entry];
+        limit = following->pos;
+    }
+    const struct batch_hole *hole = hole_ahead(r);
+    if (hole && hole->pos > start && hole->pos < limit) {
+        following = NULL;
+        limit = hole->pos;
+    }
+    // Older releases of Apache Kafka index the last batch of a follower's append, not its first.
+    bool has_entry = indexed && r->entry > 0 && r->entries[r->entry - 1].pos == start;
+    log_offset promised = has_entry ? r->base + r->entries[r->entry - 1].offset + 1 : -1;
+    r->buffered = !indexed || (limit - start <= BUFFERED_BYTES_MAX &&
+                               batch_scan_fetch(&r->scan, (size_t)(limit - start)) == 0);
+    do {
+        enum segment_flaw flaw = check_batch(r, limit, v);
+        if (flaw != FLAW_NONE)
+            return flaw;
+        if (v->next == promised) {
+            promised = -1;
+            v->after_gap = false; // the index confirms the offset
+        }
+    } while (indexed && r->scan.pos < limit && v->next != r->end);
+    if (promised >= 0 || (following && v->next > r->base + following->offset) ||
+        is_contradicted(r, v, following))
+        return FLAW_MISPLACED;
+    return v->wide ? FLAW_WIDE : FLAW_NONE;
+}
+
+// Verifies the extent at the scan's position, and stays there. If it is good, it ends at `good_to`.
+static enum segment_flaw check_extent(struct segment_reader *r, struct verdict *v)
+{
+    uint64_t start = r->scan.pos;
+    enum segment_flaw flaw = FLAW_BYTES;
+    for (int tries = 0; tries < 2 && flaw != FLAW_NONE; tries++) {
+        if (tries)
+            r->scan.buf_len = 0;
+        r->scan.pos = start;
+        *v = (struct verdict){.first = -1, .next = r->next, .epoch = r->epoch};
+        flaw = check_once(r, v);
+    }
+    if ((flaw == FLAW_MISPLACED || flaw == FLAW_TORN) &&
+        foreign_old_message_at(r->scan.file, r->scan.pos, r->scan.end) > 0)
+        flaw = FLAW_OLD_MESSAGE;
+    r->good_to = flaw == FLAW_NONE ? r->scan.pos : start;
+    r->scan.pos = start;
+    return flaw;
+}
+
+// ---- the bounds of a hole ---------------------------------------------------------------------------------
+// After a seek, the hole may have begun in an earlier extent.
+static void find_start(struct segment_reader *r)
+{
+    struct verdict v = {.next = r->base};
+    for (unsigned k = r->entry; k > 0; k--) {
+        move_to(r, extent_start(r, k - 1));
+        if (check_extent(r, &v) == FLAW_NONE)
+            break;
+        r->hole.pos = r->scan.pos;
+        v.next = r->base;
+    }
+    r->hole.from = r->next = v.next;
+}
+
+static bool is_good_at(struct segment_reader *r, uint64_t pos, struct verdict *v)
+{
+    move_to(r, pos);
+    if (check_extent(r, v) != FLAW_NONE)
+        return false;
+    r->hole.to = v->first;
+    return true;
+}
+
+// Without an index, a bad batch is passed by its own length if the batch there continues its offsets.
+static bool step_over(struct segment_reader *r, uint64_t limit)
+{
+    const uint8_t *b;
+    size_t size;
+    if (r->flaw == FLAW_OLD_MESSAGE && batch_scan_legacy(&r->scan, &b, &size) == 0) {
+        log_offset last = batch_base_offset(b);
+        r->hole.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
+        move_to(r, r->scan.pos + size);
+        return true;
+    }
+    if (batch_scan_header(&r->scan, &b, &size) != 0 || r->scan.pos + size >= limit ||
+        r->next >= INT64_MAX - batch_last_offset_delta(b))
+        return false;
+    log_offset next = r->next + batch_last_offset_delta(b) + 1;
+    struct verdict v;
+    return is_good_at(r, r->scan.pos + size, &v) &&
+           (v.first == next || (v.first > next && (r->sparse || r->compacted)));
+}
+
+static void find_end(struct segment_reader *r)
+{
+    const struct batch_hole *known = hole_ahead(r);
+    uint64_t bad = r->scan.pos, limit = known && known->pos > bad ? known->pos : r->scan.end;
+    if (bad >= r->unindexed_from && step_over(r, limit))
+        return;
+    load_index_file(r);
+    for (unsigned k = entries_up_to(r->entries, r->entries_count, bad);
+         k < r->entries_count && r->entries[k].pos < limit; k++) {
+        const struct offset_entry *e = &r->entries[k];
+        struct verdict v;
+        if (is_good_at(r, e->pos, &v) && (e->pos < r->unindexed_from || v.next == r->base + e->offset + 1))
+            return;
+    }
+    move_to(r, limit);
+    r->hole.to = known && limit == known->pos ? known->from : r->end;
+}
+
+static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
+{
+    uint64_t bad = r->scan.pos;
+    r->flaw = flaw;
+    r->hole = (struct batch_hole){.pos = bad, .end = bad, .from = r->next, .to = r->end, .undecided = -1};
+    if (r->stop_at_damage)
+        return ERR_CORRUPT;
+    if (!r->anchored)
+        find_start(r);
+    move_to(r, bad);
+    find_end(r);
+    r->hole.end = r->scan.pos;
+    r->next = r->hole.to >= 0 ? r->hole.to : r->next;
+    r->anchored = true;
+    return ERR_CORRUPT;
+}
+
+// ---- reading ----------------------------------------------------------------------------------------------
+int segment_reader_next(struct segment_reader *r, struct slice *batch)
+{
+    const struct batch_hole *known = hole_ahead(r);
+    if (known && known->pos <= r->scan.pos) {
+        r->holes_passed++;
+        r->hole = *known;
+        r->flaw = FLAW_KNOWN;
+        if (known->end >= r->scan.pos)
+            segment_reader_resume(r, known->end, known->to);
+        return ERR_CORRUPT;
+    }
+    if (r->scan.pos >= r->good_to) {
+        if (r->scan.pos >= r->scan.end || (r->anchored && r->next == r->end))
+            return ERR_NOTFOUND;
+        while (r->entry < r->entries_count && r->entries[r->entry].pos <= r->scan.pos)
+            r->entry++;
+        struct verdict v;
+        enum segment_flaw flaw = check_extent(r, &v);
+        if (flaw != FLAW_NONE)
+            return pass_damage(r, flaw);
+    }
+    if ((r->buffered ? batch_scan_whole : batch_scan_checked)(&r->scan, &batch->data, &batch->len) != 0)
+        return pass_damage(r, FLAW_BYTES);
+    const uint8_t *b = batch->data;
+    r->sparse |=
+        (r->anchored && batch_base_offset(b) > r->next) || batch_count(b) <= batch_last_offset_delta(b);
+    r->anchored = true;
+    r->pos = r->scan.pos;
+    r->next = batch_next_offset(b);
+    if (batch_leader_epoch(b) != -1)
+        r->epoch = batch_leader_epoch(b);
+    batch_scan_skip(&r->scan, batch->len);
+    return 0;
+}
+
+int segment_reader_error(const struct segment_reader *r, const char *dir, struct errmsg *msg)
+{
+    if (segment_reader_met_foreign(r))
+        (void)foreign_error(msg, r->flaw == FLAW_WIDE ? FOREIGN_WIDE_SEGMENT : FOREIGN_OLD_MESSAGES, dir);
+    else
+        (void)err_set(msg, ERR_CORRUPT, "%s/%020lld.log is damaged at byte %llu", dir, (long long)r->base,
+                      (unsigned long long)r->hole.pos);
+    return ERR_CORRUPT;
+}
