@@ -6,7 +6,7 @@ multiarch=$(gcc -print-multiarch)
 # needed_libraries PROGRAM...: their paths. Kraft names the libraries that it loads with dlopen as strings, like those that it links.
 needed_libraries() {
     local name named=() found
-    for name in $(strings "$@" | grep -xE 'lib[a-z0-9-]+\.so\.[0-9]+' | sort -u); do
+    for name in $(strings "$@" | grep -xE 'lib[a-z0-9_-]+\.so\.[0-9]+' | sort -u); do
         [ ! -e "/lib/$multiarch/$name" ] || named+=("/lib/$multiarch/$name")
     done
     found=$(ldd "$@" "${named[@]}")

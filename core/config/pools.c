@@ -47,6 +47,8 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_CONSOLE] = {"console", 1, "",
                       "Checks the console's logins, and unpacks and searches records for it."},
     [POOL_OAUTH] = {"oauth", 1, "per source", "Fetches key sets and tokens."},
+    [POOL_KERBEROS] = {"kerberos", 1, "per listener", "Fetches the node's tickets from the KDC."},
+    [POOL_LOGIN] = {"login", 2, "", "Checks Kerberos tickets, and derives the keys of delegation tokens."},
     [POOL_TLS] = {"tls", 1, "", "Reloads key stores and trust stores."},
     [POOL_LOOKUP] = {"lookup", 1, "", "Resolves the host names in connection limits."},
 };

@@ -39,6 +39,8 @@ enum pool_kind {
     POOL_STATS,
     POOL_CONSOLE,
     POOL_OAUTH,
+    POOL_KERBEROS,
+    POOL_LOGIN,
     POOL_TLS,
     POOL_LOOKUP,
     POOL_KINDS

@@ -4,6 +4,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/metadata/token_memo.h"
 
 static void object_ref(void *object)
 {
@@ -150,8 +151,37 @@ static const void *token_key_of(const void *value)
     return &((const struct image_token *)value)->id;
 }
 
+struct token_object {
+    struct image_token t;               // first, so that pointers convert
+    _Atomic(void *) memos[TOKEN_MEMOS]; // each is set once
+};
+
+static void token_unref(void *object)
+{
+    struct token_object *o = object;
+    if (!image__unref(o))
+        return;
+    for (int i = 0; i < TOKEN_MEMOS; i++)
+        mem_free(o->memos[i]);
+    mem_free(o);
+}
+
 const struct pmap_type token__map = {token_key_of, pmap_hash_slice, pmap_equal_slice, object_ref,
-                                     object_unref};
+                                     token_unref};
+
+const void *token_memo_get(const struct image_token *t, enum token_memo which)
+{
+    return atomic_load(&((struct token_object *)t)->memos[which]);
+}
+
+const void *token_memo_put(const struct image_token *t, enum token_memo which, const void *value, size_t size)
+{
+    void *kept = NULL, *copy = mem_dup(value, size);
+    if (atomic_compare_exchange_strong(&((struct token_object *)t)->memos[which], &kept, copy))
+        return copy;
+    mem_free(copy);
+    return kept;
+}
 
 void token__add(struct image *img, const struct kp_delegation_token_record *r)
 {
@@ -159,8 +189,9 @@ void token__add(struct image *img, const struct kp_delegation_token_record *r)
     size_t bytes = r->token_id.len + r->owner.len + r->requester.len + count * sizeof(struct slice);
     for (size_t i = 0; i < count; i++)
         bytes += r->renewers[i].len;
-    struct image_token *t = mem_alloc(sizeof *t + bytes);
-    struct slice *renewers = (struct slice *)(t + 1);
+    struct token_object *o = mem_zalloc(sizeof *o + bytes);
+    struct image_token *t = &o->t;
+    struct slice *renewers = (struct slice *)(o + 1);
     uint8_t *at = (uint8_t *)(renewers + count);
     atomic_init(&t->refs, 1);
     t->id = put_slice(&at, r->token_id);

@@ -14,6 +14,7 @@ static const struct {
     [CAPABILITY_REPLICATION] = {RELEASE_REPLICATED, true, "replicate partitions", NULL, NULL},
     [CAPABILITY_REASSIGNMENT] = {RELEASE_REPLICATED, true, "move replicas", NULL, NULL},
     [CAPABILITY_SECURITY] = {RELEASE_REPLICATED, true, "enforce ACLs, logins or quotas", NULL, NULL},
+    [CAPABILITY_TOKENS] = {RELEASE_HAND_OVER, true, "accept delegation tokens", NULL, NULL},
     [CAPABILITY_GROUPS] = {RELEASE_REPLICATED, true, "coordinate consumer groups", "group.version",
                            "__consumer_offsets"},
     [CAPABILITY_TRANSACTIONS] = {RELEASE_TRANSACTIONS, true, "take part in transactions",

@@ -35,6 +35,7 @@ enum capability {
     CAPABILITY_REPLICATION,    // partitions with more than one replica
     CAPABILITY_REASSIGNMENT,   // moving replicas, and the metadata of move plans
     CAPABILITY_SECURITY,       // new ACLs, SCRAM credentials and quotas, which the first release would ignore
+    CAPABILITY_TOKENS,         // new delegation tokens, which older releases do not accept as logins
     CAPABILITY_GROUPS,         // __consumer_offsets, group.version
     CAPABILITY_TRANSACTIONS,   // __transaction_state, transaction.version
     CAPABILITY_ELR,            // eligible.leader.replicas.version

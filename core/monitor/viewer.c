@@ -119,7 +119,7 @@ void viewer_describe(struct monitor *m, struct http_call *call)
     for (uint32_t i = 0; access == ADMIT_BY_LOGIN && i < m->config->listeners_count; i++) {
         const struct sasl_policy *policy = viewer_policy(m, i);
         for (int k = 0; policy && k < SASL_MECHANISMS; k++)
-            *(k == SASL_OAUTHBEARER ? &token : &password) |= policy->enabled[k];
+            *(k == SASL_OAUTHBEARER ? &token : &password) |= policy->enabled[k] && k != SASL_GSSAPI;
     }
     reply_json(call, 200,
                json_pack("{s:b, s:b, s:b, s:b, s:o}", "records", m->config->http.records, "acls",

@@ -85,7 +85,7 @@ static void check_work(struct node_job *job)
     for (uint32_t i = 0; i < a->monitor->config->listeners_count; i++) {
         const struct sasl_policy *policy = viewer_policy(a->monitor, i);
         for (enum sasl_mechanism k = 0; policy && k < SASL_MECHANISMS; k++) {
-            if (!policy->enabled[k] || (k == SASL_OAUTHBEARER) != slice_is_null(a->user))
+            if (!policy->enabled[k] || k == SASL_GSSAPI || (k == SASL_OAUTHBEARER) != slice_is_null(a->user))
                 continue;
             a->accepted = try_mechanism(a, policy, k);
             if (a->accepted)

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/base64.h"
 #include "core/base/lock_rank.h"
+#include "core/config/check.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/sasl_authenticate_request.h"
 #include "core/protocol/gen/sasl_authenticate_response.h"
@@ -30,6 +31,13 @@ int sasl_credentials_init(struct sasl_credentials *c, struct sasl_config config,
     c->jaas = config.jaas;
     if (c->mechanism == SASL_OAUTHBEARER)
         return oauth_client_open(&config, &c->tokens, msg);
+    if (c->mechanism == SASL_GSSAPI)
+        return kerberos_tickets_open(&config, &c->tickets, msg);
+    c->delegated =
+        sasl_is_scram(c->mechanism) && text_equal_fold(slice_str(jaas_option(c->jaas, "tokenauth")), "true");
+    if (c->delegated && config.listener)
+        return err_set(msg, ERR_INVALID,
+                       "a node cannot log in with a delegation token: remove the JAAS option tokenauth");
     c->user = jaas_option(c->jaas, "username");
     c->password = jaas_option(c->jaas, "password");
     if (!c->user || !c->password)
@@ -41,6 +49,7 @@ int sasl_credentials_init(struct sasl_credentials *c, struct sasl_config config,
 void sasl_credentials_fini(struct sasl_credentials *c)
 {
     oauth_source_close(c->tokens);
+    kerberos_tickets_close(c->tickets);
     strbuf_fini(&c->salt);
     mutex_fini(&c->lock);
 }
@@ -88,6 +97,23 @@ void sasl_client_begin(struct sasl_client *c)
     write_request(c, KP_API_SASL_HANDSHAKE, &(struct kp_sasl_handshake_request){.mechanism = name});
 }
 
+void sasl_client_fini(struct sasl_client *c)
+{
+    kerberos_exchange_fini(&c->kerberos);
+    arena_fini(&c->arena);
+    *c = (struct sasl_client){.credentials = c->credentials, .client_id = c->client_id, .host = c->host};
+}
+
+static int step_kerberos(struct sasl_client *c, struct slice message, struct errmsg *msg)
+{
+    if (c->kerberos.stage == KERBEROS_DONE)
+        return 0;
+    struct slice reply;
+    int err =
+        kerberos_client_step(&c->kerberos, c->credentials->tickets->system, message, &c->arena, &reply, msg);
+    return err ? err : authenticate(c, reply);
+}
+
 static struct slice first_message(struct sasl_client *c, time_ms now)
 {
     const struct sasl_credentials *own = c->credentials;
@@ -98,7 +124,8 @@ static struct slice first_message(struct sasl_client *c, time_ms now)
                         strlen(own->user) + strlen(own->password) + 2);
     char nonce[BASE64_ENCODED_BYTES(SASL_NONCE_BYTES)];
     (void)base64_encode(BASE64_URL, slice_of(c->random, sizeof c->random), nonce);
-    c->scram = (struct scram_exchange){.arena = &c->arena, .mechanism = (enum scram_mechanism)own->mechanism};
+    c->scram = (struct scram_exchange){
+        .arena = &c->arena, .mechanism = (enum scram_mechanism)own->mechanism, .token = own->delegated};
     return scram_write_client_first(&c->scram, slice_str(own->user), slice_str(nonce));
 }
 
@@ -124,7 +151,12 @@ static int step_handshake(struct sasl_client *c, struct slice frame, time_ms now
     int err = read_response(c, KP_API_SASL_HANDSHAKE, frame, &response, msg);
     if (err != 0 || response.error_code != KE_NONE)
         return err ? err : refused_handshake(c, &response, msg);
-    struct slice message = first_message(c, now);
+    struct slice message;
+    if (c->credentials->tickets) {
+        err = kerberos_tickets_get(c->credentials->tickets, c->host, now, &c->arena, &message, msg);
+        return err ? err : step_kerberos(c, message, msg);
+    }
+    message = first_message(c, now);
     return slice_is_null(message) ? err_set(msg, ERR_LOGIN, "no access token has been obtained yet")
                                   : authenticate(c, message);
 }
@@ -148,6 +180,8 @@ static int answer_challenge(struct sasl_client *c, struct slice challenge, struc
 {
     bool first = c->responses == 2;
     struct slice proof;
+    if (c->credentials->tickets)
+        return step_kerberos(c, challenge, msg);
     if (!sasl_is_scram(c->credentials->mechanism)) {
         if (challenge.len == 0)
             return 0;
@@ -171,6 +205,8 @@ int sasl_client_step(struct sasl_client *c, struct slice frame, time_ms now, str
     int err = read_response(c, KP_API_SASL_AUTHENTICATE, frame, &response, msg);
     if (err != 0)
         return err;
+    if (response.error_code != KE_NONE && c->credentials->tickets)
+        kerberos_tickets_doubt(c->credentials->tickets, c->host);
     if (response.error_code != KE_NONE)
         return err_set(msg, ERR_LOGIN, "%s: " SLICE_FMT, kafka_error_name(response.error_code),
                        SLICE_ARG(response.error_message));

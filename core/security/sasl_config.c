@@ -19,22 +19,24 @@ static const struct {
     [SASL_SCRAM_SHA_256] = {"SCRAM-SHA-256", PACKAGE "scram.ScramLoginModule"},
     [SASL_SCRAM_SHA_512] = {"SCRAM-SHA-512", PACKAGE "scram.ScramLoginModule"},
     [SASL_OAUTHBEARER] = {"OAUTHBEARER", PACKAGE "oauthbearer.OAuthBearerLoginModule"},
+    [SASL_GSSAPI] = {"GSSAPI", "com.sun.security.auth.module.Krb5LoginModule"},
 };
 
 // The keys that name a Java class, with the classes of Kafka whose behavior is built in.
 static const struct {
     const char *key, *built_in;
 } plugins[] = {
-    {"sasl.client.callback.handler.class", "SaslClientCallbackHandler,OAuthBearerSaslClientCallbackHandler"},
+    {"sasl.client.callback.handler.class",
+     "SaslClientCallbackHandler,OAuthBearerSaslClientCallbackHandler,KerberosClientCallbackHandler"},
     {"sasl.login.callback.handler.class",
      "OAuthBearerLoginCallbackHandler,OAuthBearerUnsecuredLoginCallbackHandler"},
-    {"sasl.login.class", "DefaultLogin,OAuthBearerRefreshingLogin"},
+    {"sasl.login.class", "DefaultLogin,KerberosLogin,OAuthBearerRefreshingLogin"},
     {"sasl.oauthbearer.jwt.retriever.class",
      "DefaultJwtRetriever,ClientCredentialsJwtRetriever,FileJwtRetriever"},
     {"sasl.oauthbearer.jwt.validator.class", "DefaultJwtValidator,BrokerJwtValidator,ClientJwtValidator"},
     {"sasl.server.callback.handler.class",
      "PlainServerCallbackHandler,ScramServerCallbackHandler,OAuthBearerValidatorCallbackHandler,"
-     "OAuthBearerUnsecuredValidatorCallbackHandler"},
+     "OAuthBearerUnsecuredValidatorCallbackHandler,SaslServerCallbackHandler"},
 };
 
 const char *sasl_mechanism_name(enum sasl_mechanism mechanism)
@@ -121,20 +123,6 @@ static int refuse_plugins(const struct sasl_config *c, struct errmsg *msg)
     return 0;
 }
 
-static int refuse_delegation_tokens(const struct sasl_config *c, struct errmsg *msg)
-{
-    const char *token = jaas_option(c->jaas, "tokenauth");
-    const char *setting = token && strcasecmp(token, "true") == 0 ? "tokenauth" : NULL;
-    if (sasl_config_text(c, "delegation.token.secret.key"))
-        setting = "delegation.token.secret.key";
-    if (!setting || !sasl_is_scram(c->mechanism))
-        return 0;
-    return err_set(
-        msg, ERR_INVALID,
-        "%s is set, but Kraft does not support delegation tokens: remove it and create SCRAM users instead",
-        setting);
-}
-
 static bool is_built_in(const struct jaas_entry *entry)
 {
     for (size_t m = 0; m < SASL_MECHANISMS; m++)
@@ -209,12 +197,12 @@ static int read_jaas(struct sasl_config *c, struct errmsg *msg)
 
 int sasl_config_select(struct sasl_config *c, const char *key, struct slice name, struct errmsg *msg)
 {
-    if (name.len == 0 || slice_equal_str(name, "GSSAPI"))
-        name = SLICE_LIT("GSSAPI (Kerberos, the default)");
+    if (name.len == 0)
+        name = SLICE_LIT("GSSAPI");
     if (!sasl_mechanism_find(name, &c->mechanism))
         return err_set(msg, ERR_INVALID,
                        "Kraft does not support the SASL mechanism " SLICE_FMT
-                       ": set %s to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER",
+                       ": set %s to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI",
                        SLICE_ARG(name), key);
     c->prefix = "";
     if (c->listener) {
@@ -226,5 +214,11 @@ int sasl_config_select(struct sasl_config *c, const char *key, struct slice name
     }
     int err = refuse_plugins(c, msg);
     err = err ? err : read_jaas(c, msg);
-    return err ? err : refuse_delegation_tokens(c, msg);
+    if (err != 0 || c->mechanism != SASL_GSSAPI ||
+        strcmp(c->jaas->module, mechanisms[SASL_GSSAPI].module) == 0)
+        return err;
+    return err_set(msg, ERR_INVALID,
+                   "GSSAPI (Kerberos, the default) has no login: set %s to another mechanism, or set "
+                   "%ssasl.jaas.config=%s required useKeyTab=true keyTab=\"FILE\" principal=\"NAME@REALM\";",
+                   key, c->prefix, mechanisms[SASL_GSSAPI].module);
 }

@@ -13,6 +13,7 @@ enum sasl_mechanism {
     SASL_SCRAM_SHA_256 = SCRAM_SHA_256,
     SASL_SCRAM_SHA_512 = SCRAM_SHA_512,
     SASL_OAUTHBEARER,
+    SASL_GSSAPI,
     SASL_MECHANISMS
 };
 #define SASL_NONCE_BYTES 24 // random bytes that each side contributes to a login
@@ -39,7 +40,7 @@ struct sasl_config {
 };
 
 // Selects the mechanism that `key` names and reads its JAAS entry. ERR_INVALID, also if the mechanism would
-// depend on Kerberos, delegation tokens or a Java plug-in.
+// depend on a Java plug-in.
 int sasl_config_select(struct sasl_config *c, const char *key, struct slice name, struct errmsg *msg);
 // The value for the mechanism, else for the listener, else for the node, else the default. NULL if empty.
 const char *sasl_config_text(const struct sasl_config *c, const char *key);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// PLAIN (RFC 4616), SCRAM (RFC 5802) and OAUTHBEARER (RFC 7628) as a server.
+// PLAIN (RFC 4616), SCRAM (RFC 5802), OAUTHBEARER (RFC 7628) and GSSAPI (RFC 4752) as a server.
 //
 // The error texts for wrong credentials are those of Kafka, because clients show them and people search for
 // them.
@@ -10,6 +10,7 @@
 #include "core/base/base64.h"
 #include "core/config/check.h"
 #include "core/metadata/image.h"
+#include "core/security/delegation_token.h"
 #include "core/security/scan.h"
 
 #define PLAIN_HASH SCRAM_SHA_512 // passwords are compared as digests, so that their length does not show
@@ -38,7 +39,7 @@ static int read_plain_users(struct sasl_policy *p, const struct sasl_config *c, 
 int sasl_policy_init(struct sasl_policy *p, const struct sasl_config *listener, struct errmsg *msg)
 {
     static const char key[] = "sasl.enabled.mechanisms";
-    *p = (struct sasl_policy){0};
+    *p = (struct sasl_policy){.token_secret = token_settings_of(listener->values).secret};
     struct slice rest = slice_str(sasl_config_text(listener, key)), name;
     if (rest.len == 0)
         return err_set(msg, ERR_INVALID, "%s is empty: name a mechanism, such as SCRAM-SHA-512", key);
@@ -49,6 +50,8 @@ int sasl_policy_init(struct sasl_policy *p, const struct sasl_config *listener, 
             err = read_plain_users(p, &c, msg);
         if (err == 0 && c.mechanism == SASL_OAUTHBEARER)
             err = oauth_validator_init(&p->oauth, &c, msg);
+        if (err == 0 && c.mechanism == SASL_GSSAPI)
+            err = kerberos_acceptor_init(&p->kerberos, &c, msg);
         if (err != 0)
             return err;
         p->enabled[c.mechanism] = true;
@@ -60,6 +63,12 @@ int sasl_policy_init(struct sasl_policy *p, const struct sasl_config *listener, 
 void sasl_policy_fini(struct sasl_policy *p)
 {
     oauth_source_close(p->oauth.keys);
+}
+
+void sasl_server_fini(struct sasl_server *s)
+{
+    kerberos_exchange_fini(&s->kerberos);
+    arena_fini(&s->arena);
 }
 
 // The client gets the same text whatever the reason.
@@ -129,6 +138,43 @@ static bool load_credential(struct scram_exchange *x, const struct image *image)
     return true;
 }
 
+static const struct image_token *find_token(const struct sasl_server *s, const struct image *image)
+{
+    return image && s->policy->token_secret.len > 0 ? image_token(image, s->scram.user) : NULL;
+}
+
+static enum sasl_step load_token(struct sasl_server *s, const struct image *image)
+{
+    struct scram_exchange *x = &s->scram;
+    const struct image_token *token = find_token(s, image);
+    if (!token)
+        return refuse(s, s->policy->token_secret.len > 0 ? "unknown delegation token"
+                                                         : "delegation.token.secret.key is not set");
+    const struct scram_keys *keys =
+        token_scram_keys(token, s->policy->token_secret, x->mechanism, s->may_block);
+    if (!keys)
+        return s->may_block ? refuse(s, "the token's keys could not be derived") : SASL_BLOCKS;
+    x->keys = *keys;
+    x->salt = x->user;
+    x->iterations = SCRAM_ITERATIONS_MIN;
+    struct slice type;
+    s->user = arena_dup_slice(&s->arena, token_split_principal(token->owner, &type));
+    return SASL_CONTINUE;
+}
+
+// Only the holder of a token learns that it has expired.
+static enum sasl_step finish_token(struct sasl_server *s, struct slice message, const struct image *image,
+                                   time_ms now)
+{
+    if (!scram_verify_client_final(&s->scram, message, &s->reply))
+        return refuse(s, "wrong HMAC, or the nodes' delegation.token.secret.key differs");
+    const struct image_token *token = find_token(s, image);
+    if (!token || token_end(token) <= now)
+        return refuse_openly(s, "the delegation token has expired");
+    s->expires = token_end(token);
+    return SASL_ACCEPTED;
+}
+
 // A login survives a new salt for the same password, but cannot outlast a revocation by pausing halfway.
 static enum sasl_step finish_scram(struct sasl_server *s, struct slice message, const struct image *image,
                                    time_ms now)
@@ -143,21 +189,25 @@ static enum sasl_step step_scram(struct sasl_server *s, struct slice message, co
                                  time_ms now)
 {
     if (s->challenged)
-        return finish_scram(s, message, image, now);
+        return (s->scram.token ? finish_token : finish_scram)(s, message, image, now);
     struct scram_exchange *x = &s->scram;
     *x = (struct scram_exchange){.arena = &s->arena, .mechanism = (enum scram_mechanism)s->mechanism};
     if (!scram_read_client_first(x, message))
         return refuse(s, "malformed message");
-    if (x->token)
-        return refuse_openly(s, "delegation tokens are not supported");
     if (check_authzid(s, x->authzid, x->user) == SASL_REFUSED)
         return SASL_REFUSED;
-    if (!load_credential(x, image))
+    if (x->token) {
+        enum sasl_step step = load_token(s, image);
+        if (step != SASL_CONTINUE)
+            return step;
+    } else if (load_credential(x, image)) {
+        s->user = x->user;
+    } else {
         return refuse(s, "the user has no credential for this mechanism");
+    }
     char nonce[BASE64_ENCODED_BYTES(SASL_NONCE_BYTES)];
     (void)base64_encode(BASE64_URL, slice_of(s->random, sizeof s->random), nonce);
     s->reply = scram_write_server_first(x, slice_str(nonce));
-    s->user = x->user;
     s->started = now;
     return SASL_CONTINUE;
 }
@@ -204,14 +254,31 @@ static enum sasl_step step_oauth(struct sasl_server *s, struct slice message, ti
     return check_authzid(s, authzid, s->user);
 }
 
+static enum sasl_step step_kerberos(struct sasl_server *s, struct slice message)
+{
+    if (!s->challenged && !s->may_block)
+        return SASL_BLOCKS;
+    struct errmsg why = {""};
+    int err = kerberos_server_step(&s->kerberos, &s->policy->kerberos, message, &s->arena, &s->reply, &why);
+    s->user = s->kerberos.user;
+    if (err == 0)
+        return s->kerberos.stage == KERBEROS_DONE ? SASL_ACCEPTED : SASL_CONTINUE;
+    for (char *at = why.text; *at; at++) // it may quote a name from the client's message
+        if (*at == '"' || *at == '\\' || (unsigned char)*at < ' ')
+            *at = '?';
+    (void)refuse(s, arena_printf(&s->arena, "%s", why.text));
+    return err == ERR_AGAIN ? SASL_DROPPED : SASL_REFUSED;
+}
+
 enum sasl_step sasl_server_step(struct sasl_server *s, struct slice message, const struct image *image,
                                 time_ms now)
 {
     if (!s->challenged)
         s->reply = SLICE_LIT("");
-    enum sasl_step step = sasl_is_scram(s->mechanism)  ? step_scram(s, message, image, now)
-                          : s->mechanism == SASL_PLAIN ? step_plain(s, message)
-                                                       : step_oauth(s, message, now);
-    s->challenged = true;
+    enum sasl_step step = sasl_is_scram(s->mechanism)   ? step_scram(s, message, image, now)
+                          : s->mechanism == SASL_PLAIN  ? step_plain(s, message)
+                          : s->mechanism == SASL_GSSAPI ? step_kerberos(s, message)
+                                                        : step_oauth(s, message, now);
+    s->challenged = step != SASL_BLOCKS;
     return step;
 }

@@ -37,6 +37,7 @@ struct sasl_system {
     int (*check_key)(struct slice key, struct errmsg *msg);
     // Whether a key that passed check_key has signed the token.
     bool (*verify)(struct slice key, struct slice token);
+    const struct kerberos_system *kerberos; // see kerberos_system.h
 };
 
 #endif

@@ -50,9 +50,14 @@ bool scram_hash(enum scram_mechanism m, struct slice data, uint8_t *out)
     return EVP_Digest(data.data, data.len, out, NULL, digest(m), NULL) == 1;
 }
 
+bool scram_hmac_with(enum scram_mechanism m, struct slice key, struct slice data, uint8_t *out)
+{
+    return HMAC(digest(m), key.data, (int)key.len, data.data, data.len, out, NULL) != NULL;
+}
+
 bool scram_hmac(enum scram_mechanism m, const uint8_t *key, struct slice data, uint8_t *out)
 {
-    return HMAC(digest(m), key, (int)scram_key_bytes(m), data.data, data.len, out, NULL) != NULL;
+    return scram_hmac_with(m, slice_of(key, scram_key_bytes(m)), data, out);
 }
 
 bool scram_equal(struct slice a, struct slice b)

@@ -37,6 +37,7 @@ bool scram_derive_keys(enum scram_mechanism m, const uint8_t *salted_password, s
 // H and HMAC of the mechanism. The key and the results have scram_key_bytes(m) bytes.
 bool scram_hash(enum scram_mechanism m, struct slice data, uint8_t *out);
 bool scram_hmac(enum scram_mechanism m, const uint8_t *key, struct slice data, uint8_t *out);
+bool scram_hmac_with(enum scram_mechanism m, struct slice key, struct slice data, uint8_t *out); // any key
 // Compares in a time that depends only on the lengths.
 bool scram_equal(struct slice a, struct slice b);
 

@@ -167,7 +167,8 @@ struct slice scram_write_client_first(struct scram_exchange *x, struct slice use
         else
             *end++ = (char)user.data[i];
     }
-    const char *bare = arena_printf(x->arena, "n=%s,r=" SLICE_FMT, name, SLICE_ARG(nonce));
+    const char *bare = arena_printf(x->arena, "n=%s,r=" SLICE_FMT "%s", name, SLICE_ARG(nonce),
+                                    x->token ? ",tokenauth=true" : "");
     x->nonce = arena_dup_slice(x->arena, nonce);
     x->transcript = slice_str(bare);
     return slice_str(arena_printf(x->arena, "n,,%s", bare));

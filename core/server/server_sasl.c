@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents.
+// SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents
+// and Kerberos tickets.
 #include "core/base/mem.h"
 #include "core/config/pools.h"
+#include "core/server/controller_client/voter_directory.h"
+#include "core/server/link/broker_endpoint.h"
 #include "core/server/link/peer_login.h"
 #include "core/server/request/login.h"
 #include "core/server/server_priv.h"
@@ -9,15 +12,20 @@
 #define CONTROLLER_MECHANISM "sasl.mechanism.controller.protocol"
 #define BROKER_MECHANISM "sasl.mechanism.inter.broker.protocol"
 #define REFRESH_CHECK_MS 100 // the default of the shortest pause between two attempts
+#define PEER_SURVEY_MS 1000  // how often the hosts that need a Kerberos ticket are listed
 
-// Keeps one key set or token up to date. Each has a thread, so that a slow provider delays no other.
+// Keeps one key set, one token or one login's tickets up to date. Each has a thread, so that a slow provider
+// delays no other.
 struct refresher {
-    struct server *server;       // whose
-    struct oauth_source *source; // what
-    struct node_pool *pool;      // fetches
-    struct node_task start;      // of the timer
-    struct node_timer timer;     // runs while the job does not
-    struct node_job job;         // one refresh
+    struct server *server;            // whose
+    struct oauth_source *source;      // what, or NULL
+    struct kerberos_tickets *tickets; // else these
+    int64_t surveyed_ms;              // see want_tickets
+    struct log_limit failures;        // of log lines about tickets
+    struct node_pool *pool;           // fetches
+    struct node_task start;           // of the timer
+    struct node_timer timer;          // runs while the job does not
+    struct node_job job;              // one refresh
     struct refresher *next;
 };
 
@@ -26,6 +34,7 @@ struct server_sasl {
     struct login_listener *listeners;                  // for each of config->listeners
     struct peer_identity *to_brokers, *to_controllers; // NULL: no login
     struct refresher *refreshers;                      // a list
+    struct node_pool *pool;                            // of the listeners
     atomic_bool stopping;                              // ends the refreshes
 };
 
@@ -52,12 +61,52 @@ static void refresh_work(struct node_job *j)
         report_refresh(r, &msg);
 }
 
+static void fetch_tickets_work(struct node_job *j)
+{
+    struct refresher *r = LIST_ENTRY(j, struct refresher, job);
+    struct server *s = r->server;
+    struct errmsg msg = {""};
+    int err = 0;
+    while (err == 0 && !s->sasl->stopping && kerberos_tickets_are_due(r->tickets, now_ms(r)))
+        err = kerberos_tickets_refresh(r->tickets, now_ms(r), node_wall(s->node), &msg);
+    if (err != 0 && log_limit_allow(&r->failures, node_clock(s->node), REFUSED_LOG_PERIOD_US, 1, NULL))
+        log_warn(s->log, "sasl", "Kerberos ticket request failed and will be retried", "error=\"%s\"",
+                 msg.text);
+}
+
+// A node holds a ticket for each node that it may have to dial, so that a failover needs no KDC.
+static void want_tickets(struct refresher *r)
+{
+    struct server *s = r->server;
+    time_ms wall = node_wall(s->node);
+    r->surveyed_ms = now_ms(r);
+    if (s->sasl->to_controllers && r->tickets == s->sasl->to_controllers->credentials.tickets) {
+        unsigned count;
+        struct known_voter *voters = voter_directory_get(s->voters, &count);
+        for (unsigned i = 0; i < count; i++)
+            if (voters[i].at.host[0])
+                (void)kerberos_tickets_want(r->tickets, slice_str(voters[i].at.host), r->surveyed_ms, wall);
+        mem_free(voters);
+        return;
+    }
+    const struct image *image = s->broker_ready ? broker_image(&s->broker) : NULL;
+    for (const struct image_broker *b = NULL; image && (b = image_broker_next(image, b));) {
+        const struct image_endpoint *e = broker_endpoint(b, &s->to_brokers, ENDPOINT_FOR_REQUESTS, NULL);
+        if (e)
+            (void)kerberos_tickets_want(r->tickets, e->host, r->surveyed_ms, wall);
+    }
+    image_unref(image);
+}
+
 static void check_cb(struct node_timer *t)
 {
     struct refresher *r = LIST_ENTRY(t, struct refresher, timer);
     if (r->server->sasl->stopping)
         return;
-    if (oauth_source_is_due(r->source, now_ms(r)))
+    if (r->tickets && now_ms(r) - r->surveyed_ms >= PEER_SURVEY_MS)
+        want_tickets(r);
+    if (r->tickets ? kerberos_tickets_are_due(r->tickets, now_ms(r))
+                   : oauth_source_is_due(r->source, now_ms(r)))
         node_pool_run(r->pool, &r->job);
     else
         node_timer_start(r->job.loop, t, REFRESH_CHECK_MS);
@@ -71,6 +120,18 @@ static void refreshed_cb(struct node_job *j)
 static void start_cb(struct node_task *t)
 {
     check_cb(&LIST_ENTRY(t, struct refresher, start)->timer);
+}
+
+static struct refresher *add_refresher(struct server *s, void (*work)(struct node_job *j))
+{
+    struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
+    *r = (struct refresher){.server = s,
+                            .start.run = start_cb,
+                            .timer.fire = check_cb,
+                            .job = {.work = work, .done = refreshed_cb},
+                            .next = s->sasl->refreshers};
+    s->sasl->refreshers = r;
+    return r;
 }
 
 // A check of the configuration asks no provider, and a file may be absent until the node starts.
@@ -96,14 +157,8 @@ static int keep_fresh(struct server *s, struct oauth_source *source, struct errm
     if (source->system->check_trust(&source->request.trust, &why) != 0)
         log_error(s->log, "sasl", "the OAuth provider cannot be used until its trust store is readable",
                   "error=\"%s\"", why.text);
-    struct refresher *r = arena_alloc(&s->sasl->arena, sizeof *r);
-    *r = (struct refresher){.server = s,
-                            .source = source,
-                            .start.run = start_cb,
-                            .timer.fire = check_cb,
-                            .job = {.work = refresh_work, .done = refreshed_cb},
-                            .next = s->sasl->refreshers};
-    s->sasl->refreshers = r;
+    struct refresher *r = add_refresher(s, refresh_work);
+    r->source = source;
     source->request.canceled = &s->sasl->stopping;
     int err = refresh(r, &why);
     if (err != 0 && (source->is_file || err == ERR_UNSUPPORTED))
@@ -122,6 +177,9 @@ static struct sasl_config config_of(struct server *s, const char *listener)
 static int make_listener(struct server *s, const char *name, struct login_listener *l, struct errmsg *msg)
 {
     struct sasl_config c = config_of(s, name);
+    if (s->node && !s->sasl->pool)
+        s->sasl->pool = pool_create(s->node, POOL_LOGIN);
+    l->pool = s->sasl->pool;
     l->failure_delay_ms = (uint32_t)sasl_config_number(&c, "connection.failed.authentication.delay.ms", 0);
     l->timeout_ms = (uint32_t)sasl_config_number(&c, "kraft.sasl.login.timeout.ms", 0);
     l->login_frame_bytes = (uint32_t)sasl_config_number(&c, "sasl.server.max.receive.size", 0);
@@ -160,6 +218,8 @@ static int make_identity(struct server *s, const char *listener, const char *key
         err = err_set(msg, ERR_INVALID, "%s is %s: add it to sasl.enabled.mechanisms", key,
                       sasl_mechanism_name(identity->credentials.mechanism));
     err = err ? err : keep_fresh(s, identity->credentials.tokens, msg);
+    if (err == 0 && identity->credentials.tickets)
+        add_refresher(s, fetch_tickets_work)->tickets = identity->credentials.tickets;
     if (err != 0)
         err_prefix(msg, "connections to listener %s", listener);
     return err;
@@ -223,7 +283,7 @@ void server_sasl_start(struct server *s)
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
     for (struct refresher *r = s->sasl->refreshers; r; r = r->next) {
-        r->pool = pool_create(s->node, POOL_OAUTH);
+        r->pool = pool_create(s->node, r->tickets ? POOL_KERBEROS : POOL_OAUTH);
         r->job.loop = server_signal_loop(s);
         node_loop_post(r->job.loop, &r->start);
     }
@@ -242,6 +302,10 @@ void server_sasl_load_credentials(struct server *s)
 bool server_sasl_is_own_user(const struct server *s, struct slice name)
 {
     const struct peer_identity *own = s->sasl ? s->sasl->to_brokers : NULL;
+    if (own && own->credentials.tickets && s->config->is_broker) {
+        const struct config_endpoint *e = server_config_listener(s->config, s->config->inter_broker_listener);
+        return slice_equal(name, s->sasl->listeners[e - s->config->listeners].policy.kerberos.own_user);
+    }
     return own && own->credentials.user && slice_equal_str(name, own->credentials.user);
 }
 

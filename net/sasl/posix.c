@@ -14,6 +14,7 @@
 #include "core/security/scan.h"
 #include "net/http_client.h"
 #include "net/library.h"
+#include "net/sasl/mit.h"
 #include "net/tls/keystore.h"
 #include "net/tls/settings.h"
 
@@ -152,6 +153,6 @@ static bool verify(struct slice key_text, struct slice token_text)
 
 const struct sasl_system *sasl_posix(void)
 {
-    static const struct sasl_system system = {fetch, check_trust, property, check_key, verify};
+    static const struct sasl_system system = {fetch, check_trust, property, check_key, verify, &mit_kerberos};
     return &system;
 }

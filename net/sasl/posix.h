@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// SASL's access to files, to OAuth providers (libcurl) and to token signatures (cjose).
+// SASL's access to files, to OAuth providers (libcurl), to token signatures (cjose) and to Kerberos.
 #ifndef KRAFT_NET_SASL_POSIX_H
 #define KRAFT_NET_SASL_POSIX_H
 

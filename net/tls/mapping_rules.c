@@ -15,9 +15,14 @@
 #define NAME_BYTES_MAX 32767 // longest string of the protocol
 
 struct rule {
-    pcre2_code *pattern; // NULL for DEFAULT
+    pcre2_code *pattern; // NULL for DEFAULT, and for a Kerberos rule that replaces nothing
     char *replacement;   // in Java's syntax
     char letter_case;    // 'L', 'U' or 0
+    // Kerberos only:
+    char *format;       // makes the subject: $0 is the realm, $1 and $2 the components. NULL for DEFAULT
+    int components;     // of the names that it is for
+    pcre2_code *filter; // must match the whole subject; may be NULL
+    bool once;          // only the first match is replaced
 };
 
 struct mapping_rules {
@@ -66,7 +71,7 @@ static bool expand(const struct rule *r, struct slice subject, const size_t *spa
         char c = *at++;
         int group = c == '$' ? take_reference(r->pattern, &at) : LITERAL;
         if (c == '\\')
-            c = *at++; // take_field leaves no backslash at the end
+            c = *at++; // the parsers leave no backslash at the end
         if (group == BAD_REFERENCE || (spans && out->len > NAME_BYTES_MAX))
             return false;
         if (spans && group == LITERAL)
@@ -122,14 +127,70 @@ static int parse_rule(const char **at, struct rule *r, struct errmsg *msg)
                        "write DEFAULT or RULE:pattern/replacement/ with an optional L or U");
     if (**at == 'L' || **at == 'U')
         r->letter_case = *(*at)++;
-    int err = compile(pattern, &r->pattern, msg);
-    if (!err && !expand(r, SLICE_NULL, NULL, NULL))
-        return err_set(msg, ERR_INVALID,
-                       "$ must name a group, as in $1 or ${name}; write \\$ for a dollar sign");
+    return compile(pattern, &r->pattern, msg);
+}
+
+// Takes the text up to `end`, which has no escape; null if there is none before the next rule.
+static struct slice take_until(const char **at, char end)
+{
+    struct slice text = slice_of(*at, strcspn(*at, (char[]){end, ',', '\0'}));
+    if ((*at)[text.len] != end)
+        return SLICE_NULL;
+    *at += text.len + 1;
+    return text;
+}
+
+static bool is_valid_format(const struct rule *r)
+{
+    for (const char *at = r->format; (at = strchr(at, '$')); at++)
+        if (at[1] < '0' || at[1] > '0' + r->components || isdigit((unsigned char)at[2]))
+            return false;
+    return true;
+}
+
+static int parse_substitution(const char **at, struct rule *r, struct errmsg *msg)
+{
+    struct slice pattern = take_until(at, '/'), replacement = take_until(at, '/');
+    size_t escapes = 0;
+    while (escapes < replacement.len && replacement.data[replacement.len - 1 - escapes] == '\\')
+        escapes++;
+    if (slice_is_null(replacement) || escapes % 2 != 0)
+        return err_set(msg, ERR_INVALID, "write s/pattern/replacement/, without a comma or another slash");
+    r->replacement = slice_dup_str(replacement);
+    r->once = !take_word(at, "g");
+    return compile(pattern, &r->pattern, msg);
+}
+
+static int parse_kerberos_rule(const char **at, struct rule *r, struct errmsg *msg)
+{
+    if (take_word(at, "DEFAULT"))
+        return 0;
+    if (take_word(at, "RULE:[") && isdigit((unsigned char)**at) && (*at)[1] == ':') {
+        r->components = **at - '0';
+        *at += 2;
+        r->format = slice_dup_str(take_until(at, ']'));
+    }
+    if (!r->format || !is_valid_format(r))
+        return err_set(
+            msg, ERR_INVALID,
+            "write DEFAULT or RULE:[n:format](filter)s/pattern/replacement/, with $0 to $n in the format");
+    int err = 0;
+    if (take_word(at, "(")) {
+        struct slice filter = take_until(at, ')');
+        err = slice_is_null(filter) ? err_set(msg, ERR_INVALID, "the filter must end with ) before any comma")
+                                    : compile(filter, &r->filter, msg);
+    }
+    if (!err && take_word(at, "s/"))
+        err = parse_substitution(at, r, msg);
+    (void)take_word(at, "/");
+    if (**at == 'L' || **at == 'U')
+        r->letter_case = *(*at)++;
     return err;
 }
 
-int mapping_rules_parse(const char *text, struct mapping_rules **out, struct errmsg *msg)
+static int parse_list(const char *key, const char *text,
+                      int (*parse)(const char **at, struct rule *r, struct errmsg *msg),
+                      struct mapping_rules **out, struct errmsg *msg)
 {
     struct mapping_rules *rules = mem_zalloc(sizeof *rules);
     rules->limits = pcre2_match_context_create(NULL);
@@ -138,19 +199,33 @@ int mapping_rules_parse(const char *text, struct mapping_rules **out, struct err
     int err = compile(SLICE_LIT("(?s).+"), &rules->everything, msg);
     for (const char *at = text; !err && *(at += strspn(at, BLANKS ","));) {
         rules->items = mem_realloc(rules->items, (rules->count + 1) * sizeof *rules->items);
-        rules->items[rules->count] = (struct rule){0};
-        err = parse_rule(&at, &rules->items[rules->count++], msg);
+        struct rule *r = &rules->items[rules->count++];
+        *r = (struct rule){0};
+        err = parse(&at, r, msg);
+        if (!err && r->pattern && !expand(r, SLICE_NULL, NULL, NULL))
+            err = err_set(msg, ERR_INVALID,
+                          "$ must name a group, as in $1 or ${name}; write \\$ for a dollar sign");
         at += strspn(at, BLANKS);
         if (!err && *at && *at != ',')
             err = err_set(msg, ERR_INVALID, "expected a comma before \"%s\"", at);
     }
     if (err) {
-        err_prefix(msg, "ssl.principal.mapping.rules, rule %zu", rules->count);
+        err_prefix(msg, "%s, rule %zu", key, rules->count);
         mapping_rules_free(rules);
         return err;
     }
     *out = rules;
     return 0;
+}
+
+int mapping_rules_parse(const char *text, struct mapping_rules **out, struct errmsg *msg)
+{
+    return parse_list("ssl.principal.mapping.rules", text, parse_rule, out, msg);
+}
+
+int mapping_rules_parse_kerberos(const char *text, struct mapping_rules **out, struct errmsg *msg)
+{
+    return parse_list("sasl.kerberos.principal.to.local.rules", text, parse_kerberos_rule, out, msg);
 }
 
 void mapping_rules_free(struct mapping_rules *rules)
@@ -159,7 +234,9 @@ void mapping_rules_free(struct mapping_rules *rules)
         return;
     for (size_t i = 0; i < rules->count; i++) {
         pcre2_code_free(rules->items[i].pattern);
+        pcre2_code_free(rules->items[i].filter);
         mem_free(rules->items[i].replacement);
+        mem_free(rules->items[i].format);
     }
     pcre2_code_free(rules->everything);
     pcre2_match_context_free(rules->limits);
@@ -184,6 +261,8 @@ static bool replace_all(const struct mapping_rules *rules, const struct rule *r,
         if (!expand(r, subject, spans, out))
             return false;
         copied = spans[1];
+        if (r->once)
+            break;
         from = copied + (spans[0] == spans[1]); // after an empty match, skip one character
         while (from < subject.len && (subject.data[from] & 0xc0) == 0x80)
             from++;
@@ -223,6 +302,65 @@ bool mapping_rules_apply(const struct mapping_rules *rules, struct slice subject
         if (found != PCRE2_ERROR_NOMATCH)
             return ok && (!r->letter_case || change_case(rules, r->letter_case, out)) &&
                    out->len <= NAME_BYTES_MAX;
+    }
+    return false;
+}
+
+// ---- applying to Kerberos principals
+
+// Fills in the realm and the components, and returns the number of components. 0: the name has more than two,
+// or an escape.
+static int split_principal(const char *name, const char *default_realm, struct slice parts[3])
+{
+    int count = 0;
+    if (strchr(name, '\\'))
+        return 0;
+    do {
+        parts[++count] = slice_of(name, strcspn(name, "/@"));
+        name += parts[count].len;
+    } while (count < 2 && take_word(&name, "/"));
+    parts[0] = slice_str(take_word(&name, "@") ? name : *name ? NULL : default_realm);
+    return slice_is_null(parts[0]) ? 0 : count;
+}
+
+// Returns what pcre2_match would.
+static int apply_kerberos_rule(const struct mapping_rules *rules, const struct rule *r,
+                               const struct slice *parts, struct strbuf *out)
+{
+    struct strbuf text = {0};
+    for (const char *at = r->format; *at; at++)
+        strbuf_add_slice(&text, *at == '$' ? parts[*++at - '0'] : slice_of(at, 1));
+    struct slice subject = strbuf_slice(&text);
+    pcre2_match_data *match =
+        pcre2_match_data_create_from_pattern(r->pattern ? r->pattern : rules->everything, NULL);
+    int found = r->filter ? pcre2_match(r->filter, subject.data, subject.len, 0,
+                                        PCRE2_ANCHORED | PCRE2_ENDANCHORED, match, rules->limits)
+                          : 0;
+    if (found >= 0 && !r->pattern)
+        strbuf_add_slice(out, subject);
+    else if (found >= 0 && !replace_all(rules, r, subject, match, out))
+        found = PCRE2_ERROR_MATCHLIMIT;
+    pcre2_match_data_free(match);
+    strbuf_fini(&text);
+    return found;
+}
+
+bool mapping_rules_apply_kerberos(const struct mapping_rules *rules, const char *principal,
+                                  const char *default_realm, struct strbuf *out)
+{
+    struct slice parts[3];
+    int components = split_principal(principal, default_realm, parts);
+    for (size_t i = 0; components > 0 && i < rules->count; i++) {
+        const struct rule *r = &rules->items[i];
+        if (!r->format && slice_equal_str(parts[0], default_realm)) {
+            strbuf_add_slice(out, parts[1]);
+            return out->len > 0;
+        }
+        int found =
+            r->components == components ? apply_kerberos_rule(rules, r, parts, out) : PCRE2_ERROR_NOMATCH;
+        if (found != PCRE2_ERROR_NOMATCH)
+            return found >= 0 && out->len > 0 && !strpbrk(strbuf_text(out), "/@") &&
+                   (!r->letter_case || change_case(rules, r->letter_case, out));
     }
     return false;
 }

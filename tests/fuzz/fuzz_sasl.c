@@ -35,7 +35,7 @@ static void as_later_scram_message(struct slice message)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    for (enum sasl_mechanism m = 0; m < SASL_MECHANISMS; m++)
+    for (enum sasl_mechanism m = 0; m < SASL_GSSAPI; m++) // MIT's library parses the messages of GSSAPI
         as_first_message(m, slice_of(data, size));
     as_later_scram_message(slice_of(data, size));
     return 0;

@@ -23,6 +23,7 @@ static void set(struct config_values *values, const char *key, struct slice valu
 static const char *const librdkafka_keys[] = {"sasl.username",
                                               "sasl.password",
                                               "sasl.mechanisms",
+                                              "sasl.kerberos.keytab",
                                               "metadata.broker.list",
                                               "sasl.oauthbearer.client.id",
                                               "sasl.oauthbearer.client.secret",
@@ -158,17 +159,35 @@ static void add_quoted(struct strbuf *entry, const char *option, struct slice va
     strbuf_add_char(entry, '"');
 }
 
+// Without a keytab, it uses the tickets that kinit has left.
+static void write_kerberos_login(const struct config_values *values, struct strbuf *entry)
+{
+    strbuf_add_str(entry, "com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true");
+    if (has(values, "sasl.kerberos.keytab"))
+        add_quoted(entry, "keyTab", config_values_get(values, "sasl.kerberos.keytab"));
+    if (has(values, "sasl.kerberos.keytab") && has(values, "sasl.kerberos.principal"))
+        add_quoted(entry, "principal", config_values_get(values, "sasl.kerberos.principal"));
+}
+
 static void make_login(struct config_values *values)
 {
-    if (!has(values, "sasl.username") || !has(values, "sasl.password") || has(values, "sasl.jaas.config") ||
-        has(values, "kraft.sasl.jaas.file"))
+    if (has(values, "sasl.jaas.config") || has(values, "kraft.sasl.jaas.file"))
         return;
-    bool plain = slice_equal_str(config_trim(config_values_get(values, "sasl.mechanism")), "PLAIN");
+    struct slice mechanism = config_trim(config_values_get(values, "sasl.mechanism"));
     struct strbuf entry = {0};
-    strbuf_printf(&entry, "org.apache.kafka.common.security.%s required",
-                  plain ? "plain.PlainLoginModule" : "scram.ScramLoginModule");
-    add_quoted(&entry, "username", config_values_get(values, "sasl.username"));
-    add_quoted(&entry, "password", config_values_get(values, "sasl.password"));
+    if (mechanism.len > 0
+            ? slice_equal_str(mechanism, "GSSAPI")
+            : has(values, "sasl.kerberos.service.name") || has(values, "sasl.kerberos.keytab")) {
+        write_kerberos_login(values, &entry);
+    } else if (has(values, "sasl.username") && has(values, "sasl.password")) {
+        strbuf_printf(&entry, "org.apache.kafka.common.security.%s required",
+                      slice_equal_str(mechanism, "PLAIN") ? "plain.PlainLoginModule"
+                                                          : "scram.ScramLoginModule");
+        add_quoted(&entry, "username", config_values_get(values, "sasl.username"));
+        add_quoted(&entry, "password", config_values_get(values, "sasl.password"));
+    } else {
+        return;
+    }
     strbuf_add_char(&entry, ';');
     set(values, "sasl.jaas.config", strbuf_slice(&entry));
     strbuf_fini(&entry);

@@ -101,7 +101,7 @@ int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *
 int kclient_receive_raw(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err);
 
 // SASL, which the functions above call when it is needed. ERR_INVALID; ERR_LOGIN.
-int kclient_identity_open(struct kclient_security *s, struct errmsg *err);
+int kclient_identity_open(struct kclient_security *s, bool own_listener, struct errmsg *err);
 void kclient_identity_close(struct kclient_security *s);
 int kclient_login(struct kclient_conn *c, struct errmsg *err);
 

@@ -34,19 +34,23 @@ static const char *mechanism_key(const struct kclient_security *s)
     return "sasl.mechanism.inter.broker.protocol";
 }
 
-int kclient_identity_open(struct kclient_security *s, struct errmsg *err)
+int kclient_identity_open(struct kclient_security *s, bool own_listener, struct errmsg *err)
 {
     if (!sasl_is_required(s->protocol))
         return 0;
     s->identity = mem_zalloc(sizeof *s->identity);
     struct sasl_config config = {
         .values = s->values, .listener = s->listener, .system = sasl_posix(), .arena = &s->identity->arena};
-    return sasl_credentials_init(&s->identity->credentials, config, mechanism_key(s), err);
+    int rc = sasl_credentials_init(&s->identity->credentials, config, mechanism_key(s), err);
+    struct kerberos_tickets *tickets = s->identity->credentials.tickets;
+    if (tickets && own_listener) // the address that a listener binds is seldom the host of its principal
+        tickets->login.server = tickets->login.principal;
+    return rc;
 }
 
 const char *kclient_login_name(const struct kclient_security *s)
 {
-    return s && s->identity ? s->identity->credentials.user : NULL;
+    return s && s->identity && !s->identity->credentials.delegated ? s->identity->credentials.user : NULL;
 }
 
 void kclient_identity_close(struct kclient_security *s)
@@ -69,6 +73,16 @@ static int refresh_token(struct oauth_source *tokens, struct errmsg *err)
                : ERR_LOGIN;
 }
 
+// A failure is reported by the login, unless an older ticket is still good.
+static void refresh_ticket(struct kerberos_tickets *tickets, const char *host)
+{
+    int64_t now_ms = kclient_now_ms();
+    (void)kerberos_tickets_want(tickets, slice_str(host), now_ms, wall_ms());
+    do
+        (void)kerberos_tickets_refresh(tickets, now_ms, wall_ms(), NULL);
+    while (!kerberos_tickets_want(tickets, slice_str(host), now_ms, wall_ms()));
+}
+
 static int exchange(struct kclient_conn *c, struct sasl_client *client, struct errmsg *err)
 {
     struct slice response;
@@ -87,14 +101,17 @@ int kclient_login(struct kclient_conn *c, struct errmsg *err)
     if (!c->opts.security || !c->opts.security->identity)
         return 0;
     struct sasl_client client = {.credentials = &c->opts.security->identity->credentials,
-                                 .client_id = c->opts.client_id};
+                                 .client_id = c->opts.client_id,
+                                 .host = c->host};
     if (getentropy(client.random, sizeof client.random) != 0)
         return err_set(err, ERR_IO, "the system provides no random numbers");
     int rc = refresh_token(client.credentials->tokens, err);
+    if (client.credentials->tickets)
+        refresh_ticket(client.credentials->tickets, c->host);
     sasl_client_begin(&client);
     while (rc == 0 && !slice_is_null(client.request))
         rc = exchange(c, &client, err);
     c->login_due_ms = client.renew_ms > 0 ? kclient_now_ms() + client.renew_ms : 0;
-    arena_fini(&client.arena);
+    sasl_client_fini(&client);
     return rc;
 }

@@ -23,7 +23,7 @@ static int load_stores(struct kclient_security *s, bool own_listener, struct err
 
 static int load(struct kclient_security *s, bool own_listener, struct errmsg *err)
 {
-    int rc = kclient_identity_open(s, err);
+    int rc = kclient_identity_open(s, own_listener, err);
     rc = rc ? rc : load_stores(s, own_listener, err);
     if (rc)
         kclient_identity_close(s);

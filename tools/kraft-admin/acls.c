@@ -228,9 +228,12 @@ static int acls_remove(struct admin *a)
     {"group", "NAME", "a consumer or share group"}, \
     {"transactional-id", "NAME", "a transactional id"}, \
     {"cluster", NULL, "the cluster"}, \
+    {"delegation-token", "ID", "a delegation token"}, \
+    {"user-principal", "User:NAME", "the owner of delegation tokens"}, \
     {"principal", "User:NAME", "a principal; 'User:*' stands for everyone"}, \
     {"operation", "NAME", "read, write, create, delete, alter, describe, describe-configs, alter-configs, " \
-                          "cluster-action, idempotent-write, two-phase-commit or all"}
+                          "cluster-action, idempotent-write, two-phase-commit, create-tokens, " \
+                          "describe-tokens or all"}
 #define FILTER_OPTIONS \
     SUBJECT_OPTIONS, \
     {"host", "ADDRESS", "only ACLs with exactly this host"}, \

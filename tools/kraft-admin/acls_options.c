@@ -5,9 +5,14 @@
 
 enum dimension { RESOURCE, PRINCIPAL, HOST, OPERATION, DIMENSIONS };
 
+static int8_t resource_of(const char *option)
+{
+    return acl_code_parse(ACL_FIELD_RESOURCE, strcmp(option, "user-principal") == 0 ? "user" : option);
+}
+
 static enum dimension dimension_of(const char *option)
 {
-    if (acl_code_parse(ACL_FIELD_RESOURCE, option) != 0)
+    if (resource_of(option) != 0)
         return RESOURCE;
     if (strcmp(option, "principal") == 0)
         return PRINCIPAL;
@@ -21,7 +26,7 @@ static int apply(struct admin *a, const struct args_given *given, struct image_a
     struct slice value = slice_str(given->value);
     switch (dimension_of(given->option->name)) {
     case RESOURCE:
-        acl->resource_type = acl_code_parse(ACL_FIELD_RESOURCE, given->option->name);
+        acl->resource_type = resource_of(given->option->name);
         acl->resource = acl->resource_type == ACL_CLUSTER ? ACL_CLUSTER_NAME : value;
         return ADMIN_OK;
     case PRINCIPAL:

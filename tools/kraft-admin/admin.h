@@ -65,7 +65,7 @@ extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs
     features_verbs[], groups_verbs[], quorum_verbs[], produce_verbs[],
     consume_verbs[]; // each ended by a row without a name
 extern const struct admin_verb txn_verbs[];
-extern const struct admin_verb users_verbs[];
+extern const struct admin_verb users_verbs[], tokens_verbs[];
 extern const struct admin_verb verify_verbs[];
 
 // session.c: runs the parsed command and returns its exit status.

@@ -5,41 +5,16 @@
 #include "tools/kraft-admin/cleanup.h"
 #include "tools/kraft-admin/tier.h"
 
-static const struct admin_verb *const groups[] = {health_verbs,
-                                                  cluster_verbs,
-                                                  brokers_verbs,
-                                                  roll_verbs,
-                                                  rebalance_verbs,
-                                                  explain_verbs,
-                                                  partitions_move_verbs,
-                                                  topics_verbs,
-                                                  partitions_verbs,
-                                                  verify_verbs,
-                                                  log_dirs_drain_verbs,
-                                                  log_dirs_retry_verbs,
-                                                  log_dirs_remove_verbs,
-                                                  tier_status_verbs,
-                                                  tier_check_verbs,
-                                                  tier_restore_verbs,
-                                                  tier_adopt_verbs,
-                                                  cleanup_verbs,
-                                                  groups_verbs,
-                                                  txn_verbs,
-                                                  configs_verbs,
-                                                  users_verbs,
-                                                  acls_verbs,
-                                                  quotas_verbs,
-                                                  apply_verbs,
-                                                  features_verbs,
-                                                  quorum_verbs,
-                                                  quorum_backup_verbs,
-                                                  migrate_verbs,
-                                                  produce_verbs,
-                                                  consume_verbs,
-                                                  replay_verbs,
-                                                  bench_verbs,
-                                                  diagnostics_verbs,
-                                                  profiles_verbs};
+static const struct admin_verb *const groups[] = {
+    health_verbs,          cluster_verbs,     brokers_verbs,         roll_verbs,
+    rebalance_verbs,       explain_verbs,     partitions_move_verbs, topics_verbs,
+    partitions_verbs,      verify_verbs,      log_dirs_drain_verbs,  log_dirs_retry_verbs,
+    log_dirs_remove_verbs, tier_status_verbs, tier_check_verbs,      tier_restore_verbs,
+    tier_adopt_verbs,      cleanup_verbs,     groups_verbs,          txn_verbs,
+    configs_verbs,         users_verbs,       tokens_verbs,          acls_verbs,
+    quotas_verbs,          apply_verbs,       features_verbs,        quorum_verbs,
+    quorum_backup_verbs,   migrate_verbs,     produce_verbs,         consume_verbs,
+    replay_verbs,          bench_verbs,       diagnostics_verbs,     profiles_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 #define VERBS_MAX 128
@@ -83,7 +58,7 @@ static const struct args_section sections[] = {
     {"Topics and records", "topics list,topics describe,topics create,topics alter,topics "
                            "delete,topics,produce,consume,configs,apply,export"},
     {"Groups and transactions", "groups,txn"},
-    {"Access", "users,acls,quotas"},
+    {"Access", "users,tokens,acls,quotas"},
     {"Brokers and replicas", "brokers list,brokers describe,brokers,brokers unregister,rebalance,partitions"},
     {"Storage", "log-dirs,tier,cleanup,replay"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},

@@ -74,12 +74,13 @@ static int check_role(const struct server_config *config, const struct config_en
     return err;
 }
 
-static bool uses_oauth(const struct server_config *config, const struct config_endpoint *listener)
+static bool offers(const struct server_config *config, const struct config_endpoint *listener,
+                   enum sasl_mechanism mechanism)
 {
     return sasl_is_required(listener->security) &&
            config_list_has(config_listener_get(&config->values, (const char *)listener->name.data,
                                                "sasl.enabled.mechanisms"),
-                           sasl_mechanism_name(SASL_OAUTHBEARER));
+                           sasl_mechanism_name(mechanism));
 }
 
 // A listener without its key set closes the connection at the handshake. One that cannot be reached with the
@@ -123,11 +124,12 @@ int health_check(const struct server_config *config, struct errmsg *msg)
 {
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < config->listeners_count; i++) {
-        if (!uses_oauth(config, &config->listeners[i]))
-            continue;
-        if (config->http.host)
+        bool oauth = offers(config, &config->listeners[i], SASL_OAUTHBEARER);
+        // A login would make the node's health depend on the provider or the KDC.
+        if (config->http.host && (oauth || offers(config, &config->listeners[i], SASL_GSSAPI)))
             return check_over_http(config, msg);
-        err = check_key_set(config, config->listeners[i], msg);
+        if (oauth)
+            err = check_key_set(config, config->listeners[i], msg);
     }
     if (err == 0 && config->is_controller)
         err = check_role(config, config->controller_listener, ROLE_CONTROLLER, msg);

@@ -27,10 +27,8 @@ static const struct finding_kind metrics_plugin = {FINDING_WARNING, "metrics-plu
                                                    "Scrape Kraft's /metrics instead."};
 static const struct finding_kind mechanism = {
     FINDING_BLOCKER, "sasl-mechanism",
-    "Move its clients to PLAIN, SCRAM, OAUTHBEARER or mutual TLS, then take it out of "
+    "Move its clients to PLAIN, SCRAM, OAUTHBEARER, GSSAPI or mutual TLS, then take it out of "
     "sasl.enabled.mechanisms."};
-static const struct finding_kind tokens = {FINDING_BLOCKER, "delegation-tokens",
-                                           "Give their users SCRAM credentials, then remove the key."};
 static const struct finding_kind two_phase = {
     FINDING_NOTE, "two-phase-commit",
     "No released client uses it. To commit together with a database, see docs/exactly-once.md."};
@@ -128,8 +126,6 @@ static void review_unknown_key(const struct config_entry *e, const char *node, s
     const char *advice = config_removed(e->key);
     if (slice_equal_str(e->key, "log.message.format.version") && is_old_format(e->value))
         findings_add(f, &old_format, node, "log.message.format.version asks for v0 or v1 messages");
-    else if (slice_equal_str(e->key, "delegation.token.master.key"))
-        findings_add(f, &tokens, node, "Delegation tokens are enabled by delegation.token.master.key");
     else if (advice)
         findings_add(f, &removed_key, node, SLICE_FMT " was removed in Kafka 4.0 and is ignored. %.*s",
                      SLICE_ARG(e->key), (int)strlen(advice) - 1, advice);
@@ -153,9 +149,7 @@ static bool review_entry(const struct config_entry *e, const char *node, struct 
         findings_add(f, &invalid, node, "%s", why.text);
         return false;
     }
-    if (strcmp(key->name, "delegation.token.secret.key") == 0 && e->value.len > 0)
-        findings_add(f, &tokens, node, "Delegation tokens are enabled by %s", key->name);
-    else if (strcmp(key->name, "transaction.two.phase.commit.enable") == 0 && is_true(e->value))
+    if (strcmp(key->name, "transaction.two.phase.commit.enable") == 0 && is_true(e->value))
         findings_add(f, &two_phase, node, "%s has no effect", key->name);
     else if (strcmp(key->name, "remote.log.storage.system.enable") == 0 && is_true(e->value))
         findings_add(f, &tiering, node, "Tiered storage is enabled");
@@ -169,14 +163,12 @@ static void review_mechanisms(const struct server_config *c, const char *node, s
     for (uint32_t i = 0; i < c->listeners_count; i++) {
         const char *listener = arena_printf(&f->arena, SLICE_FMT, SLICE_ARG(c->listeners[i].name));
         struct slice list = config_listener_get(&c->values, listener, "sasl.enabled.mechanisms"), name;
-        if (slice_is_null(list))
-            list = SLICE_LIT("GSSAPI");
         enum sasl_mechanism known;
         while (sasl_is_required((int)c->listeners[i].security) && config_list_next(&list, &name))
             if (!sasl_mechanism_find(name, &known))
                 findings_add(f, &mechanism, node,
-                             "Listener %s offers the SASL mechanism " SLICE_FMT "%s, which Kraft lacks",
-                             listener, SLICE_ARG(name), slice_equal_str(name, "GSSAPI") ? " (Kerberos)" : "");
+                             "Listener %s offers the SASL mechanism " SLICE_FMT ", which Kraft lacks",
+                             listener, SLICE_ARG(name));
     }
 }
 

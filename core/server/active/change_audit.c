@@ -122,6 +122,12 @@ static struct audit_line record_line(struct controller_op *op, const struct meta
     case METADATA_REMOVE_USER_SCRAM_CREDENTIAL:
         return credential_line(op, "credential deleted", b->remove_user_scram_credential.name,
                                b->remove_user_scram_credential.mechanism);
+    case METADATA_DELEGATION_TOKEN:
+        return LINE(op, "delegation token set", "id=%s owner=%s expires_ms=%lld",
+                    AUDIT_TEXT(b->delegation_token.token_id), AUDIT_TEXT(b->delegation_token.owner),
+                    (long long)b->delegation_token.expiration_timestamp);
+    case METADATA_REMOVE_DELEGATION_TOKEN:
+        return LINE(op, "delegation token deleted", "id=%s", AUDIT_TEXT(b->remove_delegation_token.token_id));
     case METADATA_FEATURE_LEVEL:
         return LINE(op, "feature set", "feature=%s level=%d", AUDIT_TEXT(b->feature_level.name),
                     b->feature_level.feature_level);

@@ -11,6 +11,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/config/server_config.h"
+#include "core/controller/controller_tokens.h"
 #include "core/metadata/replay.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
@@ -108,11 +110,22 @@ static void internal_reply(struct controller_op *op)
     mem_free(i);
 }
 
+static void sweep_tokens(struct controller_node *cn, struct controller *c, struct record_list *records)
+{
+    if (cn->tokens_swept != 0 && (int64_t)((c->now - cn->tokens_swept) / 1000) <
+                                     token_settings_of(&cn->opts.config->values).check_interval_ms)
+        return;
+    if (!controller_sweep_tokens(c, records))
+        cn->tokens_swept = c->now;
+}
+
 static void decide_expire(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     controller_expire_sessions(c, records);
     if (records->count == 0)
         controller_follow_min_isr(c, records);
+    if (records->count == 0)
+        sweep_tokens(op->node, c, records);
 }
 
 static void decide_fence(struct controller_op *op, struct controller *c, struct record_list *records)

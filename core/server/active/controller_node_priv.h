@@ -58,6 +58,7 @@ struct controller_node {
     struct node_timer noop_timer;        // idle no-op
     struct node_timer balance_timer;     // preferred leaders
     struct node_timer unclean_timer;     // unclean elections
+    mono_us tokens_swept;                // when expired delegation tokens were last removed; 0: never
     bool mover_queued;                   // a step of the move plan is queued or in flight
     uint32_t mover_cursor;               // where the next one continues
     struct list watches;                 // heartbeat connections

@@ -16,6 +16,7 @@
 // A connection attempt cannot be canceled, so it may outlive its line.
 struct peer_dial {
     struct peer_line *line; // NULL once the line was closed
+    char host[];            // for the login
 };
 
 void peer_line_close(struct peer_line *l)
@@ -203,6 +204,9 @@ static const struct node_conn_ops conn_ops = {.frame = frame_cb, .closed = close
 static void dial_cb(struct node_conn *c, int err, void *data)
 {
     struct peer_line *l = ((struct peer_dial *)data)->line;
+    if (l && c && l->opts.security && l->opts.security->login)
+        l->login = peer_login_create(l->opts.security->login, c, ((struct peer_dial *)data)->host,
+                                     l->opts.client_id);
     mem_free(data);
     if (c) {
         node_conn_set_data(c, l);
@@ -215,8 +219,6 @@ static void dial_cb(struct node_conn *c, int err, void *data)
     }
     l->dial = NULL;
     l->conn = c;
-    if (c && l->opts.security && l->opts.security->login)
-        l->login = peer_login_create(l->opts.security->login, c, l->opts.client_id);
     if (err)
         lose(l, err);
     else
@@ -227,7 +229,8 @@ void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
 {
     peer_line_close(l);
     l->state = PEER_LINE_DIALING;
-    l->dial = mem_alloc(sizeof *l->dial);
+    l->dial = mem_alloc(sizeof *l->dial + strlen(host) + 1);
+    memcpy(l->dial->host, host, strlen(host) + 1);
     l->dial->line = l;
     struct node_dial dial = {.host = host,
                              .port = port,

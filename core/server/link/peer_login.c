@@ -8,12 +8,17 @@
 #include "core/security/audit.h"
 #include "core/server/request/limits.h"
 
+#define TICKET_POLL_MS 10
+
 struct peer_login {
     struct peer_identity *identity; // who logs in
     struct node_conn *conn;         // where
+    struct node_loop *loop;         // its loop
     struct sasl_client client;      // its `request` is null between logins
     uint64_t due_ms;                // monotonic time of the next login
     struct rope waiting;            // what was sent during the login
+    struct node_timer ticket;       // runs while the login waits for a Kerberos ticket
+    char host[];                    // as it was dialed
 };
 
 static uint64_t now_ms(const struct peer_login *p)
@@ -26,13 +31,16 @@ static bool is_running(const struct peer_login *p)
     return !slice_is_null(p->client.request);
 }
 
-struct peer_login *peer_login_create(struct peer_identity *identity, struct node_conn *conn,
+struct peer_login *peer_login_create(struct peer_identity *identity, struct node_conn *conn, const char *host,
                                      const char *client_id)
 {
-    struct peer_login *p = mem_alloc(sizeof *p);
-    *p = (struct peer_login){.identity = identity,
-                             .conn = conn,
-                             .client = {.credentials = &identity->credentials, .client_id = client_id}};
+    struct peer_login *p = mem_alloc(sizeof *p + strlen(host) + 1);
+    *p = (struct peer_login){
+        .identity = identity,
+        .conn = conn,
+        .client = {.credentials = &identity->credentials, .client_id = client_id, .host = p->host},
+        .loop = node_conn_loop(conn)};
+    memcpy(p->host, host, strlen(host) + 1);
     rope_init(&p->waiting);
     return p;
 }
@@ -41,7 +49,8 @@ void peer_login_free(struct peer_login *p)
 {
     if (!p)
         return;
-    arena_fini(&p->client.arena);
+    node_timer_stop(p->loop, &p->ticket);
+    sasl_client_fini(&p->client);
     rope_clear(&p->waiting);
     mem_free(p);
 }
@@ -56,12 +65,24 @@ static void send_request(struct peer_login *p)
     rope_clear(&frame);
 }
 
+static void begin_cb(struct node_timer *t)
+{
+    struct peer_login *p = LIST_ENTRY(t, struct peer_login, ticket);
+    struct kerberos_tickets *tickets = p->identity->credentials.tickets;
+    if (!tickets || kerberos_tickets_want(tickets, slice_str(p->host), (int64_t)now_ms(p),
+                                          node_wall(node_loop_node(p->loop))))
+        send_request(p);
+    else
+        node_timer_start(p->loop, t, TICKET_POLL_MS);
+}
+
 void peer_login_send(struct peer_login *p, struct rope *bytes)
 {
     if (!is_running(p) && now_ms(p) >= p->due_ms) {
         node_random(node_loop_node(node_conn_loop(p->conn)), p->client.random, sizeof p->client.random);
         sasl_client_begin(&p->client);
-        send_request(p);
+        p->ticket.fire = begin_cb;
+        begin_cb(&p->ticket);
     }
     if (is_running(p))
         rope_move(&p->waiting, bytes);
@@ -87,7 +108,9 @@ int peer_login_receive(struct peer_login *p, struct slice frame)
 {
     struct errmsg msg = {"a response that was not requested"};
     time_ms wall = node_wall(node_loop_node(node_conn_loop(p->conn)));
-    int err = is_running(p) ? sasl_client_step(&p->client, frame, wall, &msg) : ERR_MALFORMED;
+    int err = is_running(p) && !node_timer_running(&p->ticket)
+                  ? sasl_client_step(&p->client, frame, wall, &msg)
+                  : ERR_MALFORMED;
     if (err != 0) {
         report(p, &msg);
         return err;
@@ -97,8 +120,7 @@ int peer_login_receive(struct peer_login *p, struct slice frame)
         return 0;
     }
     p->due_ms = p->client.renew_ms > 0 ? now_ms(p) + (uint64_t)p->client.renew_ms : UINT64_MAX;
-    arena_fini(&p->client.arena);
-    p->client = (struct sasl_client){.credentials = p->client.credentials, .client_id = p->client.client_id};
+    sasl_client_fini(&p->client);
     node_conn_send(p->conn, &p->waiting);
     return 0;
 }
@@ -109,6 +131,7 @@ struct login_dial {
     struct peer_login *login; // once connected
     struct node_timer timer;  // limits the login
     int err;                  // to report if the connection closes without a reason
+    char host[];              // a copy of the dial's
 };
 
 static void finish_dial(struct login_dial *d, struct node_conn *c, int err)
@@ -153,7 +176,7 @@ static void connected_cb(struct node_conn *c, int err, void *data)
     node_conn_set_data(c, d);
     node_conn_set_ops(c, &ops);
     node_timer_start(node_conn_loop(c), &d->timer, d->dial.timeout_ms);
-    d->login = peer_login_create(d->dial.security->login, c, "kraft");
+    d->login = peer_login_create(d->dial.security->login, c, d->host, "kraft");
     struct rope magic;
     rope_init(&magic);
     if (d->dial.magic)
@@ -164,8 +187,9 @@ static void connected_cb(struct node_conn *c, int err, void *data)
 
 void peer_login_dial(struct node_loop *loop, const struct node_dial *dial)
 {
-    struct login_dial *d = mem_alloc(sizeof *d);
+    struct login_dial *d = mem_alloc(sizeof *d + strlen(dial->host) + 1);
     *d = (struct login_dial){.dial = *dial, .timer.fire = timeout_cb, .err = ERR_RESET};
+    memcpy(d->host, dial->host, strlen(dial->host) + 1);
     struct node_dial inner = *dial;
     inner.magic = 0;
     inner.done = connected_cb;

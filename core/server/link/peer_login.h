@@ -3,7 +3,7 @@
 //
 // A login begins when a request is sent and one is due. That request and later ones wait until it has
 // succeeded, while responses to earlier ones still arrive. An idle connection need not renew: servers close
-// an expired session only at its next ordinary request.
+// an expired session only at its next ordinary request. With Kerberos, a login first waits for its ticket.
 #ifndef KRAFT_SERVER_PEER_LOGIN_H
 #define KRAFT_SERVER_PEER_LOGIN_H
 
@@ -18,9 +18,9 @@ struct peer_identity {
     struct log_limit failures;           // of log lines
 };
 
-struct peer_login *peer_login_create(struct peer_identity *identity, struct node_conn *conn,
-                                     const char *client_id);
-void peer_login_free(struct peer_login *p); // NULL is allowed
+struct peer_login *peer_login_create(struct peer_identity *identity, struct node_conn *conn, const char *host,
+                                     const char *client_id); // copies the host
+void peer_login_free(struct peer_login *p);                  // NULL is allowed
 // Sends the bytes, after a login if one is due, and empties the rope.
 void peer_login_send(struct peer_login *p, struct rope *bytes);
 // Takes a response with SASL_CORRELATION. ERR_LOGIN and ERR_MALFORMED are logged; close the connection then.

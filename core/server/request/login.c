@@ -14,15 +14,18 @@
 #include "core/protocol/gen/sasl_handshake_request.h"
 #include "core/protocol/gen/sasl_handshake_response.h"
 #include "core/security/audit.h"
+#include "core/security/delegation_token.h"
 #include "core/server/request/request_conn.h"
 
-#define SMALL_FRAME_BYTES 16384 // before a login; only bearer tokens can be larger
+#define SMALL_FRAME_BYTES 16384 // before a login; only bearer tokens and Kerberos tickets can be larger
 #define GREETINGS_MAX 8         // ApiVersions attempts, whose responses a client might never read
 #define RENEWAL_GAP_US 1000000  // least time between two re-authentications
 #define SESSION_MS_MAX                                                                                       \
     (INT64_C(1) << 42)        // over a century; keeps sums of nanoseconds in clients from overflowing
 #define REFUSED_TOPICS_MAX 64 // listed in the refusal of a Metadata request
 #define FAILURE_LINES_MAX 20  // in REFUSED_LOG_PERIOD_US
+#define JOBS_MAX 4096         // of a listener; they outlive their connections
+#define TOKEN_CHECK_MS 1000   // how long a connection may outlive its delegation token
 
 enum login_state { LOGIN_NEW, LOGIN_GREETED, LOGIN_EXCHANGE, LOGIN_SESSION, LOGIN_FAILED };
 
@@ -31,13 +34,14 @@ struct login {
     struct login_listener *listener; // its settings
     enum login_state state;          // see login.h
     enum sasl_mechanism mechanism;   // SASL_MECHANISMS before the handshake
-    struct sasl_server *exchange;    // during one
+    struct sasl_server *exchange;    // during one, unless a job has it
     bool bare;                       // SaslHandshake v0: the messages have no Kafka headers
     uint8_t greetings;               // ApiVersions requests so far
     char *user;                      // NULL before the first success
+    char *token;                     // id of the delegation token behind the session; may be NULL
     mono_us session_end;             // 0: never
     mono_us next_renewal;            // no re-authentication before this time
-    struct node_timer timer;         // the deadline of the first login, or the failure delay
+    struct node_timer timer;         // the first login's deadline, the failure delay or the token's check
 };
 
 static struct node_loop *loop_of(const struct login *l)
@@ -64,12 +68,11 @@ static int report(struct login *l, const char *reason)
     return ERR_LOGIN;
 }
 
-static void end_exchange(struct login *l)
+static void free_exchange(struct sasl_server *x)
 {
-    if (l->exchange)
-        arena_fini(&l->exchange->arena);
-    mem_free(l->exchange);
-    l->exchange = NULL;
+    if (x)
+        sasl_server_fini(x);
+    mem_free(x);
 }
 
 // `reason` is NULL if it has been reported already.
@@ -82,11 +85,45 @@ static void fail(struct login *l, const char *reason)
     node_timer_start(loop_of(l), &l->timer, l->listener->failure_delay_ms);
 }
 
+// A controller goes by its own log until the committed metadata has caught up with that or replaced it.
+static const struct image *credentials(struct login_listener *listener, const struct image *committed)
+{
+    struct image *stored = listener->stored;
+    if (!stored)
+        return committed;
+    if (!committed || image_metadata_version(committed) == 0 ||
+        (image_offset(committed) < image_offset(stored) && image_epoch(committed) <= image_epoch(stored)))
+        return stored;
+    image_unref(stored);
+    listener->stored = NULL;
+    return committed;
+}
+
+static const struct image *image_of(const struct login *l)
+{
+    const struct request view = {.listener = l->conn->listener, .loop = l->conn->loop};
+    if (view.listener->controller && !view.listener->controller_node) // it has stopped
+        return NULL;
+    return credentials(l->listener, request_image(&view));
+}
+
+static bool has_valid_token(const struct login *l)
+{
+    const struct image *image = image_of(l);
+    const struct image_token *token = image ? image_token(image, slice_str(l->token)) : NULL;
+    return token && node_wall(node_loop_node(loop_of(l))) < token_end(token);
+}
+
 static void timer_cb(struct node_timer *t)
 {
     struct login *l = LIST_ENTRY(t, struct login, timer);
+    if (l->state != LOGIN_FAILED && l->token && has_valid_token(l)) {
+        node_timer_start(loop_of(l), t, TOKEN_CHECK_MS);
+        return;
+    }
     if (l->state != LOGIN_FAILED)
-        (void)report(l, "no login within kraft.sasl.login.timeout.ms");
+        (void)report(l, l->token ? "the delegation token has ended"
+                                 : "no login within kraft.sasl.login.timeout.ms");
     else if (l->conn->out.len > 0 && !l->conn->broken)
         node_conn_send(l->conn->conn, &l->conn->out);
     node_conn_close(l->conn->conn, true);
@@ -95,7 +132,7 @@ static void timer_cb(struct node_timer *t)
 static void limit_frames(struct login *l)
 {
     uint32_t limit = l->listener->login_frame_bytes;
-    bool small = l->mechanism != SASL_OAUTHBEARER && limit > SMALL_FRAME_BYTES;
+    bool small = l->mechanism != SASL_OAUTHBEARER && l->mechanism != SASL_GSSAPI && limit > SMALL_FRAME_BYTES;
     node_conn_set_frame_limit(l->conn->conn, small ? SMALL_FRAME_BYTES : limit);
 }
 
@@ -115,7 +152,8 @@ void login_close(struct request_conn *c)
     if (!l)
         return;
     node_timer_stop(loop_of(l), &l->timer);
-    end_exchange(l);
+    free_exchange(l->exchange);
+    mem_free(l->token);
     mem_free(l->user);
     mem_free(l);
     c->login = NULL;
@@ -265,20 +303,6 @@ void login_handshake(struct request *rq)
     REQUEST_REPLY(rq, sasl_handshake_response, &out);
 }
 
-// A controller goes by its own log until the committed metadata has caught up with that or replaced it.
-static const struct image *credentials(struct login_listener *listener, const struct image *committed)
-{
-    struct image *stored = listener->stored;
-    if (!stored)
-        return committed;
-    if (!committed || image_metadata_version(committed) == 0 ||
-        (image_offset(committed) < image_offset(stored) && image_epoch(committed) <= image_epoch(stored)))
-        return stored;
-    image_unref(stored);
-    listener->stored = NULL;
-    return committed;
-}
-
 // Returns the session's lifetime, or 0 if it has none.
 static int64_t begin_session(struct login *l, time_ms wall)
 {
@@ -290,25 +314,30 @@ static int64_t begin_session(struct login *l, time_ms wall)
     l->state = LOGIN_SESSION;
     l->session_end = lifetime > 0 ? node_now(loop_of(l)) + (mono_us)lifetime * 1000 : 0;
     node_conn_set_frame_limit(c->conn, l->listener->frame_bytes);
-    if (!l->user) {
+    bool first = !l->user;
+    if (first) {
         l->user = slice_dup_str(l->exchange->user);
         c->ctx.principal_name = slice_str(l->user);
-        node_timer_stop(loop_of(l), &l->timer);
-        node_conn_allow_magic(c->conn, c->listener->controller);
     }
+    mem_free(l->token);
+    l->token = l->exchange->scram.token ? slice_dup_str(l->exchange->scram.user) : NULL;
+    c->ctx.token_authenticated = l->token != NULL;
+    node_timer_stop(loop_of(l), &l->timer);
+    if (l->token)
+        node_timer_start(loop_of(l), &l->timer, TOKEN_CHECK_MS);
+    if (first || l->token) // a connection of the quorum would outlive its token
+        node_conn_allow_magic(c->conn, c->listener->controller && !l->token);
     log_debug(c->loop->log, "sasl", "authenticated", "listener=%s client=%s mechanism=%s user=%s",
               c->listener->name, c->host, sasl_mechanism_name(l->mechanism),
               AUDIT_TEXT(c->ctx.principal_name));
     return lifetime;
 }
 
-static void take_message(struct login *l, struct request *rq, struct slice message,
-                         struct kp_sasl_authenticate_response *out)
+// `reported`: an earlier step has found the reason for a refusal.
+static void answer_step(struct login *l, struct request *rq, enum sasl_step step, bool reported)
 {
     struct sasl_server *x = l->exchange;
-    time_ms wall = node_wall(node_loop_node(loop_of(l)));
-    bool reported = x->refusal != NULL;
-    enum sasl_step step = sasl_server_step(x, message, credentials(l->listener, request_image(rq)), wall);
+    struct kp_sasl_authenticate_response out = {.error_message = SLICE_LIT(""), .auth_bytes = SLICE_LIT("")};
     if (x->mechanism != l->mechanism ||
         (step == SASL_ACCEPTED && l->user && !slice_equal_str(x->user, l->user))) {
         step = SASL_REFUSED;
@@ -317,16 +346,85 @@ static void take_message(struct login *l, struct request *rq, struct slice messa
     }
     if (x->refusal && !reported) // at once: a client with a bad token may leave before the exchange ends
         (void)report(l, x->refusal);
-    if (step == SASL_REFUSED) {
-        out->error_code = KE_SASL_AUTHENTICATION_FAILED;
-        out->error_message = arena_dup_slice(&rq->arena, x->reply);
+    if (step == SASL_REFUSED || step == SASL_DROPPED) {
+        out.error_code = KE_SASL_AUTHENTICATION_FAILED;
+        out.error_message = arena_dup_slice(&rq->arena, x->reply);
         fail(l, NULL);
     } else {
-        out->auth_bytes = arena_dup_slice(&rq->arena, x->reply);
-        out->session_lifetime_ms = step == SASL_ACCEPTED ? begin_session(l, wall) : 0;
+        out.auth_bytes = arena_dup_slice(&rq->arena, x->reply);
+        out.session_lifetime_ms =
+            step == SASL_ACCEPTED ? begin_session(l, node_wall(node_loop_node(loop_of(l)))) : 0;
     }
-    if (step != SASL_CONTINUE)
-        end_exchange(l);
+    if (step != SASL_CONTINUE) {
+        free_exchange(x);
+        l->exchange = NULL;
+    }
+    if (!l->bare && step != SASL_DROPPED)
+        REQUEST_REPLY(rq, sasl_authenticate_response, &out);
+    else if (out.error_code == KE_NONE)
+        request_reply_raw(rq, out.auth_bytes);
+    else
+        request_reply_none(rq);
+}
+
+// A first step on the pool. The connection is paused meanwhile, and may close.
+struct login_job {
+    struct node_job job;
+    struct request *rq;           // holds the job and the message
+    struct sasl_server *exchange; // owned
+    const struct image *image;    // one reference; may be NULL
+    struct slice message;
+    time_ms wall;
+    enum sasl_step step; // the result
+};
+
+static void step_work(struct node_job *job)
+{
+    struct login_job *j = LIST_ENTRY(job, struct login_job, job);
+    j->exchange->may_block = true;
+    j->step = sasl_server_step(j->exchange, j->message, j->image, j->wall);
+    j->exchange->may_block = false;
+}
+
+static void step_done(struct node_job *job)
+{
+    struct login_job *j = LIST_ENTRY(job, struct login_job, job);
+    struct login *l = login_of(j->rq);
+    atomic_fetch_sub(&j->rq->listener->login->jobs, 1);
+    image_unref(j->image);
+    if (l) {
+        l->exchange = j->exchange;
+        answer_step(l, j->rq, j->step, false);
+    } else {
+        free_exchange(j->exchange);
+        request_abandon(j->rq);
+    }
+}
+
+static void take_message(struct login *l, struct request *rq, struct slice message)
+{
+    const struct image *image = image_of(l);
+    time_ms wall = node_wall(node_loop_node(loop_of(l)));
+    bool reported = l->exchange->refusal != NULL;
+    enum sasl_step step = sasl_server_step(l->exchange, message, image, wall);
+    if (step == SASL_BLOCKS && atomic_load(&l->listener->jobs) >= JOBS_MAX) {
+        l->exchange->refusal = "too many logins are waiting";
+        step = SASL_DROPPED;
+    }
+    if (step != SASL_BLOCKS) {
+        answer_step(l, rq, step, reported);
+        return;
+    }
+    struct login_job *j = arena_alloc(&rq->arena, sizeof *j);
+    *j = (struct login_job){.job = {.work = step_work, .done = step_done, .loop = loop_of(l)},
+                            .rq = rq,
+                            .exchange = l->exchange,
+                            .image = image ? image_ref(image) : NULL,
+                            .message = message,
+                            .wall = wall};
+    l->exchange = NULL;
+    atomic_fetch_add(&l->listener->jobs, 1);
+    node_pool_run(l->listener->pool, &j->job);
 }
 
 void login_authenticate(struct request *rq)
@@ -335,19 +433,14 @@ void login_authenticate(struct request *rq)
     if (!in)
         return;
     struct login *l = login_of(rq);
-    struct kp_sasl_authenticate_response out = {.error_message = SLICE_LIT(""), .auth_bytes = SLICE_LIT("")};
-    bool expected = l && l->state == LOGIN_EXCHANGE;
-    if (expected) {
-        take_message(l, rq, in->auth_bytes, &out);
-    } else {
-        out.error_code = KE_ILLEGAL_SASL_STATE;
-        out.error_message = l ? SLICE_LIT("The connection is already authenticated.")
-                              : SLICE_LIT("This listener does not use SASL.");
+    if (l && l->state == LOGIN_EXCHANGE) {
+        take_message(l, rq, in->auth_bytes);
+        return;
     }
-    if (!expected || !l->bare)
-        REQUEST_REPLY(rq, sasl_authenticate_response, &out);
-    else if (out.error_code == KE_NONE)
-        request_reply_raw(rq, out.auth_bytes);
-    else
-        request_reply_none(rq);
+    const struct kp_sasl_authenticate_response out = {
+        .error_code = KE_ILLEGAL_SASL_STATE,
+        .error_message = l ? SLICE_LIT("The connection is already authenticated.")
+                           : SLICE_LIT("This listener does not use SASL."),
+        .auth_bytes = SLICE_LIT("")};
+    REQUEST_REPLY(rq, sasl_authenticate_response, &out);
 }

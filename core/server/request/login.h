@@ -6,7 +6,8 @@
 //   any refusal --> FAILED: the response and the close wait for the failure delay
 //
 // Only in SESSION does a request reach a handler other than those of ApiVersions and SASL. The principal is
-// set once and never changes. Everything runs on the connection's loop.
+// set once and never changes. Everything runs on the connection's loop, except a step that would block it.
+// A connection that logged in with a delegation token is closed soon after the token has ended.
 #ifndef KRAFT_SERVER_LOGIN_H
 #define KRAFT_SERVER_LOGIN_H
 
@@ -21,6 +22,8 @@ struct login_listener {
     uint32_t login_frame_bytes; // sasl.server.max.receive.size
     uint32_t frame_bytes;       // the limit after a login
     struct image *stored;       // a starting controller's credentials (quorum_stored_credentials); else NULL
+    struct node_pool *pool;     // for steps that block
+    atomic_uint jobs;           // of this listener on that pool
     struct log_limit failures;  // of log lines
 };
 

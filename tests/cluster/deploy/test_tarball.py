@@ -31,7 +31,7 @@ def root(tmp_path_factory):
 def test_every_library_has_its_licence(root):
     top = root / 'any where'
     packages = re.findall(r'^(\S+)\t\d', (top / 'share/licenses/README').read_text(), re.M)
-    assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0', 'libexpat1', 'libyaml-0-2'} <= set(packages)
+    assert {'libc6', 'libraft0', 'libsnappy-dev', 'libcjose0', 'libexpat1', 'libgssapi-krb5-2', 'libyaml-0-2'} <= set(packages)
     assert all((top / 'share/licenses' / package).stat().st_size > 100 for package in packages)
     assert (top / 'share/licenses/common/LGPL-2.1').exists() and (top / 'LICENSE').exists()
     if 'KRAFT_TARBALL' not in os.environ:

@@ -15,6 +15,7 @@ import wire
 
 # Every API that is not listed here must answer a user without rights with an authorization error.
 OPEN = {'ApiVersions', 'SaslHandshake', 'SaslAuthenticate'}
+OPEN |= {f'{verb}DelegationToken' for verb in ('Create', 'Renew', 'Expire', 'Describe')}  # for one's own; see test_tokens.py
 OPEN_ON_BROKERS = {'DescribeCluster'}
 FILTERED = {'ListGroups': 'groups', 'ListTransactions': 'transactionStates'}
 QUORUM_MAGIC, HELLO, REFUSED = b'\xf0KRF', 1, 3

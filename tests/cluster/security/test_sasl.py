@@ -238,7 +238,7 @@ REFUSED = [
     ({ENABLED: 'PLAIN', PLAIN_JAAS: 'Module required user_a=1-secret;'}, 'column 24'),
     ({ENABLED: 'PLAIN', PLAIN_JAAS: 'com.example.Ldap required;'}, 'com.example.Ldap'),
     ({ENABLED: 'PLAIN', 'listener.name.sasl.plain.sasl.server.callback.handler.class': 'com.example.Handler'}, 'cannot load Java classes'),
-    ({ENABLED: 'SCRAM-SHA-256', 'delegation.token.secret.key': 'token-secret'}, 'delegation tokens'),
+    ({ENABLED: 'NTLM'}, 'does not support the SASL mechanism NTLM'),
     ({ENABLED: 'SCRAM-SHA-256', 'inter.broker.listener.name': 'SASL'}, 'set sasl.mechanism.inter.broker.protocol'),
     ({ENABLED: 'SCRAM-SHA-256', 'inter.broker.listener.name': 'SASL', 'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-256'}, 'username='),
     ({ENABLED: 'OAUTHBEARER'}, 'allow.unsecured'),

@@ -87,7 +87,7 @@ class Conversation(sasl.Client):
 @pytest.mark.parametrize('case', CASES, ids=[case['what'] for case in CASES])
 def test_conversation(node, case):
     if 'delegation token' in case['what']:
-        pytest.skip('Kraft has no delegation tokens')
+        pytest.skip('the recorded token does not exist here; see test_tokens.py')
     with Conversation(node.ports[case['listener']]) as client:
         for number, step in enumerate(case['steps']):
             if number == 4 and re.search('after it is over|is cut', case['what']):

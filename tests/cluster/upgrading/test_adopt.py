@@ -163,8 +163,9 @@ def test_every_setting_in_the_way_is_named(cluster):
     def said(*settings):
         return legacy.adopt(node.config, *(word for s in settings for word in ('--override', s)), status=1)
     out = said('log.segment.bytes=1000', 'create.topic.policy.class.name=a.Policy', 'authorizer.class.name=a.Authorizer',
-               'listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT', 'inter.broker.protocol.version=2.8')
-    for words in 'log.segment.bytes', 'a.Policy', 'a.Authorizer', 'Kerberos', 'inter.broker.protocol.version was removed', '4 blockers':
+               'listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT', 'inter.broker.protocol.version=2.8',
+               'sasl.enabled.mechanisms=GSSAPI,NTLM')
+    for words in 'log.segment.bytes', 'a.Policy', 'a.Authorizer', 'NTLM', 'inter.broker.protocol.version was removed', '4 blockers':
         assert words in out
     assert 'ssl.keystore.location' in said('listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL')
     assert 'still kept in ZooKeeper' in said('process.roles=', 'zookeeper.connect=zk:2181')

@@ -114,7 +114,8 @@ def test_everything_in_the_way_is_named_at_once(imitate):
     cluster = imitate([4, 5], [1, 2])
     cluster.newest_level, cluster.features, cluster.behind = 15, {'metadata.version': 15, 'new.version': 1}, [2]
     cluster.settings[4] = {'listener.security.protocol.map': 'PLAINTEXT:SASL_SSL,CONTROLLER:SSL', 'delegation.token.secret.key': None,
-                           'log.segment.bytes': '1000', 'listener.name.plaintext.plain.sasl.server.callback.handler.class': 'a.Handler'}
+                           'sasl.enabled.mechanisms': 'GSSAPI,NTLM', 'log.segment.bytes': '1000',
+                           'listener.name.plaintext.plain.sasl.server.callback.handler.class': 'a.Handler'}
     cluster.settings[5] = {'metric.reporters': 'a.Reporter', 'remote.log.storage.system.enable': 'true', 'log.message.format.version': '0.10.2'}
     cluster.settings[1] = {'create.topic.policy.class.name': 'a.Policy'}
     cluster.defaults = {'log.message.timestamp.after.max.ms': str(2**63 - 1)}
@@ -126,12 +127,13 @@ def test_everything_in_the_way_is_named_at_once(imitate):
     report = cluster.report('--controller', cluster.servers[1].address)
     assert found(report, 'blocker') == {
         'kafka-release': ['node 4', 'node 5', 'node 1'], 'feature-level': [], 'voter-behind': ['node 2'], 'sasl-mechanism': ['node 4'],
-        'delegation-tokens': ['node 4'], 'invalid-config': ['node 4'], 'security-plugin': ['node 4'], 'policy-plugin': ['node 1'],
+        'invalid-config': ['node 4'], 'security-plugin': ['node 4'], 'policy-plugin': ['node 1'],
         'tiered-topic': ['t'], 'short-isr': ['t-1'], 'offline-partition': ['t-2'], 'share-group': ['jobs?[2J'], 'streams-group': ['app'],
         'offline-log-dir': ['node 4', 'node 5'], 'future-replica': ['t-0'], 'reassignment': ['t-1']}
     assert set(found(report, 'warning')) == {'old-clients', 'even-voters', 'metrics-plugin', 'tiered-storage', 'old-message-format', 'changed-default',
                                              'topic-config', 'removed-key', 'one-replica', 'no-spare-replica'}
     assert found(report, 'note')['controller-config'] == ['node 2']
+    assert 'mechanism GSSAPI' not in str(report) and 'delegation' not in str(report)
 
 
 def test_share_groups_move_if_their_state_is_in_kafkas_own_topic(imitate):

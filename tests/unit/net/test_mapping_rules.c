@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// From a certificate's subject to a user name.
+// From a certificate's subject or a Kerberos principal to a user name.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -105,6 +105,46 @@ static void rules_and_subjects_match_those_of_kafka(void **state)
     assert_true(rows >= 45);
 }
 
+static void kerberos_rules_give_a_simple_name_or_none(void **state)
+{
+    static const char *const cases[][3] = {
+        {"DEFAULT", "alice@HOME", "alice"},
+        {"DEFAULT", "kafka/host@HOME", "kafka"},
+        {"DEFAULT", "alice@OTHER", ""},
+        {"DEFAULT", "a/b/c@HOME", ""},
+        {"DEFAULT", "alice\\@HOME@OTHER", ""},
+        {"RULE:[1:$1@$0](.*@OTHER)s/@.*///L, DEFAULT", "Alice@OTHER", "alice"},
+        {"RULE:[1:$1@$0](.*@OTHER)s/@.*///L, DEFAULT", "Alice@OTHERS", ""},
+        {"RULE:[1:$1@$0](.*@OTHER)s/@.*///L, DEFAULT", "Alice@HOME", "Alice"},
+        {"RULE:[1:$1@$0],DEFAULT", "alice@HOME", ""},
+        {"RULE:[1:$1],RULE:[2:$2.$1]/U", "app/host@OTHER", "HOST.APP"},
+        {"RULE:[1:$1]s/(a)/<$1>/", "banana@HOME", "b<a>nana"},
+        {"RULE:[1:$1]s/a//g", "banana@HOME", "bnn"},
+        {"RULE:[1:$1]s/a//g", "aaa@HOME", ""},
+    };
+    static const char *const malformed[] = {"RULE:[1:$2]",
+                                            "RULE:[1:$]",
+                                            "RULE:[1:$1](a",
+                                            "RULE:[1:$1]s/a/$x/",
+                                            "RULE:[1:$1]s/a/\\/",
+                                            "RULE:[1:$1]s/a",
+                                            "RULE:[",
+                                            "RULE:a/b/",
+                                            "DEFAULTS"};
+    struct mapping_rules *rules;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct strbuf name = {0};
+        assert_int_equal(mapping_rules_parse_kerberos(cases[i][0], &rules, NULL), 0);
+        bool mapped = mapping_rules_apply_kerberos(rules, cases[i][1], "HOME", &name);
+        assert_int_equal(mapped, cases[i][2][0] != '\0');
+        assert_string_equal(mapped ? strbuf_text(&name) : "", cases[i][2]);
+        strbuf_fini(&name);
+        mapping_rules_free(rules);
+    }
+    for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++)
+        assert_int_equal(mapping_rules_parse_kerberos(malformed[i], &rules, NULL), ERR_INVALID);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -113,6 +153,7 @@ int main(void)
         cmocka_unit_test(bad_rules_are_refused_with_their_number),
         cmocka_unit_test(a_value_cannot_end_the_subject_or_add_an_attribute),
         cmocka_unit_test(rules_and_subjects_match_those_of_kafka),
+        cmocka_unit_test(kerberos_rules_give_a_simple_name_or_none),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

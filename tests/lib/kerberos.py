@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A Kerberos realm for tests: Debian's KDC on a loopback port, with everything in one directory."""
+import os
+import pathlib
+import socket
+import subprocess
+
+import kraft
+
+REALM = 'KRAFT.TEST'
+SERVICE = f'kafka/{kraft.HOST}'
+
+
+class Realm:
+    """The KDC runs during the `with` block. `env` points a program at it."""
+
+    def __init__(self, directory, ticket_seconds=3600):
+        self.directory, self.port, self.process = pathlib.Path(directory), kraft.free_ports(1)[0], None
+        self.config = self.directory / 'krb5.conf'
+        self.config.write_text(f"""
+[libdefaults]
+default_realm = {REALM}
+dns_lookup_kdc = false
+dns_lookup_realm = false
+dns_uri_lookup = false
+dns_canonicalize_hostname = false
+rdns = false
+qualify_shortname = ""
+udp_preference_limit = 1
+[realms]
+{REALM} = {{
+  kdc = {kraft.HOST}:{self.port}
+  primary_kdc = {kraft.HOST}:{self.port}
+}}
+""")
+        (self.directory / 'kdc.conf').write_text(f"""
+[realms]
+{REALM} = {{
+  kdc_listen = {kraft.HOST}:{self.port}
+  kdc_tcp_listen = {kraft.HOST}:{self.port}
+  database_name = {directory}/principals
+  key_stash_file = {directory}/stash
+  max_life = {ticket_seconds}s
+}}
+[logging]
+kdc = FILE:{directory}/kdc.log
+""")
+        self.env = {**os.environ, 'PATH': os.environ['PATH'] + ':/usr/sbin', 'KRB5_CONFIG': str(self.config),
+                    'KRB5_KDC_PROFILE': f'{directory}/kdc.conf', 'KRB5CCNAME': f'FILE:{directory}/cache'}
+        self.run('kdb5_util', 'create', '-s', '-P', 'master')
+
+    def run(self, *command):
+        subprocess.run(command, env=self.env, check=True, capture_output=True, timeout=60)
+
+    def keytab(self, principal):
+        return self.directory / (principal.replace('/', '_') + '.keytab')
+
+    def add(self, *principals):
+        for principal in principals:
+            self.run('kadmin.local', 'addprinc', '-nokey', principal)
+            self.rekey(principal)
+
+    def rekey(self, principal):
+        """Replaces the principal's keytab by one that holds only a new key."""
+        self.run('kadmin.local', 'ktadd', '-k', self.directory / 'new', principal)
+        (self.directory / 'new').rename(self.keytab(principal))
+
+    def entry(self, principal, keytab=None):
+        return ('com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true storeKey=true '
+                f'keyTab="{keytab or self.keytab(principal)}" principal="{principal}@{REALM}";')
+
+    def client_settings(self, principal):
+        return {'security.protocol': 'SASL_PLAINTEXT', 'sasl.kerberos.service.name': 'kafka', 'sasl.jaas.config': self.entry(principal)}
+
+    def start(self):
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex((kraft.HOST, self.port)) == 0
+        self.process = subprocess.Popen(['krb5kdc', '-n'], env=self.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        kraft.wait_for('the KDC', listens)
+        return self
+
+    def stop(self):
+        self.process.kill()
+        self.process.wait()
+
+    def __enter__(self):
+        return self.start()
+
+    def __exit__(self, *_):
+        self.stop()
