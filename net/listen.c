@@ -72,7 +72,8 @@ static void tell_refused(struct node_listener *l)
 // node from writing.
 static bool is_crowded(const struct node_listener *l)
 {
-    return atomic_load_explicit(&l->node->conns, memory_order_relaxed) >=
+    unsigned lent = atomic_load_explicit(&l->node->descriptors_lent, memory_order_relaxed);
+    return atomic_load_explicit(&l->node->conns, memory_order_relaxed) + lent >=
            l->node->conns_max + (l->opts.magic ? NET_CONNS_MORE : 0);
 }
 

@@ -30,6 +30,9 @@ struct net_options {
 int node_create(const struct net_options *opts, struct node **out, struct errmsg *msg);
 // The hard limit of open files, which a node works with. Any thread.
 unsigned net_descriptors_max(void);
+// Lends files up to `wanted` descriptors of those that connections may have, in place of the previous loan.
+// Returns how many: a quarter of what connections do not use stays free for new ones. Any thread.
+unsigned node_lend_descriptors(struct node *n, unsigned wanted);
 // The least of the machine's memory, the cgroup's limit and the limit of the data segment. Any thread.
 uint64_t net_memory_bytes(void);
 // The cores that this process may use: its affinity mask, limited by its cgroup's quota. Any thread.

@@ -147,6 +147,15 @@ unsigned net_descriptors_max(void)
     return r.rlim_max > INT_MAX ? INT_MAX : (unsigned)r.rlim_max;
 }
 
+unsigned node_lend_descriptors(struct node *n, unsigned wanted)
+{
+    unsigned conns = atomic_load_explicit(&n->conns, memory_order_relaxed);
+    unsigned spare = conns < n->conns_max ? (n->conns_max - conns) / 4 * 3 : 0;
+    unsigned lent = wanted < spare ? wanted : spare;
+    atomic_store_explicit(&n->descriptors_lent, lent, memory_order_relaxed);
+    return lent;
+}
+
 static void raise_descriptors(void)
 {
     struct rlimit r;

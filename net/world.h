@@ -92,6 +92,7 @@ struct node {
     struct signal_hook signals[SIGNAL_HOOKS_MAX]; // hooks in use
     unsigned signals_count;                       // of them
     int signal_fd, stop_fd;                       // what the main thread waits for
+    atomic_uint descriptors_lent;                 // to files, out of `conns_max`
     unsigned conns_max;                           // connections, above which none is accepted
     atomic_uint conns;                            // open now
     atomic_uint handovers;                        // accepted, and on their way to another loop

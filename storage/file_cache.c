@@ -6,12 +6,19 @@
 #include "core/base/mem.h"
 #include "storage/small_file.h"
 
+#define BORROW_STEP 64 // descriptors
+#define EVICT_TRIES 16 // files in use that an eviction passes before it gives up
+#define IDLE_STEP 64   // files that file_cache_close_idle looks at under one hold of the lock
+
 struct file_cache {
     struct mutex lock;      // around everything below
     struct file_slot *head; // newest
     struct file_slot *tail; // next to be considered for closing
     unsigned open;          // slots in the list
-    unsigned files_max;     // most of them
+    unsigned files_max;     // most of them, with `borrowed`
+    unsigned borrowed;      // from the lender
+    unsigned reopened;      // displaced slots since the last review
+    struct file_lender lender;
 };
 
 struct file_cache *file_cache_new(unsigned files_max)
@@ -29,6 +36,18 @@ void file_cache_free(struct file_cache *c)
     MUST(c->open == 0);
     mutex_fini(&c->lock);
     mem_free(c);
+}
+
+void file_cache_borrow_from(struct file_cache *c, struct file_lender lender)
+{
+    c->lender = lender;
+}
+
+// Asks for what is open and a few more.
+static void renew_loan(struct file_cache *c)
+{
+    unsigned wanted = c->open >= c->files_max ? c->open - c->files_max + BORROW_STEP : 0;
+    c->borrowed = c->lender.lend ? c->lender.lend(c->lender.data, wanted) : 0;
 }
 
 static void unlink_slot(struct file_cache *c, struct file_slot *s)
@@ -63,6 +82,7 @@ static struct vfs_file *swap_file(struct file_slot *s, struct vfs_file *f)
     struct vfs_file *old = s->file;
     s->file = f;
     s->used = false;
+    s->touched = true;
     mutex_unlock(&s->lock);
     return old;
 }
@@ -74,24 +94,93 @@ static struct vfs_file *evict(struct file_cache *c, struct file_slot *s)
     return swap_file(s, NULL);
 }
 
-static bool take_used(struct file_slot *s)
+static bool take_flag(struct file_slot *s, bool *flag)
 {
     mutex_lock(&s->lock);
-    bool used = s->used;
-    s->used = false;
+    bool was_set = *flag;
+    *flag = false;
     mutex_unlock(&s->lock);
-    return used;
+    return was_set;
 }
 
-// Evicts the oldest slot that was not used since its last turn. NULL if no file is open.
+static bool is_handed_out(const struct file_slot *s)
+{
+    return atomic_load_explicit(&s->file->rope.refs, memory_order_relaxed) > 1;
+}
+
+static void move_to_front(struct file_cache *c, struct file_slot *s)
+{
+    unlink_slot(c, s);
+    link_first(c, s);
+}
+
+// Evicts the oldest slot that was not used since its last turn. NULL if it finds none that is not handed out.
 static struct vfs_file *evict_oldest(struct file_cache *c)
 {
-    for (unsigned turns = c->open; turns > 0 && take_used(c->tail); turns--) {
+    unsigned chances = c->open;
+    for (unsigned tries = 0; c->tail && tries < EVICT_TRIES; move_to_front(c, c->tail)) {
         struct file_slot *s = c->tail;
-        unlink_slot(c, s);
-        link_first(c, s);
+        if (chances > 0 && take_flag(s, &s->used)) {
+            chances--;
+        } else if (is_handed_out(s)) {
+            tries++;
+        } else {
+            s->displaced = true;
+            return evict(c, s);
+        }
     }
-    return c->tail ? evict(c, c->tail) : NULL;
+    return NULL;
+}
+
+// Closes one file if more are open than allowed.
+static bool trim(struct file_cache *c)
+{
+    mutex_lock(&c->lock);
+    struct vfs_file *oldest = c->open > c->files_max + c->borrowed ? evict_oldest(c) : NULL;
+    mutex_unlock(&c->lock);
+    if (oldest)
+        vfs_file_unref(oldest);
+    return oldest != NULL;
+}
+
+unsigned file_cache_review(struct file_cache *c)
+{
+    mutex_lock(&c->lock);
+    unsigned reopened = c->reopened;
+    c->reopened = 0;
+    renew_loan(c);
+    mutex_unlock(&c->lock);
+    while (trim(c))
+        continue;
+    return reopened;
+}
+
+// Turns the list once, which keeps its order.
+void file_cache_close_idle(struct file_cache *c)
+{
+    for (unsigned left = file_cache_open(c); left > 0;) {
+        struct vfs_file *idle[IDLE_STEP];
+        unsigned count = 0;
+        mutex_lock(&c->lock);
+        for (unsigned i = 0; i < IDLE_STEP && left > 0; i++, left--) {
+            struct file_slot *s = c->tail;
+            if (s && (take_flag(s, &s->touched) || is_handed_out(s)))
+                move_to_front(c, s);
+            else if (s)
+                idle[count++] = evict(c, s);
+        }
+        mutex_unlock(&c->lock);
+        while (count > 0)
+            vfs_file_unref(idle[--count]);
+    }
+}
+
+bool file_slot_is_open(struct file_slot *s)
+{
+    mutex_lock(&s->lock);
+    bool is_open = s->used = s->touched = s->file != NULL;
+    mutex_unlock(&s->lock);
+    return is_open;
 }
 
 struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s)
@@ -99,7 +188,7 @@ struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s)
     mutex_lock(&s->lock);
     struct vfs_file *f = s->file;
     if (f) {
-        s->used = true;
+        s->used = s->touched = true;
         vfs_file_ref(f);
     }
     mutex_unlock(&s->lock);
@@ -108,20 +197,20 @@ struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s)
 
 void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *f)
 {
-    struct vfs_file *old = NULL, *oldest = NULL;
     vfs_file_ref(f);
     mutex_lock(&c->lock);
-    if (s->file)
-        old = evict(c, s);
-    if (c->open >= c->files_max)
-        oldest = evict_oldest(c);
+    struct vfs_file *old = s->file ? evict(c, s) : NULL;
+    if (c->open >= c->files_max + c->borrowed)
+        renew_loan(c);
+    c->reopened += s->displaced;
+    s->displaced = false;
     (void)swap_file(s, f);
     link_first(c, s);
     mutex_unlock(&c->lock);
     if (old)
         vfs_file_unref(old);
-    if (oldest)
-        vfs_file_unref(oldest);
+    if (trim(c)) // a second one makes up for the times when all were handed out
+        (void)trim(c);
 }
 
 // Frees a descriptor by forgetting the least recently used file. False if there is none.

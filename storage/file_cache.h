@@ -3,8 +3,7 @@
 //
 // Any thread. Using an open file locks only its slot; opening and closing lock the cache first, never over
 // I/O. Recency is approximate: a file that was used gets a second chance instead of moving in the list. A
-// file that is handed out is counted and stays open for its user even when the cache closes its own
-// reference.
+// file that is handed out is counted, and stays in the cache meanwhile, since closing it would free nothing.
 #ifndef KRAFT_STORAGE_FILE_CACHE_H
 #define KRAFT_STORAGE_FILE_CACHE_H
 
@@ -15,16 +14,32 @@
 // Where a file that may be open is remembered; zero it before first use. Belongs to its owner, who closes it
 // before freeing it. One slot is used under its owner's lock; the cache may close its file at any time.
 struct file_slot {
-    struct mutex lock;             // guards `used`, and with the cache's lock changes of `file`
+    struct mutex lock;             // guards the next two flags, and with the cache's lock changes of `file`
     struct vfs_file *file;         // the cache's reference; NULL: not open
     bool used;                     // since it last came to the front of the list
+    bool touched;                  // since the last file_cache_close_idle
+    bool displaced;                // it was closed to make room; under the cache's lock
     struct file_slot *prev, *next; // newest first; owned by the cache
+};
+
+// The source of descriptors beyond the cache's own. `lend` returns how many of those the cache may have from
+// now on, at most `wanted`; that can be fewer than before. It is called under the cache's lock and must not
+// block.
+struct file_lender {
+    unsigned (*lend)(void *data, unsigned wanted);
+    void *data;
 };
 
 struct file_cache;
 struct file_cache *
 file_cache_new(unsigned files_max);         // most descriptors kept open without being in use (>= 1)
 void file_cache_free(struct file_cache *c); // every slot must be closed
+void file_cache_borrow_from(struct file_cache *c, struct file_lender lender); // before its first use
+// Gives back the borrowed descriptors that are unused or that the lender needs. Returns how many files were
+// opened again since the last call, after they had been closed to make room. May block.
+unsigned file_cache_review(struct file_cache *c);
+// Closes the files that nobody has asked for since the last call. May block.
+void file_cache_close_idle(struct file_cache *c);
 
 // A counted file for the slot: the open one, or `path` opened with `flags` (vfs_open_flags). Give it back
 // with vfs_file_unref.
@@ -32,6 +47,7 @@ int file_cache_get(struct file_cache *c, struct file_slot *s, struct vfs *fs, co
                    struct vfs_file **out, struct errmsg *msg);
 // The open file of the slot, counted, or NULL: never opens.
 struct vfs_file *file_cache_peek(struct file_cache *c, struct file_slot *s);
+bool file_slot_is_open(struct file_slot *s); // counts as a use
 void file_cache_put(struct file_cache *c, struct file_slot *s,
                     struct vfs_file *f); // remembers an open file (takes its own reference)
 void file_cache_close(struct file_cache *c, struct file_slot *s); // forgets it; nothing if not open

@@ -88,7 +88,7 @@ struct node_pool *node_pool_create(struct node *n, const char *name, unsigned th
 void node_pool_run(struct node_pool *pool,
                    struct node_job *j); // any thread; `j` lives until done (or work) ran
 // Calls `work` once for each index below `count` and returns when all calls have ended. Each has a thread of
-// its own if the system allows it, so none may wait for another. For a node's start; never on a loop.
+// its own if the system allows it, so none may wait for another. Never on a loop; `n` may be NULL.
 void node_run_parallel(struct node *n, const char *name, unsigned count,
                        void (*work)(void *data, unsigned index), void *data);
 

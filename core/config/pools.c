@@ -16,6 +16,8 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_SHORT] = {"short", 0, "One per two cores, from 2 to 8", "Writes checkpoints."},
     [POOL_LONG] = {"long", 1, "", "Applies retention and deletes files, so that checkpoints do not wait."},
     [POOL_FLUSH] = {"flush", POOL_FLUSH_LANES + 1, "per log directory", "Syncs logs."},
+    [POOL_SYNC_POINT] = {"sync-point", 1, "per log directory",
+                         "Takes [sync points](storage.md#sync-points)."},
     [POOL_WRITE_BEHIND] = {"write-behind", 1, "per log directory", "Hands appends to the disk."},
     [POOL_FILES] = {"files", 2, "per log directory",
                     "Creates the files that appends wait for, even while a roll waits for a sync."},

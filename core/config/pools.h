@@ -20,6 +20,7 @@ enum pool_kind {
     POOL_SHORT,
     POOL_LONG,
     POOL_FLUSH,
+    POOL_SYNC_POINT,
     POOL_WRITE_BEHIND,
     POOL_FILES,
     POOL_DISK_CHECK,

@@ -291,6 +291,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .cluster_id = s->cluster_id,
                                            .rack = c->rack,
                                            .open_files_max = s->opts.open_files_max,
+                                           .file_lender = {s->opts.lend_files, s->opts.data},
                                            .log_dirs = c->log_dirs,
                                            .log_dir_ids = s->log_dir_ids,
                                            .log_dirs_count = c->log_dirs_count,
@@ -310,6 +311,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .file_delete_delay_ms = c->file_delete_delay_ms,
                                            .dir_stall_ms = c->dir_stall_ms,
                                            .dir_backlog_bytes = backlog_bytes,
+                                           .sync_point_ms = c->sync_point_ms,
                                            .rack_aware_reads = c->rack_aware_reads,
                                            .unstable_api_versions = c->unstable_api_versions};
 }

@@ -28,7 +28,7 @@ struct server_opts {
     const struct server_config *config; // outlives the server
     unsigned cores;                     // that the process may use; 0 = 1
     unsigned data_loops;                // loops for broker listeners; 0 = those of the thread plan
-    unsigned open_files_max;            // descriptors of partitions kept open; 0 = 8192
+    unsigned open_files_max;            // descriptors that the logs can always have; 0 = 8192
     uint64_t machine_bytes;             // memory of the machine or container; 0 = 1 GiB
     const char *cluster_id;             // of meta.properties; copied
     const struct uuid
@@ -40,7 +40,8 @@ struct server_opts {
                                  // NULL; any thread
     void (*stopped)(void *data); // server_stop is over; any thread
     void (*restart)(void *data); // asks the owner to stop the server and create it again; may be NULL
-    void *data;                  // first argument
+    unsigned (*lend_files)(void *data, unsigned wanted); // see struct file_lender; may be NULL
+    void *data;                                          // first argument
 
     struct disk_stats *disk_stats; // for each of config->log_dirs; may be NULL
     struct object_store *store; // of tiered storage; may be NULL. Outlives the server; server_stop cancels it

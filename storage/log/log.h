@@ -112,7 +112,9 @@ void plog_drop(
 // TOPIC-N.UUID-delete and frees the log. `uuid_text` is 32 hex digits that the caller drew at random. The
 // directory is then removed by log_dir_remove_deleted (after file.delete.delay.ms). Slow.
 int plog_delete(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
-// The same with the suffix -stray: not in the metadata; kept, never removed by us.
+// The same for one of many: a power failure can undo it until log_dir_sync_retired.
+int plog_delete_unsynced(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
+// plog_delete with the suffix -stray: not in the metadata; kept, never removed by us.
 int plog_set_stray(struct partition_log *log, const char *uuid_text, struct errmsg *msg);
 
 // Reads segments and producer state now; 0 if loaded already. ERR_CORRUPT: less is there than at the clean

@@ -86,25 +86,36 @@ int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)
 }
 
 // ---- file work ahead of the append ------------------------------------------------------------------------
-bool plog_append_is_ready(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)
+static bool fits(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)
 {
     const struct segment *s = plog__active(log);
     return s && !log->appends_held && !plog__names_are_unproven(log->loaded) &&
            !plog__checkpoint_is_ahead(log) && !must_roll(log, s, batch, ahead, now);
 }
 
-size_t plog_ready_bytes(const struct partition_log *log, struct slice batches, time_ms now)
+bool plog_append_is_ready(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)
+{
+    return fits(log, batch, ahead, now) && (ahead > 0 || file_slot_is_open(&plog__active(log)->file));
+}
+
+static size_t fitting_bytes(const struct partition_log *log, struct slice batches, time_ms now)
 {
     log_offset next = plog__load(&log->end);
     size_t pos = 0;
     while (pos < batches.len) {
         const uint8_t *b = batches.data + pos;
-        if (!plog_append_is_ready(log, b, pos, now) || plog__needs_gap_limit(log, next, b))
+        if (!fits(log, b, pos, now) || plog__needs_gap_limit(log, next, b))
             break;
         next = batch_next_offset(b);
         pos += batch_size(b);
     }
     return pos;
+}
+
+size_t plog_ready_bytes(const struct partition_log *log, struct slice batches, time_ms now)
+{
+    size_t bytes = fitting_bytes(log, batches, now);
+    return bytes > 0 && file_slot_is_open(&plog__active(log)->file) ? bytes : 0;
 }
 
 int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms now, struct mutex *lock,
@@ -126,6 +137,8 @@ int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms
     log_offset end = plog__load(&log->end);
     if (rc == 0 && must_roll(log, plog__active(log), batch, 0, now) && next_base(log, batch) == end)
         rc = plog__roll(log, end, now, lock, msg);
+    if (rc == 0)
+        rc = plog__open_active(log, lock, msg);
     return rc ? plog__failed(log, rc, msg, "append failed") : 0;
 }
 
@@ -305,6 +318,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
             rc = err_set(msg, ERR_IO, "%s", why.text);
         return plog__failed(log, rc, msg, "append failed");
     }
+    l->point.outdated = true;
     if (l->unflushed_since < 0)
         l->unflushed_since = now;
     out->first_offset = batch_base_offset(batches[0].data);
@@ -317,7 +331,7 @@ int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms no
 {
     struct slice run[1024]; // batches of one write
     // What plog_ready_bytes has accepted must not roll between two of the writes.
-    bool ready = plog_ready_bytes(log, bytes, now) == bytes.len;
+    bool ready = fitting_bytes(log, bytes, now) == bytes.len;
     int rc = 0;
     for (size_t pos = 0; pos < bytes.len && rc == 0;) {
         unsigned count = 0;

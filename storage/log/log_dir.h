@@ -98,6 +98,8 @@ int log_dir_sync_all(struct log_dir *d, struct errmsg *msg);
 // Renames a partition directory to TOPIC-N.UUID-SUFFIX (stray or delete); no log may be open there. Slow.
 int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, enum log_dir_kind kind,
                    struct errmsg *msg);
+// Makes the renames of plog_delete_unsynced durable, with one sync for all. Slow.
+int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg);
 // Removes every *-delete directory. Slow. Returns how many in `*removed` (may be NULL).
 int log_dir_remove_doomed(struct log_dir *d, unsigned *removed, struct errmsg *msg);
 // Removes the directory that plog_delete has left of this partition. Slow. ERR_NOTFOUND: there is none.

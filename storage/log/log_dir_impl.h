@@ -87,6 +87,7 @@ struct log_dir {
     atomic_bool abandoned;                        // it went offline without the doubt file
     struct errmsg reason;                         // why
     atomic_uint full;                             // reviews that it still needs to have room again
+    atomic_uint retired, retired_synced;          // directories that were renamed; how many of them durably
     atomic_bool touched_hw, touched;              // checkpointed values have changed
 };
 
@@ -114,6 +115,9 @@ void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that i
 // Before a new log of this name comes to be: the checkpoint files must not have an older one's entries, which
 // the next start would take for its own. Writes them where they may, so all that are there must be open.
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg);
+// log_dir_retire without the sync.
+int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
+                            enum log_dir_kind kind, struct errmsg *msg);
 int log_dir__remove(struct log_dir *d, const char *name, struct errmsg *msg); // a directory with its files
 void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PATH_BYTES]);
 int log_dir__read_checkpoints(struct log_dir *d,

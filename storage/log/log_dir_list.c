@@ -145,8 +145,8 @@ static bool retired_name(char out[2 * LOG_DIR_NAME_BYTES], const char *topic, pa
     return true;
 }
 
-int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, enum log_dir_kind kind,
-                   struct errmsg *msg)
+int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
+                            enum log_dir_kind kind, struct errmsg *msg)
 {
     char topic[250], to[2 * LOG_DIR_NAME_BYTES];
     partition_id partition;
@@ -159,14 +159,34 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
     log_dir__path(d, name, from_path);
     log_dir__path(d, to, to_path);
     int rc = d->fs->ops->rename(d->fs, from_path, to_path);
-    if (rc == 0)
-        rc = d->fs->ops->sync_dir(d->fs, d->path);
-    if (rc == 0)
+    if (rc == 0) {
+        atomic_fetch_add(&d->retired, 1);
         return 0;
+    }
     (void)err_set(msg, rc, "cannot rename %s to %s: %s", from_path, to, err_text(rc));
     if (rc != ERR_NOTFOUND && rc != ERR_BUSY)
         log_dir_offline(d, "%s: cannot rename %s: %s", d->path, name, err_text(rc));
     return rc;
+}
+
+int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg)
+{
+    unsigned retired = atomic_load(&d->retired);
+    int rc = retired == atomic_load(&d->retired_synced) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);
+    if (rc == 0) {
+        atomic_store(&d->retired_synced, retired); // a race can lower it, which costs one more sync
+        return 0;
+    }
+    if (rc != ERR_BUSY)
+        log_dir_offline(d, "cannot sync the directory %s: %s", d->path, err_text(rc));
+    return err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
+}
+
+int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, enum log_dir_kind kind,
+                   struct errmsg *msg)
+{
+    int rc = log_dir__rename_retired(d, name, uuid_text, kind, msg);
+    return rc ? rc : log_dir_sync_retired(d, msg);
 }
 
 // ---- removing ---------------------------------------------------------------------------------------------
@@ -241,5 +261,6 @@ int log_dir_remove_deleted(struct log_dir *d, const char *topic, partition_id pa
     char name[2 * LOG_DIR_NAME_BYTES];
     if (!retired_name(name, topic, partition, uuid_text, LOG_DIR_DELETED))
         return err_set(msg, ERR_INVALID, "%s is not a valid directory name suffix", uuid_text);
-    return log_dir__remove(d, name, msg);
+    int rc = log_dir_sync_retired(d, msg); // or a part of the log could return under its own name
+    return rc ? rc : log_dir__remove(d, name, msg);
 }

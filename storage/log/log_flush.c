@@ -68,6 +68,8 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
     if (rc == 0 && s->index_unsynced &&
         i + 1 < log->loaded->count) // written at the roll, as the indexes were
         rc = take_side(f, at, log->loaded->segments[i + 1]->base, LAYOUT_SNAPSHOT);
+    else if (rc == 0 && s->index_unsynced && log->loaded->producers_saved > s->base) // of a sync point
+        rc = take_side(f, at, log->loaded->producers_saved, LAYOUT_SNAPSHOT);
     return rc;
 }
 

@@ -27,6 +27,15 @@ struct log_hint {
     uint64_t pos;
 };
 
+// What the last sync point wrote to the index files of the segment `base` (log_sync_point.c).
+struct log_sync_point {
+    log_offset base;
+    uint64_t generation; // of the log
+    unsigned offsets_count, times_count;
+    uint32_t offsets_crc, times_crc;
+    bool outdated; // records were appended since
+};
+
 // What a log has in memory once it is in use.
 struct log_loaded {
     struct segment **segments; // by base offset; the last one is active; may be none before the first append
@@ -59,6 +68,7 @@ struct log_loaded {
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
+    struct log_sync_point point;                   // the last one
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
@@ -211,6 +221,8 @@ void plog__release(struct partition_log *log, struct mutex *lock); // holds appe
 void plog__reacquire(struct partition_log *log, struct mutex *lock);
 // Creates the directory with partition.metadata, and the first segment at the log end.
 int plog__create_files(struct partition_log *log, time_ms now, struct mutex *lock, struct errmsg *msg);
+// Puts the active segment's file into the cache of open files.
+int plog__open_active(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, struct segment **out,
                       struct errmsg *msg);
 // Closes the active segment and begins one at `base`. After an error the old one is still active.

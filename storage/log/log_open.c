@@ -364,7 +364,7 @@ void plog_drop(struct partition_log *log)
     plog__free(log);
 }
 
-static int retire(struct partition_log *log, const char *uuid_text, enum log_dir_kind kind,
+static int retire(struct partition_log *log, const char *uuid_text, enum log_dir_kind kind, bool durable,
                   struct errmsg *msg)
 {
     struct log_dir *d = log->dir;
@@ -374,17 +374,23 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     log_witness__remove(log);
     log_dir__detach(d, log);
     plog__free(log);
-    if (on_disk)
-        log_dir__note_gone(d, name);
-    return on_disk ? log_dir_retire(d, name, uuid_text, kind, msg) : 0;
+    if (!on_disk)
+        return 0;
+    log_dir__note_gone(d, name);
+    return (durable ? log_dir_retire : log_dir__rename_retired)(d, name, uuid_text, kind, msg);
 }
 
 int plog_delete(struct partition_log *log, const char *uuid_text, struct errmsg *msg)
 {
-    return retire(log, uuid_text, LOG_DIR_DELETED, msg);
+    return retire(log, uuid_text, LOG_DIR_DELETED, true, msg);
+}
+
+int plog_delete_unsynced(struct partition_log *log, const char *uuid_text, struct errmsg *msg)
+{
+    return retire(log, uuid_text, LOG_DIR_DELETED, false, msg);
 }
 
 int plog_set_stray(struct partition_log *log, const char *uuid_text, struct errmsg *msg)
 {
-    return retire(log, uuid_text, LOG_DIR_STRAY, msg);
+    return retire(log, uuid_text, LOG_DIR_STRAY, true, msg);
 }

@@ -117,6 +117,23 @@ int plog__create_files(struct partition_log *log, time_ms now, struct mutex *loc
     return rc;
 }
 
+int plog__open_active(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    struct segment *s = plog__active(log);
+    if (file_slot_is_open(&s->file))
+        return 0;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    struct vfs_file *file;
+    plog__place(log, dir, &at);
+    plog__release(log, lock);
+    int rc = segment_open(s, &at, 0, &file, msg);
+    if (rc == 0)
+        vfs_file_unref(file);
+    plog__reacquire(log, lock);
+    return rc;
+}
+
 // ---- before the first append after a recovery or truncation -----------------------------------------------
 // Segments that an interrupted truncation had removed must not reappear among new ones after a power failure.
 static int sync_recovered_names(struct partition_log *log, struct mutex *lock, struct errmsg *msg)

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Separates the file work of an append from its write, so that a data loop only writes to an existing file.
 //
-// That work is a log's first directory and segment, a roll, and the syncs that must precede the first append
-// after a recovery or truncation. plog_append does it by itself, under the owner's lock. An owner that must
-// not block asks plog_append_is_ready first, and calls plog_prepare_append on another thread if it is not.
+// That work is a log's first directory and segment, a roll, reopening the segment, and the syncs that must
+// precede the first append after a recovery or truncation. plog_append does it by itself, under the owner's
+// lock. An owner that must not block asks plog_append_is_ready first, and calls plog_prepare_append on
+// another thread if it is not.
 //
 // Functions with a `lock` parameter release that lock, which is the owner's, while they wait for the disk.
 // The caller also holds the owner's I/O lock. Reads go on meanwhile, and appends are held unless noted.

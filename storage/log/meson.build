@@ -43,6 +43,7 @@ storage_sources += files(
   'log_salvage.c',
   'log_side_file.c',
   'log_state.c',
+  'log_sync_point.c',
   'log_tiered.c',
   'log_time.c',
   'log_truncate.c',

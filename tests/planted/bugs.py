@@ -58,7 +58,7 @@ BUGS = [
     Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'fs->ops->sync_dir(fs, log_dir_path(f->log->dir))', '0', LOG),
     Bug('recovery-skips-names', 'storage/log/log_load.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
     Bug('salvaged-bytes-not-synced', 'storage/log/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
-    Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'rc = d->fs->ops->sync_dir(d->fs, d->path); if (rc == 0)', 'rc = 0; if (rc == 0)', LOG),
+    Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'return rc ? rc : log_dir_sync_retired(d, msg);', 'return rc;', LOG),
     Bug('close-not-synced', 'storage/log/log_dir.c', 'int rc = log_dir_sync_all(d, msg);', 'int rc = 0;', LOG),
     Bug('clean-mark-comes-back', 'storage/log/log_dir.c', 'd->fs->ops->sync_dir(d->fs, d->path); return rc ? err_set(msg, rc, "cannot remove',
         '0; return rc ? err_set(msg, rc, "cannot remove', LOG),

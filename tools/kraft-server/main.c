@@ -37,8 +37,8 @@
 #include "tools/kraft-server/tiering.h"
 #include "tools/kraft-server/unformatted.h"
 
-#define FLUSH_MS 1000       // what is queued for clients gets this long at the end
-#define OPEN_FILES_MAX 8192 // descriptors of partitions kept open without being in use
+#define FLUSH_MS 1000                               // what is queued for clients gets this long at the end
+#define OPEN_FILES_MAX 8192                         // descriptors that connections always leave to the logs
 #define THREAD_STACK_BYTES ((2 << 20) - (64 << 10)) // too small for a huge page, which would all be resident
 #define MALLOC_MAP_BYTES (4 << 20) // larger allocations go back to the kernel when they are freed
 #define FILES_SHARE 8              // ... and at most this part of the limit of open files
@@ -208,11 +208,17 @@ static void reopen_task(struct node_task *t)
     log_info(&p->loggers.sink, "server", "reopened the log file", "%s", "");
 }
 
+static unsigned lend_files(void *data, unsigned wanted)
+{
+    struct program *p = data;
+    return p->node ? node_lend_descriptors(p->node, wanted) : wanted;
+}
+
 static int create(struct program *p, struct errmsg *msg)
 {
     const struct server_config *c = p->config;
     // Files first, so that no crowd of clients can stop the node from writing; most descriptors are for
-    // clients.
+    // clients, and the logs borrow those that are unused.
     unsigned files = net_descriptors_max() / FILES_SHARE;
     files = files < OPEN_FILES_MAX ? files : OPEN_FILES_MAX;
     uint64_t machine_bytes = net_memory_bytes();
@@ -265,6 +271,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .running = on_running,
                             .stopped = on_stopped,
                             .restart = on_restart,
+                            .lend_files = lend_files,
                             .data = p};
     hmap_set_secret(node_random_u64(p->node));
     systemd_notify("STATUS=Recovering logs");
@@ -286,6 +293,7 @@ static int run(struct program *p)
         http_stop(&p->http);
         if (p->server) { // what was opened is closed in order, so that the next start finds a clean stop
             node_shutdown(p->node, 0);
+            p->node = NULL;
             server_free(p->server);
         }
         return fail(EXIT_FAILED, &msg);
@@ -310,6 +318,7 @@ static int run(struct program *p)
         continue; // a restart was asked for meanwhile
     http_stop(&p->http);
     node_shutdown(p->node, FLUSH_MS);
+    p->node = NULL;
     server_free(p->server);
     store_close(p->store);
     certificates_free(p->tls);

@@ -13,6 +13,7 @@
 #include "core/server/partition/damage_state.h"
 #include "core/server/partition/log_tail.h"
 #include "core/server/scheduler/throttle.h"
+#include "storage/file_cache.h"
 
 struct broker; // opaque here: the first argument of the ops
 struct budget_share;
@@ -28,7 +29,8 @@ struct vfs;
 struct broker_settings {
     const struct config_values *config;   // what the operator set; NULL: nothing but defaults
     node_id id;                           // node.id
-    unsigned open_files_max;              // descriptors of partitions kept open; 0 = OPEN_FILES_MAX
+    unsigned open_files_max;              // descriptors that the logs can always have; 0 = OPEN_FILES_MAX
+    struct file_lender file_lender;       // of further ones; may be zero
     const char *cluster_id;               // 22 characters
     const char *rack;                     // broker.rack; NULL none
     const char *const *log_dirs;          // log.dirs, absolute
@@ -49,6 +51,7 @@ struct broker_settings {
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms; INT64_MAX never
     int64_t file_delete_delay_ms; // log.segment.delete.delay.ms (broker default of file.delete.delay.ms)
     int64_t dir_stall_ms;         // kraft.log.dir.stall.timeout.ms
+    int64_t sync_point_ms;        // kraft.log.sync.point.interval.ms; 0 never
     uint64_t dir_backlog_bytes;   // kraft.log.dir.backlog.bytes or its default; 0 = the smallest default
     bool rack_aware_reads;        // replica.selector.class is the rack-aware selector
     bool unstable_api_versions;   // unstable.api.versions.enable

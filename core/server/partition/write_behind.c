@@ -4,7 +4,8 @@
 // A partition is written when it has 256 KiB, or 32 KiB that are 10 seconds old. Smaller tails and the last
 // partial page are left to the kernel and not counted. Partitions take turns with up to 2 MiB each, and no
 // write starts while 4 MiB are in flight, so reads and syncs find a short queue. Above a quarter of
-// kraft.log.dir.backlog.bytes, the whole backlog is due at once.
+// kraft.log.dir.backlog.bytes, the whole backlog is due at once. Below that, partitions that grew old
+// together are written at even intervals over the next 10 seconds.
 //
 // The background flush of a rolled segment waits until write-behind has passed it, and does not touch the
 // active segment. The cleaner, log moves, repairs and cutoff copies write on their own threads and wait for
@@ -21,6 +22,10 @@
 #define IN_FLIGHT_PIECES_MAX 32U
 #define LIMIT_BYTES_MIN (16ULL << 20) // of the default: keeps a fast disk busy while producers pause
 #define LIMIT_BYTES_MAX (2ULL << 30)  // of the default: a clean stop has to write it
+#define TICK_MS 1000
+#define PACED_TICK_MS 20    // while partitions are old and wait for their turn
+#define TURN_US_MAX 5000    // between two of them
+#define TURNS_OWED_US 50000 // so much of a late tick is made up for
 
 // A write that was started.
 struct piece {
@@ -36,9 +41,10 @@ struct write_behind {
     atomic_uint listed;       // partitions
     struct node_pool *pool;   // one thread
     struct node_job job;      // one step; posts itself again
-    struct mutex lock;        // guards the next five; taken after a partition's
+    struct mutex lock;        // guards the next six; taken after a partition's
     struct list waiting;      // oldest first
     struct list due;          // in turn
+    mono_us next_turn;        // of a waiting partition that is old
     mono_us rests_from;       // the job counts as long idle from then on
     mono_us burst_ends;       // while a burst is let through; else 0
     atomic_bool running;      // the job is posted; may be read without the lock
@@ -87,12 +93,32 @@ static void make_due(struct write_behind *w, struct partition *p)
     atomic_store(&p->behind.due, true);
 }
 
+// Under the queue's lock.
+static bool is_old(struct write_behind *w, const struct partition *p)
+{
+    return node_clock(w->node) - p->behind.since >= WRITE_BEHIND_WAIT_US;
+}
+
+// Under the queue's lock. Turns come often enough to serve all listed partitions within one wait.
+static bool take_turn(struct write_behind *w)
+{
+    mono_us now = node_clock(w->node), gap = WRITE_BEHIND_WAIT_US / (atomic_load(&w->listed) + 1);
+    if (w->next_turn > now)
+        return false;
+    if (w->next_turn + TURNS_OWED_US < now)
+        w->next_turn = now - TURNS_OWED_US;
+    w->next_turn += gap < TURN_US_MAX ? gap : TURN_US_MAX;
+    w->rests_from = now + WRITE_BEHIND_BURST_US; // a delay would bunch the turns again
+    w->burst_ends = 0;
+    return true;
+}
+
 // Under the queue's lock. Returns whether any partition is due.
 static bool review_waiting(struct write_behind *w)
 {
     for (struct list_node *n; (n = list_first(&w->waiting)) != NULL;) {
         struct partition *p = partition_of(n);
-        if (!is_pressed(w) && node_clock(w->node) - p->behind.since < WRITE_BEHIND_WAIT_US)
+        if (!is_pressed(w) && !(is_old(w, p) && take_turn(w)))
             break;
         make_due(w, p);
     }
@@ -121,10 +147,12 @@ static void unlock_and_start(struct write_behind *w)
         node_pool_run(w->pool, &w->job);
 }
 
-void write_behind_tick(struct write_behind *w)
+unsigned write_behind_tick(struct write_behind *w)
 {
     mutex_lock(&w->lock);
+    bool paced = !list_is_empty(&w->waiting) && is_old(w, partition_of(list_first(&w->waiting)));
     unlock_and_start(w);
+    return paced ? PACED_TICK_MS : TICK_MS;
 }
 
 // Under the partition's lock.

@@ -45,7 +45,8 @@ struct write_behind_state {
 uint64_t write_behind_default_limit(uint64_t machine_bytes, unsigned dirs_count);
 struct write_behind *write_behind_create(struct broker_env *env, struct log_dir *dir);
 void write_behind_destroy(struct write_behind *w); // after the pools have stopped; NULL allowed
-void write_behind_tick(struct write_behind *w);    // about once a second
+// Starts the writes that have waited long enough. Returns the milliseconds until the next call.
+unsigned write_behind_tick(struct write_behind *w);
 uint64_t write_behind_backlog(const struct write_behind *w);
 
 void write_behind_count_locked(struct partition *p); // for partition_appended_locked

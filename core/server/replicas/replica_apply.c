@@ -27,6 +27,7 @@ struct applying {
     struct stall_guard *guard;       // NULL: not watched
     bool abandoned;                  // another thread has taken over: change nothing more
     bool cleared;                    // the high watermark of a deleted log was cleared
+    bool removed;                    // a log was deleted
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -426,7 +427,7 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         unsigned at = find_dir(m, log_dir_id(dir));
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
-        if ((keep ? plog_set_stray(log, hex, &why) : plog_delete(log, hex, &why)) != 0) {
+        if ((keep ? plog_set_stray(log, hex, &why) : plog_delete_unsynced(log, hex, &why)) != 0) {
             log_error(m->env->log, "log", "log could not be deleted", "reason=%s", why.text);
         }
         if (keep) {
@@ -447,6 +448,7 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
     if (p == NULL) {
         return;
     }
+    a->removed = true;
     step_begin(a, p->dir);
     // What a recovery of the quorum has dropped, nobody has asked to delete.
     delete_log(a->m, p, d, generation_of(a->delta->from) != generation_of(a->image), &a->wl);
@@ -455,6 +457,17 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
         notify_role(a->m, p, d, REPLICA_NONE);
     }
     partition_unref(p);
+}
+
+static void sync_removals(struct applying *a)
+{
+    for (unsigned i = 0; i < a->m->dirs_count && a->removed && !a->abandoned; i++) {
+        if (replica_manager_dir_is_online(a->m, i)) {
+            step_begin(a, a->m->dirs[i].dir);
+            (void)log_dir_sync_retired(a->m->dirs[i].dir, NULL); // a failure takes the directory offline
+            (void)step_end(a);
+        }
+    }
 }
 
 static void warn_of_unmet_need(struct applying *a, const struct image_topic *topic)
@@ -651,6 +664,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
     checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
+    sync_removals(&a);
     if (delta->configs_count > 0) {
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
     }

@@ -16,6 +16,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/disk_stats.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/log_sync_point.h"
 #include "storage/log/log_write_back.h"
 
 #define SYNC_ALL_FROM 8 // logs
@@ -127,6 +128,26 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
 {
     return flush(p, false, wl);
+}
+
+void replica_take_sync_point(struct partition *p)
+{
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    if (p->log != NULL)
+        plog_prepare_sync_point(p->log, &p->lock);
+    log_offset end = p->log != NULL ? plog_end_offset(p->log) : -1;
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    for (log_offset flushed = -1, before = -2; flushed < end && flushed > before;) { // a few segments each
+        struct wake_list wl = {.count = 0};
+        (void)flush(p, false, &wl);
+        wake_list_send(&wl);
+        before = flushed;
+        mutex_lock(&p->lock);
+        flushed = p->log != NULL ? plog_recovery_point(p->log) : end;
+        mutex_unlock(&p->lock);
+    }
 }
 
 // ---- group commit -----------------------------------------------------------------------------------------

@@ -77,6 +77,7 @@ void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL a
 void flusher_want(struct partition *p);  // broker_env.want_flush: joins the directory's group commit
 void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
+void replica_take_sync_point(struct partition *p);                          // blocks
 // replica_removal.c
 bool replica_removal_due(struct replica_manager *m);
 void replica_removal_run(struct replica_manager *m); // removes what has waited long enough; blocks

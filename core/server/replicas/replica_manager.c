@@ -11,7 +11,8 @@
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/partition/traffic.h"
 
-#define OPEN_FILES_MAX 8192 // descriptors kept open without being in use, where nothing is said
+#define OPEN_FILES_MAX 8192  // descriptors kept open without being in use, where nothing is said
+#define CLOSED_PER_THREAD 64 // fewer logs are not worth a thread
 
 static void start_writers(struct replica_manager *m)
 {
@@ -63,6 +64,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     m->retention = replica_retention_create(m);
     m->files =
         file_cache_new(env->settings->open_files_max > 0 ? env->settings->open_files_max : OPEN_FILES_MAX);
+    file_cache_borrow_from(m->files, env->settings->file_lender);
     mutex_init(&m->lock, LOCK_REPLICAS);
     hmap_init(&m->topics, HMAP_UUID);
     hmap_init(&m->stored, HMAP_SLICE);
@@ -170,7 +172,25 @@ uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned i
     return m->dirs[index].write_behind != NULL ? write_behind_backlog(m->dirs[index].write_behind) : 0;
 }
 
-static void close_partition(struct partition *p, int *first_error, struct errmsg *msg)
+// The logs that a stop closes. Each writes several files, so threads share them.
+struct closing {
+    struct partition_log **logs;
+    size_t count, cap;
+    atomic_size_t next;
+    atomic_int first_error;
+    struct errmsg *msg; // of the first error; may be NULL
+};
+
+static void add_log(struct closing *c, struct partition_log *log)
+{
+    if (c->count == c->cap) {
+        c->cap = c->cap > 0 ? 2 * c->cap : CLOSED_PER_THREAD;
+        c->logs = mem_realloc(c->logs, c->cap * sizeof *c->logs);
+    }
+    c->logs[c->count++] = log;
+}
+
+static void close_partition(struct closing *c, struct partition *p)
 {
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->lock);
@@ -180,10 +200,30 @@ static void close_partition(struct partition *p, int *first_error, struct errmsg
     p->deleted = true;
     mutex_unlock(&p->lock);
     if (log != NULL) {
-        int err = plog_close(log, *first_error == 0 ? msg : NULL);
-        *first_error = *first_error == 0 ? err : *first_error;
+        add_log(c, log);
     }
     partition_unref(p);
+}
+
+static void close_logs_cb(void *data, unsigned thread)
+{
+    struct closing *c = data;
+    for (size_t i; (i = atomic_fetch_add(&c->next, 1)) < c->count;) {
+        struct errmsg why = {""};
+        int err = plog_close(c->logs[i], &why), none = 0;
+        if (err != 0 && atomic_compare_exchange_strong(&c->first_error, &none, err)) {
+            (void)err_set(c->msg, err, "%s", why.text);
+        }
+    }
+}
+
+static int close_logs(struct replica_manager *m, struct closing *c)
+{
+    size_t threads = (size_t)m->env->recovery_threads * m->dirs_count, useful = c->count / CLOSED_PER_THREAD;
+    threads = threads < useful ? threads : useful;
+    node_run_parallel(NULL, "close", threads > 1 ? (unsigned)threads : 1, close_logs_cb, c);
+    mem_free(c->logs);
+    return c->first_error;
 }
 
 int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct errmsg *msg)
@@ -194,14 +234,14 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);
     }
-    int first_error = 0;
+    struct closing closing = {.msg = msg};
     size_t at = 0;
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&m->topics, &at)) != NULL) {
         struct topic_replicas *t = slot->value;
         for (int32_t i = 0; i < t->slots_count; i++) {
             if (t->slots[i] != NULL) {
-                close_partition(t->slots[i], &first_error, msg);
+                close_partition(&closing, t->slots[i]);
             }
         }
         mem_free(t->slots);
@@ -211,8 +251,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     while ((slot = hmap_next(&m->stored, &at)) != NULL) {
         for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
             next = s->twin;
-            int err = plog_close(s->log, first_error == 0 ? msg : NULL);
-            first_error = first_error == 0 ? err : first_error;
+            add_log(&closing, s->log);
             mem_free(s->name);
             mem_free(s);
         }
@@ -220,9 +259,10 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     while (m->stranded != NULL) {
         struct stranded *s = m->stranded;
         m->stranded = s->next;
-        close_partition(s->partition, &first_error, msg);
+        close_partition(&closing, s->partition);
         mem_free(s);
     }
+    int first_error = close_logs(m, &closing);
     while (m->doomed != NULL) { // what is left is removed at the next start
         struct doomed *d = m->doomed;
         m->doomed = d->next;

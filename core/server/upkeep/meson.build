@@ -6,7 +6,9 @@ server_sources += files(
   'log_mover.c',
   'realigner.c',
   'replica_check.c',
-  'scrubber.c', 'shrink_check.c',
+  'scrubber.c',
+  'shrink_check.c',
+  'sync_points.c',
   'upkeep.c',
   'verifier.c',
 )

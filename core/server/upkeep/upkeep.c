@@ -4,6 +4,7 @@
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
 
+#include <limits.h>
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
 #include "core/server/broker/broker.h"
@@ -19,11 +20,17 @@
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/scrubber.h"
+#include "core/server/upkeep/sync_points.h"
 #include "storage/log/log_prepare.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
-#define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
-#define SPACE_EVERY_MS 1000   // while a directory is full
+#define REMOVAL_EVERY_MS 1000     // how precisely file.delete.delay.ms is kept
+#define SPACE_EVERY_MS 1000       // while a directory is full
+#define DESCRIPTORS_EVERY_MS 2000 // how soon connections get back the descriptors that logs have borrowed
+#define IDLE_FILES_LOOKS 150      // a segment that is unused for this many looks is closed
+#define REOPENED_LOOKS 30         // in which REOPENED_WARNING_FROM segments must be reopened for a warning
+#define REOPENED_WARNING_FROM 100
+#define REOPENED_WARNING_US 600000000
 
 // ---- retention ------------------------------------------------------------------------------------------
 
@@ -146,13 +153,42 @@ static void work_flush(struct replica_manager *m)
     bool sweep = atomic_exchange(&m->timed_flush, false) ||
                  ++m->env->broker->upkeep->flush_looks % IDLE_FLUSH_LOOKS == 0;
     for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
-        if (d->dir == NULL) {
-            continue;
-        }
-        write_behind_tick(d->write_behind);
-        if (sweep) {
+        if (d->dir != NULL && sweep) {
             flusher_sweep(d->flusher);
         }
+    }
+}
+
+static struct task_next write_behind_prepare(struct task *t)
+{
+    const struct replica_manager *m = LIST_ENTRY(t, struct upkeep, write_behind_task)->broker->replicas;
+    unsigned pause_ms = UINT_MAX;
+    for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
+        unsigned ms = d->dir != NULL ? write_behind_tick(d->write_behind) : UINT_MAX;
+        pause_ms = ms < pause_ms ? ms : pause_ms;
+    }
+    return task_later(pause_ms);
+}
+
+// ---- descriptors ----------------------------------------------------------------------------------------
+
+static void work_descriptors(struct replica_manager *m)
+{
+    struct upkeep *u = m->env->broker->upkeep;
+    unsigned look = ++u->descriptor_looks;
+    if (look % IDLE_FILES_LOOKS == 0) {
+        file_cache_close_idle(m->files);
+    }
+    u->files_reopened += file_cache_review(m->files);
+    if (u->files_reopened >= REOPENED_WARNING_FROM &&
+        log_limit_allow(&u->descriptor_warnings, node_clock(m->env->node), REOPENED_WARNING_US, 1, NULL)) {
+        log_warn(
+            m->env->log, "log", "too few file descriptors for the partitions in use; this slows them down",
+            "open_segments=%u reopened=%u hint=\"raise the limit of open files (LimitNOFILE, ulimit -n)\"",
+            file_cache_open(m->files), u->files_reopened);
+    }
+    if (look % REOPENED_LOOKS == 0) {
+        u->files_reopened = 0;
     }
 }
 
@@ -213,6 +249,9 @@ static void start_cb(struct node_task *t)
     struct replica_manager *m = b->replicas;
     u->cleaner = cleaner_start(m);
     scrubber_start(u->scrubber);
+    sync_points_start(m);
+    task_class_init(&u->write_behind, &u->scheduler, (struct task_class){.prepare = write_behind_prepare});
+    task_wake(&u->write_behind, &u->write_behind_task);
     // Recovery points and log starts are written together, as often as the more frequent of the two asks.
     int64_t checkpoint_ms = s->log_start_checkpoint_ms < s->recovery_point_checkpoint_ms
                                 ? s->log_start_checkpoint_ms
@@ -230,6 +269,7 @@ static void start_cb(struct node_task *t)
         {REMOVAL_EVERY_MS, b->pool_long, replica_removal_run, replica_removal_due},
         {REPLICA_ASIDE_REVIEW_MS, b->pool_long, replica_aside_review, replica_aside_review_due},
         {SPACE_EVERY_MS, b->pool_short, work_space, space_due},
+        {DESCRIPTORS_EVERY_MS, b->pool_short, work_descriptors, NULL},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         chore_start(m, kinds[i]);

@@ -4,6 +4,7 @@
 #ifndef KRAFT_SERVER_UPKEEP_H
 #define KRAFT_SERVER_UPKEEP_H
 
+#include "core/base/logline.h"
 #include "core/server/replicas/replica_observer.h"
 #include "core/server/scheduler/scheduler.h"
 
@@ -21,6 +22,11 @@ struct upkeep {
     struct replica_observer observer;       // resumes the interrupted moves after the first image
     bool resumed;
     unsigned flush_looks; // times that the periodic flush ran
+    struct task_class write_behind;
+    struct task write_behind_task; // ticks the write-behind of all directories
+    unsigned descriptor_looks;     // times that the open files were reviewed
+    unsigned files_reopened;       // lately, after they were closed for want of descriptors
+    struct log_limit descriptor_warnings;
 };
 
 void upkeep_create(struct broker *b); // sets b->upkeep; before the first image

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node that is stopped for a while and goes on, and one with very few file descriptors."""
+import contextlib
 import os
 import signal
 import time
@@ -45,6 +46,7 @@ def test_two_hundred_partitions_with_64_descriptors(cluster):
                 kraft.wait_for('leader', lambda: c.produce('many', wire.batch([b'%d' % p]), partition=p) == (0, turn))
         for p in range(200):
             assert c.fetch('many', 0, partition=p)[2][0][3], p
+    kraft.wait_for('warning', lambda: 'too few file descriptors' in node.log_tail(1000))
     crowd = []
     for _ in range(100):  # more connections than descriptors: those are refused, the node lives
         try:
@@ -68,3 +70,27 @@ def test_two_hundred_partitions_with_64_descriptors(cluster):
         assert all(c.end_offset('many', p) >= 3 for p in range(200))
     node.stop()
     assert os.path.exists(os.path.join(node.data, '.kafka_cleanshutdown'))
+
+
+def test_logs_borrow_the_descriptors_that_connections_do_not_use(cluster):
+    node = cluster.add(1)
+    node.format(cluster.cluster_id, '--standalone')
+    node.start(prefix=('prlimit', '--nofile=600:600'))
+
+    def open_segments():
+        folder = f'/proc/{node.process.pid}/fd'
+        return sum('/many-' in os.path.realpath(f'{folder}/{fd}') for fd in os.listdir(folder))
+
+    with wire.Client(node.port) as c, contextlib.ExitStack() as crowd:
+        assert c.create_topics(['many'], partitions=250)[0][1] == 0
+        for p in range(250):
+            kraft.wait_for('leader', lambda p=p: c.produce('many', wire.batch(), partition=p)[0] == 0)
+        assert open_segments() == 250
+
+        def join():
+            with contextlib.suppress(OSError):
+                return crowd.enter_context(wire.Client(node.port)).end_offset('many', 0) == 1
+        for _ in range(300):
+            kraft.wait_for('room for a connection', join)
+        assert open_segments() < 250
+        assert all(c.produce('many', wire.batch(), partition=p) == (0, 1) for p in range(250))

@@ -116,6 +116,7 @@ void cluster_write_properties(struct sim_node *n)
         add_share_groups(b, p);
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
+    add_number(b, "kraft.log.sync.point.interval.ms", 6000);
     add_number(b, "kraft.log.scrub.interval.ms", 7000); // several passes in a run
     add_number(b, "log.retention.check.interval.ms", p->tiered ? 1000 : 5000);
     if (p->tiered)

@@ -27,6 +27,7 @@ foreach t : [
     'side_files',
     'stops',
     'stress',
+    'sync_point',
     'txn_sequences',
     'vfs',
     'vfs_watch',

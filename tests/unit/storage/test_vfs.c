@@ -413,18 +413,65 @@ static void the_file_cache_keeps_the_most_recently_used(void **state)
         (void)snprintf(name, sizeof(name), "f%d", i);
         assert_int_equal(
             file_cache_get(c, &slots[i], w.fs, path(&w, name), VFS_WRITE | VFS_CREATE, &f[i], NULL), 0);
+        vfs_file_unref(f[i]);
         if (i == 1) {
             vfs_file_unref(file_cache_peek(c, &slots[0])); // 0 is used again: 1 is the oldest now
         }
     }
     assert_int_equal(file_cache_open(c), 2);
     assert_null(file_cache_peek(c, &slots[1]));
-    assert_int_equal(put(f[1], "still open for its user", 0), 0);
     for (int i = 0; i < 3; i++) {
-        vfs_file_unref(f[i]);
         file_cache_close(c, &slots[i]);
     }
     assert_int_equal(vfs_faulty_open_files(w.faulty), 0);
+    file_cache_free(c);
+    world_fini(&w);
+}
+
+#define SLOTS 8
+
+static unsigned lend_cb(void *data, unsigned wanted)
+{
+    return wanted < *(unsigned *)data ? wanted : *(unsigned *)data;
+}
+
+static void use_all(struct world *w, struct file_cache *c, struct file_slot *slots)
+{
+    for (int i = 0; i < SLOTS; i++) {
+        struct vfs_file *f;
+        assert_int_equal(file_cache_get(c, &slots[i], w->fs, path(w, "f"), VFS_WRITE | VFS_CREATE, &f, NULL),
+                         0);
+        vfs_file_unref(f);
+    }
+}
+
+static void the_file_cache_borrows_descriptors_and_gives_them_back(void **state)
+{
+    struct world w;
+    world_init(&w, 1);
+    struct file_cache *c = file_cache_new(2);
+    struct file_slot slots[SLOTS] = {0};
+    unsigned spare = 100;
+    file_cache_borrow_from(c, (struct file_lender){lend_cb, &spare});
+    use_all(&w, c, slots);
+    assert_int_equal(file_cache_review(c), 0);
+    assert_int_equal(file_cache_open(c), SLOTS);
+
+    struct vfs_file *held = file_cache_peek(c, &slots[0]);
+    spare = 1;
+    assert_int_equal(file_cache_review(c), 0);
+    assert_int_equal(vfs_faulty_open_files(w.faulty), 3);
+    assert_true(file_slot_is_open(&slots[0])); // closing it would free nothing
+    vfs_file_unref(held);
+    spare = 100;
+    use_all(&w, c, slots);
+    assert_int_equal(file_cache_review(c), SLOTS - 3);
+
+    file_cache_close_idle(c);
+    assert_true(file_slot_is_open(&slots[5]));
+    file_cache_close_idle(c);
+    assert_int_equal(file_cache_open(c), 1);
+    file_cache_close(c, &slots[5]);
     file_cache_free(c);
     world_fini(&w);
 }
@@ -446,6 +493,7 @@ int main(void)
         cmocka_unit_test(the_nth_call_of_a_kind_fails_once_or_from_then_on),
         cmocka_unit_test(a_full_disk_takes_what_fits),
         cmocka_unit_test(the_file_cache_keeps_the_most_recently_used),
+        cmocka_unit_test(the_file_cache_borrows_descriptors_and_gives_them_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -162,6 +162,7 @@ static void start_broker(void *data)
                                                   .recovery_point_checkpoint_ms = 60000,
                                                   .log_start_checkpoint_ms = 20000,
                                                   .flush_scheduler_ms = INT64_MAX,
+                                                  .sync_point_ms = f->sync_point_ms,
                                                   .file_delete_delay_ms = 60000};
     f->ops = (struct broker_ops){.auto_create_topics = auto_create, .next_producer_id = next_producer_id};
     f->broker.env.ops = &f->ops;

@@ -46,6 +46,7 @@ struct fixture {
     bool topics_again;                          // from the next start on topics have other ids
     void (*more_topics)(struct record_list *l); // of the next starts' images; NULL: none
     struct object_store *store;                 // of the next starts; NULL: none
+    int64_t sync_point_ms;                      // of the next starts; 0: no sync points
     unsigned created_topics;                    // topics that auto creation was asked for
     struct client clients[4];                   // connections
 };

@@ -29,6 +29,7 @@ static struct vfs_ops watching_ops;
 static struct {
     unsigned all, on_loop, under_lock;
 } slow_calls;
+static bool watching_reopens;       // opening a segment counts as slow
 static void (*during_create)(void); // called once, inside the next creation of a file
 static void (*during_open)(void);   // called once, inside the next opening of a file
 static void (*during_rename)(void); // called inside every rename
@@ -53,7 +54,7 @@ static int watch_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
         *due = NULL;
         hook();
     }
-    if (flags & VFS_CREATE || (strstr(path, "index") && !(flags & VFS_WRITE)))
+    if (flags & VFS_CREATE || (strstr(path, "index") && !(flags & VFS_WRITE)) || watching_reopens)
         note_slow_call(path);
     return disk_ops->open(fs, path, flags, out, msg);
 }
@@ -477,10 +478,31 @@ static void segments_of_deleted_records_go_without_the_lock_and_stay_gone(void *
     assert_int_equal(plog_start_offset(watched->log), 10);
 }
 
+static void close_segments(void)
+{
+    file_cache_close_idle(f.broker.replicas->files);
+    file_cache_close_idle(f.broker.replicas->files);
+    assert_int_equal(file_cache_open(f.broker.replicas->files), 0);
+}
+
+static void a_closed_segment_is_reopened_on_a_pool(void **state)
+{
+    send_batches(0, 1);
+    expect_batches(0, 1);
+    assert_slow_calls_were_harmless();
+    watching_reopens = true;
+    close_segments();
+    send_batches(1, 1);
+    expect_batches(1, 1);
+    assert_slow_calls_were_harmless();
+    watching_reopens = false;
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),
+                                       TEST(a_closed_segment_is_reopened_on_a_pool),
                                        TEST(a_request_sees_the_records_that_waited_in_front_of_it),
                                        TEST(other_partitions_and_readers_go_on_while_a_roll_waits),
                                        TEST(batches_that_queued_behind_a_job_need_no_second_one),

@@ -17,6 +17,9 @@
 #define LIMIT_BYTES (16 * KIB * KIB) // of each directory in the fixture
 #define FLOOD_REQUESTS 60            // of LARGE_BYTES: well above the limit
 #define WIDE_PARTITIONS 12
+#define MANY_PARTITIONS 200
+#define SLOW_WRITERS 120 // their backlog stays below a quarter of the limit
+#define MINUTE_MS 60000
 #define BURST_MS (WRITE_BEHIND_BURST_US / 1000 + 1100) // until the tick after its end
 
 static struct fixture f;
@@ -143,6 +146,85 @@ static void slow_writers_are_written_after_a_wait(void **state)
     assert_int_equal(backlog(partition("t", 0)), 0);
 }
 
+static void add_many(struct record_list *l)
+{
+    static int32_t self = 1;
+    struct kp_topic_record *t = &record_list_add(l, METADATA_TOPIC, 0)->body.topic;
+    t->name = SLICE_LIT("many");
+    t->topic_id.b[3] = 50;
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++) {
+        struct kp_partition_record *p = &record_list_add(l, METADATA_PARTITION, 0)->body.partition;
+        p->topic_id.b[3] = 50;
+        p->partition_id = i;
+        p->replicas = p->isr = &self;
+        p->replicas_count = p->isr_count = p->leader = 1;
+        p->leader_epoch = p->partition_epoch = 0;
+    }
+}
+
+static void write_many(size_t bytes)
+{
+    struct slice batch = batch_of(bytes);
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++)
+        client_send_produce(client, "many", i, 1, batch);
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++)
+        (void)client_receive(client, KP_API_PRODUCE, 9);
+}
+
+// Runs for `ms`, and returns the most that `count` rose in a tenth of a second.
+static uint64_t steepest_rise(uint64_t (*count)(void), int ms)
+{
+    uint64_t most = 0;
+    for (; ms > 0; ms -= 100) {
+        uint64_t before = count();
+        world_run(f.world, 100);
+        most = count() - before > most ? count() - before : most;
+    }
+    return most;
+}
+
+static uint64_t count_written(void)
+{
+    return calls(VFS_CALL_WRITE_BACK) / 2;
+}
+
+static void partitions_that_grow_old_together_are_written_one_by_one(void **state)
+{
+    struct slice batch = batch_of(WRITE_BEHIND_STEP_BYTES);
+    fixture_change(&f, add_many);
+    write_many(10);
+    for (partition_id i = 0; i < SLOW_WRITERS; i++)
+        assert_int_equal(client_produce(client, "many", i, 1, batch, NULL), KE_NONE);
+    assert_in_range(steepest_rise(count_written, 2 * WRITE_BEHIND_WAIT_US / 1000), 1, SLOW_WRITERS / 3);
+    assert_int_equal(count_written(), SLOW_WRITERS);
+}
+
+static uint64_t count_synced(void)
+{
+    uint64_t synced = 0;
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++)
+        synced += plog_recovery_point(partition("many", i)->log) > 0;
+    return synced;
+}
+
+static void written_logs_get_sync_points_one_by_one_and_idle_ones_none(void **state)
+{
+    f.sync_point_ms = MINUTE_MS;
+    f.more_topics = add_many;
+    fixture_restart(&f, true);
+    client = fixture_connect(&f, 0);
+    write_many(10);
+    assert_int_equal(steepest_rise(count_synced, MINUTE_MS * 3 / 4), 0);
+    assert_in_range(steepest_rise(count_synced, MINUTE_MS), 1, 10);
+    assert_int_equal(count_synced(), MANY_PARTITIONS);
+    uint64_t syncs = calls(VFS_CALL_SYNC);
+    world_run(f.world, 3 * MINUTE_MS);
+    assert_int_equal(calls(VFS_CALL_SYNC), syncs);
+    fixture_lose_power(&f);
+    for (partition_id i = 0; i < MANY_PARTITIONS; i++)
+        assert_int_equal(plog_end_offset(partition("many", i)->log), 1);
+}
+
 static void expect_offline_when_call_fails(uint64_t nth, int err)
 {
     vfs_faulty_fail(world_host_disk(f.host), VFS_CALL_WRITE_BACK, nth, err, false, false);
@@ -234,6 +316,10 @@ static void a_group_commit_takes_one_sync_when_nothing_else_is_dirty(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(partitions_that_grow_old_together_are_written_one_by_one, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(written_logs_get_sync_points_one_by_one_and_idle_ones_none, setup,
+                                        teardown),
         TEST(a_large_append_is_written_but_for_its_last_page),
         TEST(a_burst_stays_in_memory_and_a_steady_load_is_written_at_once),
         TEST(a_large_burst_is_written_at_once),

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sync points: a flush that also leaves the active segment's indexes and a producer snapshot on disk.
+//
+// With those, recovery can pass damage in the active segment instead of ending the log there.
+#ifndef KRAFT_STORAGE_LOG_SYNC_POINT_H
+#define KRAFT_STORAGE_LOG_SYNC_POINT_H
+
+#include "core/base/mutex.h"
+#include "storage/log/log.h"
+
+// Whether the log has records that no sync point covers. Owner's lock.
+bool plog_needs_sync_point(const struct partition_log *log);
+// Writes the files of a sync point at the log end; a flush completes it. `lock` is as in log_prepare.h, and
+// appends go on meanwhile. A failure other than a full disk takes the directory offline. Slow.
+void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock);
+
+#endif
