@@ -123,7 +123,7 @@ package) packages="$packages debhelper" ;;
 arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static kcat zstd" ;;
 test | extended)
     packages="$packages clang clang-tidy kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
-      nftables openssl util-linux faketime jq busybox krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
+      nftables openssl util-linux faketime jq busybox protobuf-compiler libprotobuf-dev krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
     have initdb || packages="$packages postgresql"
     have go || packages="$packages golang-go"
     ;;

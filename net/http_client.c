@@ -41,6 +41,13 @@ static CURLcode trust_only(CURL *transfer, struct slice pem)
     return curl.easy_setopt(transfer, CURLOPT_CAINFO_BLOB, &blob);
 }
 
+static CURLcode present(CURL *transfer, struct slice pem)
+{
+    struct curl_blob blob = {(void *)(uintptr_t)pem.data, pem.len, CURL_BLOB_COPY};
+    CURLcode result = curl.easy_setopt(transfer, CURLOPT_SSLCERT_BLOB, &blob);
+    return result == CURLE_OK ? curl.easy_setopt(transfer, CURLOPT_SSLKEY_BLOB, &blob) : result;
+}
+
 int http_client_fetch(const struct http_client_request *request, struct strbuf *out, struct errmsg *msg)
 {
     int err = curl_library_load(msg);
@@ -64,16 +71,24 @@ int http_client_fetch(const struct http_client_request *request, struct strbuf *
     (void)curl.easy_setopt(transfer, CURLOPT_XFERINFODATA, request);
     (void)curl.easy_setopt(transfer, CURLOPT_USERNAME, request->user);
     (void)curl.easy_setopt(transfer, CURLOPT_PASSWORD, request->password);
+    if (request->bearer) {
+        (void)curl.easy_setopt(transfer, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+        (void)curl.easy_setopt(transfer, CURLOPT_XOAUTH2_BEARER, request->bearer);
+    }
     if (request->form)
         (void)curl.easy_setopt(transfer, CURLOPT_POSTFIELDS, request->form);
-    else if (!request->user)
+    else if (!request->user && !request->bearer && !request->no_redirects)
         follow_redirects(transfer, request->url);
     CURLcode result = request->authorities.len > 0 ? trust_only(transfer, request->authorities) : CURLE_OK;
+    if (result == CURLE_OK && request->identity.len > 0)
+        result = present(transfer, request->identity);
     if (result == CURLE_OK)
         result = curl.easy_perform(transfer);
     long status = 0;
     (void)curl.easy_getinfo(transfer, CURLINFO_RESPONSE_CODE, &status);
     curl.easy_cleanup(transfer);
+    if (request->status)
+        *request->status = status;
     if (result != CURLE_OK)
         return err_set(msg, ERR_IO, "%s (curl error %d)", error, (int)result);
     if (status / 100 == 3)

@@ -12,6 +12,10 @@ struct http_client_request {
     const char *url;             // http: or https:
     const char *form;            // body of a POST; NULL for a GET
     const char *user, *password; // for basic authentication; may be NULL
+    const char *bearer;          // a token to send instead; may be NULL
+    struct slice identity;       // a client certificate with its key as PEM; empty: none
+    bool no_redirects;
+    long *status;                // gets the status of the response, or 0; may be NULL
     struct slice authorities;    // trusted certificates as PEM; empty: those of the system
     int64_t connect_ms, read_ms; // time limits
     size_t response_bytes_max;   // a longer body fails the request

@@ -10,6 +10,10 @@ http_client_dep = declare_dependency(link_with: http_client_lib, dependencies: h
 subdir('tls')
 subdir('sasl')
 subdir('s3')
+schema_registry_deps = [http_client_dep, tls_dep, decode_dep]
+schema_registry_lib = static_library('schema_registry', files('schema_registry.c'),
+  include_directories: root_inc, implicit_include_directories: false, dependencies: schema_registry_deps)
+schema_registry_dep = declare_dependency(link_with: schema_registry_lib, dependencies: schema_registry_deps)
 
 net_lib = static_library('net', files(
     'certificates.c',

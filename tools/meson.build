@@ -16,7 +16,7 @@ kraft_dump = executable('kraft-dump',
         'kraft-dump/metadata.c', 'kraft-dump/segment.c', 'kraft-dump/wire.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, metadata_dep, record_dep, protocol_dep, base_dep, jansson_dep],
+  dependencies: [cli_dep, decode_dep, metadata_dep, record_dep, protocol_dep, base_dep, jansson_dep],
   install: true)
 
 kclient_lib = static_library('kclient',
@@ -118,6 +118,7 @@ kraft_admin = executable('kraft-admin',
     'kraft-admin/quorum_replace.c',
     'kraft-admin/quorum_transfer.c',
     'kraft-admin/quotas.c',
+    'kraft-admin/record_decoding.c',
     'kraft-admin/record_text.c',
     'kraft-admin/replay.c',
     'kraft-admin/session.c',
@@ -147,14 +148,14 @@ kraft_admin = executable('kraft-admin',
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep,
-                 dependency('yaml-0.1')],
+                 schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 
 kraft_server = executable('kraft-server',
   files('kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, monitor_dep, server_dep, base_dep],
+  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, schema_registry_dep, monitor_dep, server_dep, base_dep],
   install: true)
 
 kraft_format = executable('kraft-format',

@@ -48,6 +48,7 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
                     "Reports on replicas and lag, so that monitoring delays no flush or read."},
     [POOL_CONSOLE] = {"console", 1, "",
                       "Checks the console's logins, and unpacks and searches records for it."},
+    [POOL_SCHEMAS] = {"schemas", 1, "", "Asks the schema registry, so that no viewer waits for it."},
     [POOL_OAUTH] = {"oauth", 1, "per source", "Fetches key sets and tokens."},
     [POOL_KERBEROS] = {"kerberos", 1, "per listener", "Fetches the node's tickets from the KDC."},
     [POOL_LOGIN] = {"login", 2, "", "Checks Kerberos tickets, and derives the keys of delegation tokens."},

@@ -39,6 +39,7 @@ enum pool_kind {
     POOL_TXN,
     POOL_STATS,
     POOL_CONSOLE,
+    POOL_SCHEMAS,
     POOL_OAUTH,
     POOL_KERBEROS,
     POOL_LOGIN,

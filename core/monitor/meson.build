@@ -32,6 +32,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'record_page.c',
     'reply.c',
     'restart_check.c',
+    'schemas.c',
     'survey.c',
     'survey_lag.c',
     'survey_peer.c',
@@ -52,5 +53,5 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
   c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [server_dep, jansson_dep])
-monitor_dep = declare_dependency(link_with: monitor_lib, dependencies: [server_dep, jansson_dep])
+  dependencies: [server_dep, decode_dep, jansson_dep])
+monitor_dep = declare_dependency(link_with: monitor_lib, dependencies: [server_dep, decode_dep, jansson_dep])

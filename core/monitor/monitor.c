@@ -8,6 +8,7 @@
 #include "core/monitor/exposition.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/restart_check.h"
+#include "core/monitor/schemas.h"
 #include "core/monitor/table.h"
 #include "core/monitor/view_tier.h"
 #include "core/monitor/viewer.h"
@@ -246,7 +247,13 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
         err_prefix(msg, "kraft.metrics.partition.topics is not a regular expression");
         return ERR_INVALID;
     }
+    struct schemas *schemas;
+    if (schemas_create(opts, &schemas, msg) != 0) {
+        pattern_free(topics);
+        return ERR_INVALID;
+    }
     struct monitor *m = mem_zalloc(sizeof *m);
+    m->schemas = schemas;
     m->opts = *opts;
     m->config = opts->config;
     m->partition_topics = topics;
@@ -312,6 +319,7 @@ static void stop_cb(struct node_task *t)
         answer(LIST_ENTRY(n, struct message, link));
     restart_check_cancel_all(m);
     leader_calls_stop(m);
+    schemas_stop(m->schemas);
     view_drop(m);
     survey_stop(m);
     if (m->controllers)
@@ -334,6 +342,7 @@ void monitor_free(struct monitor *m)
     exposition_free_windows(&m->windows);
     pattern_free(m->partition_topics);
     viewers_free(m->viewers);
+    schemas_free(m->schemas);
     image_unref(m->probed.image);
     mutex_fini(&m->probed_lock);
     image_unref(m->image);

@@ -14,6 +14,7 @@
 #include "core/server/server.h"
 
 struct monitor;
+struct registry_system;
 
 struct process_usage {
     int64_t cpu_us;
@@ -28,6 +29,7 @@ struct monitor_opts {
     struct loggers *loggers;
     const struct log_losses *log_losses;
     struct metrics *registry; // its counters and gauges are exported as kraft_NAME
+    const struct registry_system *schema_registry;
     struct process_usage (*process_usage)(void);
     uint64_t (*thread_cpu_us)(void); // of the calling thread
 };

@@ -62,6 +62,7 @@ struct monitor {
     struct list readings;      // that wait for their turn
     unsigned readings_running; // the others
     struct list leader_lines;  // their connections
+    struct schemas *schemas;   // NULL without a schema registry
 
     struct mutex probed_lock;  // guards `probed`
     struct probe_state probed; // see probe_publish

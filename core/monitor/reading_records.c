@@ -12,6 +12,7 @@
 #include "core/metadata/tier_heads.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/reply.h"
+#include "core/monitor/schemas.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
@@ -112,10 +113,13 @@ static json_t *page_json(const struct browsing *b)
                    {"first_timestamp", p->first_time},
                    {"last_timestamp", p->last_time},
                    {"aborted_left_out", p->aborted},
-                   {"markers_left_out", p->markers}};
+                   {"markers_left_out", p->markers},
+                   {"undecoded_left_out", p->undecoded}};
     json_t *out = json_object();
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         json_object_set_new(out, numbers[i].name, reply_number(numbers[i].value));
+    json_object_set(out, "undecoded_note", p->undecoded_note ? p->undecoded_note : json_null());
+    json_object_set_new(out, "schemas_pending", json_boolean(p->schemas_pending));
     json_object_set(out, "records", p->records);
     return out;
 }
@@ -130,8 +134,9 @@ static void page_cb(struct node_job *job)
 {
     struct browsing *b = LIST_ENTRY(job, struct browsing, job);
     struct http_call *call = b->base.call;
-    json_t *records = b->page.records;
+    json_t *records = b->page.records, *note = b->page.undecoded_note;
     bool raw = b->query.raw != PART_NONE;
+    schemas_load_wanted(b->base.monitor->schemas, job->loop);
     if (b->page.out_of_memory && (raw || b->page.next == b->query.offset)) {
         json_decref(records);
         reading_refuse_memory(&b->base);
@@ -149,6 +154,7 @@ static void page_cb(struct node_job *job)
                     "There is no readable record at this offset, or this part of it is null.");
     }
     json_decref(records);
+    json_decref(note);
     reading_end(&b->base);
 }
 
@@ -219,7 +225,7 @@ static void fetch(struct browsing *b)
     struct arena *arena = &b->base.arena;
     struct kp_fetch_request *request = arena_alloc(arena, sizeof *request);
     kp_fetch_request_init(request);
-    request->max_bytes = b->query.search.len > 0 ? SEARCH_FETCH_BYTES : FETCH_BYTES;
+    request->max_bytes = b->query.search.len > 0 || b->query.filter ? SEARCH_FETCH_BYTES : FETCH_BYTES;
     request->isolation_level = !b->undecided;
     request->topics = arena_zalloc(arena, sizeof *request->topics);
     request->topics_count = 1;
@@ -262,6 +268,26 @@ static bool begin(struct browsing *b, struct monitor *m, struct http_call *call)
     return b->base.partition >= 0;
 }
 
+// Submits the reading, or answers the call.
+static void submit_with_decoding(struct browsing *b, struct http_call *call)
+{
+    struct record_query *q = &b->query;
+    struct slice filter = config_trim(slice_str(http_parameter(call, "filter", "")));
+    struct errmsg msg;
+    q->topic = topic_name(b->base.topic);
+    q->partition = b->base.partition;
+    q->registry = schemas_registry(b->base.monitor->schemas);
+    if (!data_format_parse(http_parameter(call, "key_format", "auto"), &q->formats[DECODER_KEY]) ||
+        !data_format_parse(http_parameter(call, "value_format", "auto"), &q->formats[DECODER_VALUE])) {
+        reply_text(call, 400, "key_format and value_format take " FORMAT_CHOICES ".\n");
+    } else if (filter.len > 0 && !(q->filter = field_filter_parse(filter, &b->base.arena, &msg))) {
+        reply_error(call, 400, "bad_filter", "The filter is wrong %s.", msg.text);
+        arena_fini(&b->base.arena);
+    } else {
+        reading_submit(mem_dup(b, sizeof *b));
+    }
+}
+
 void records_serve(struct monitor *m, struct http_call *call)
 {
     struct browsing b;
@@ -280,7 +306,7 @@ void records_serve(struct monitor *m, struct http_call *call)
     else if (q->search.len > RECORD_SEARCH_BYTES_MAX)
         reply_error(call, 400, "malformed", "A search can have at most %d bytes.", RECORD_SEARCH_BYTES_MAX);
     else
-        reading_submit(mem_dup(&b, sizeof b));
+        submit_with_decoding(&b, call);
 }
 
 void record_serve(struct monitor *m, struct http_call *call)

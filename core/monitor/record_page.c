@@ -5,8 +5,9 @@
 #include <stdlib.h>
 
 #include "core/base/hmap.h"
+#include "core/base/list.h"
 #include "core/base/mem.h"
-#include "core/base/unicode.h"
+#include "core/decode/datum_json.h"
 #include "core/monitor/reply.h"
 #include "core/record/builder.h"
 
@@ -17,6 +18,9 @@
 #define HEADER_SHARE_BYTES 32         // what a header takes of the preview beyond its bytes
 #define SMALL_RECORD_BYTES (1 << 20)  // unpacking a larger record needs more memory to be claimed
 #define LARGE_RECORD_BYTES (64 << 20) // the most that is unpacked, and at most a quarter of the share
+#define DECODE_WORK_BYTES (128 << 20) // a page also ends once it has decoded into this much
+#define SMALL_TREE_BYTES (128 << 10)  // decoding into more needs more memory to be claimed
+#define LARGE_TREE_BYTES (16 << 20)   // the most, and together at most an eighth of the share
 #define SEARCH_WINDOW_BYTES 16384
 #define EXCERPT_BEFORE_BYTES 40
 #define EXCERPT_BYTES 400
@@ -31,13 +35,15 @@ struct scan {
     uint32_t record_bytes_max;               // that may be unpacked now
     int64_t shown, shown_bytes;
     const uint8_t *batch;
-    const char *kind; // of its records
+    const char *kind;       // of its records
+    struct decoder decoder; // at the current record
 };
 
 struct match {
     const char *part; // NULL: none
     struct slice bytes;
     size_t position;
+    bool decoded; // `bytes` is the decoded text
 };
 
 static int64_t smaller(int64_t a, int64_t b)
@@ -69,45 +75,6 @@ static bool find_plain(const struct scan *s, struct slice bytes, size_t *positio
     return false;
 }
 
-// The value of "\uXXXX" at this position; -1 if something else is there.
-static int32_t escaped_unit(struct slice bytes, size_t at)
-{
-    char digits[5] = "";
-    if (at + 6 > bytes.len || bytes.data[at] != '\\' || bytes.data[at + 1] != 'u')
-        return -1;
-    memcpy(digits, bytes.data + at + 2, 4);
-    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? (int32_t)strtol(digits, NULL, 16) : -1;
-}
-
-// Appends the text from `at` with JSON's escapes resolved, until `out` has `len` bytes. Returns where it
-// stopped.
-static size_t unescape(struct slice bytes, size_t at, size_t len, struct strbuf *out)
-{
-    static const char letters[] = "\"\\/bfnrt", meanings[] = "\"\\/\b\f\n\r\t";
-    while (at < bytes.len && out->len < len) {
-        size_t plain = (size_t)smaller((int64_t)(bytes.len - at), (int64_t)(len - out->len));
-        const uint8_t *backslash = memchr(bytes.data + at, '\\', plain);
-        plain = backslash ? (size_t)(backslash - bytes.data) - at : plain;
-        strbuf_add(out, bytes.data + at, plain);
-        at += plain;
-        if (!backslash)
-            break;
-        int32_t unit = escaped_unit(bytes, at), low = unit >> 10 == 0x36 ? escaped_unit(bytes, at + 6) : -1;
-        const char *letter = at + 1 < bytes.len ? memchr(letters, backslash[1], sizeof letters - 1) : NULL;
-        if (low >> 10 == 0x37) { // a surrogate pair
-            unicode_add(out, (uint32_t)(0x10000 + ((unit & 0x3ff) << 10 | (low & 0x3ff))));
-            at += 12;
-        } else if (unit >= 0) {
-            unicode_add(out, (uint32_t)unit);
-            at += 6;
-        } else {
-            strbuf_add_char(out, letter ? meanings[letter - letters] : '\\');
-            at += letter ? 2 : 1;
-        }
-    }
-    return at;
-}
-
 // JSON has several spellings of one text.
 static bool find_escaped(const struct scan *s, struct slice bytes, size_t *position)
 {
@@ -116,12 +83,12 @@ static bool find_escaped(const struct scan *s, struct slice bytes, size_t *posit
     for (size_t at = 0; at < bytes.len && !found;) {
         size_t start = at, offset;
         strbuf_clear(&text);
-        at = unescape(bytes, start, SEARCH_WINDOW_BYTES, &text);
-        (void)unescape(bytes, at, text.len + s->query->search.len, &text); // overlaps the next window
+        at = json_unescape(bytes, start, SEARCH_WINDOW_BYTES, &text);
+        (void)json_unescape(bytes, at, text.len + s->query->search.len, &text); // overlaps the next window
         found = find_plain(s, strbuf_slice(&text), &offset);
         strbuf_clear(&text);
         if (found)
-            *position = unescape(bytes, start, offset, &text);
+            *position = json_unescape(bytes, start, offset, &text);
     }
     strbuf_fini(&text);
     return found;
@@ -133,13 +100,21 @@ static bool find_in(const struct scan *s, const char *part, struct slice bytes, 
     if (!find_plain(s, bytes, &position) &&
         !(bytes.len > 0 && memchr(bytes.data, '\\', bytes.len) && find_escaped(s, bytes, &position)))
         return false;
-    *out = (struct match){part, bytes, position};
+    *out = (struct match){part, bytes, position, false};
     return true;
 }
 
-static bool find(const struct scan *s, const struct record *r, struct match *out)
+static bool find_in_part(struct scan *s, enum decoder_part part, struct match *out)
 {
-    if (find_in(s, "value", r->value, out) || find_in(s, "key", r->key, out))
+    const struct decoded *d = decoder_show(&s->decoder, part);
+    const char *name = part == DECODER_KEY ? "key" : "value";
+    out->decoded = find_in(s, name, d->json, out);
+    return out->decoded || find_in(s, name, d->bytes, out);
+}
+
+static bool find(struct scan *s, const struct record *r, struct match *out)
+{
+    if (find_in_part(s, DECODER_VALUE, out) || find_in_part(s, DECODER_KEY, out))
         return true;
     struct record_header header;
     for (struct slice rest = r->headers; record_header_next(&rest, &header);)
@@ -160,10 +135,7 @@ static size_t character_start(struct slice bytes, size_t at)
 
 static json_t *text_of(struct slice bytes)
 {
-    for (const uint8_t *c = bytes.data; c < bytes.data + bytes.len; c++)
-        if ((*c < ' ' && *c != '\t' && *c != '\n' && *c != '\r') || *c == 0x7f)
-            return NULL;
-    return json_stringn((const char *)bytes.data, bytes.len); // NULL unless it is UTF-8
+    return is_plain_text(bytes) ? json_stringn_nocheck((const char *)bytes.data, bytes.len) : NULL;
 }
 
 static json_t *hex_of(struct slice bytes)
@@ -187,6 +159,38 @@ static json_t *describe_bytes(struct scan *s, struct slice bytes, int64_t max)
                      text ? text : hex_of(slice_of(bytes.data, len)), "truncated", len < bytes.len);
 }
 
+// A note can end in the middle of a character.
+static json_t *describe_note(const char *note)
+{
+    struct slice text = slice_str(note);
+    while (text.len > 0 && !slice_is_utf8(text))
+        text.len--;
+    return reply_string(text);
+}
+
+static json_t *describe_part(struct scan *s, enum decoder_part part, struct slice bytes)
+{
+    json_t *field = describe_bytes(s, bytes, s->query->preview);
+    if (slice_is_null(bytes) || batch_is_control(s->batch))
+        return field;
+    const struct decoded *d = decoder_show(&s->decoder, part);
+    if (d->note)
+        json_object_set_new(field, "note", describe_note(d->note));
+    s->shown_bytes += d->note ? (int64_t)strlen(d->note) : 0;
+    if (slice_is_null(d->json))
+        return field;
+    char id[SCHEMA_ID_TEXT_BYTES];
+    (void)schema_id_format(d->schema_id, id);
+    json_t *decoded = describe_bytes(s, d->json, s->query->preview);
+    json_object_update_new(
+        decoded, json_pack("{s:s, s:b, s:s?, s:o}", "format", data_format_name(d->format), "guessed",
+                           d->guessed, "schema_id", d->schema ? id : NULL, "type",
+                           reply_string(d->type_name.len <= ITEM_BYTES ? d->type_name : SLICE_NULL)));
+    json_object_set_new(field, "decoded", decoded);
+    s->shown_bytes += ITEM_BYTES;
+    return field;
+}
+
 static json_t *describe_headers(struct scan *s, struct slice rest)
 {
     json_t *headers = json_array();
@@ -206,8 +210,8 @@ static json_t *describe_match(struct scan *s, const struct match *m)
     size_t start = character_start(
         m->bytes, m->position > EXCERPT_BEFORE_BYTES ? m->position - EXCERPT_BEFORE_BYTES : 0);
     json_t *excerpt = describe_bytes(s, slice_of(m->bytes.data + start, m->bytes.len - start), EXCERPT_BYTES);
-    return json_pack("{s:s, s:I, s:I, s:o}", "part", m->part, "position", (json_int_t)m->position,
-                     "excerpt_position", (json_int_t)start, "excerpt", excerpt);
+    return json_pack("{s:s, s:b, s:I, s:I, s:o}", "part", m->part, "decoded", m->decoded, "position",
+                     (json_int_t)m->position, "excerpt_position", (json_int_t)start, "excerpt", excerpt);
 }
 
 static json_t *add_entry(struct scan *s, log_offset offset, time_ms time, const char *kind)
@@ -231,8 +235,8 @@ static void show(struct scan *s, const struct record *r, const struct match *mat
     const uint8_t *b = s->batch;
     json_t *entry =
         add_entry(s, r->offset, r->timestamp, batch_is_control(b) ? marker_name(r->key) : s->kind);
-    json_object_set_new(entry, "key", describe_bytes(s, r->key, s->query->preview));
-    json_object_set_new(entry, "value", describe_bytes(s, r->value, s->query->preview));
+    json_object_set_new(entry, "key", describe_part(s, DECODER_KEY, r->key));
+    json_object_set_new(entry, "value", describe_part(s, DECODER_VALUE, r->value));
     json_object_set_new(entry, "headers", describe_headers(s, r->headers));
     json_object_update_new(
         entry, json_pack("{s:i, s:s, s:o, s:b, s:b}", "headers_count", r->headers_count, "codec",
@@ -256,13 +260,27 @@ static void copy_raw(struct scan *s, const struct record *r)
 static bool is_full(const struct scan *s)
 {
     return s->shown >= s->query->limit || s->shown_bytes >= PAGE_BYTES ||
-           s->page->scanned_bytes >= SCAN_BYTES || s->page->next >= s->query->end || s->page->out_of_memory;
+           s->page->scanned_bytes >= SCAN_BYTES || s->decoder.work >= DECODE_WORK_BYTES ||
+           s->page->next >= s->query->end || s->page->out_of_memory;
 }
 
 static void note_time(struct record_page *page, time_ms time)
 {
     page->first_time = page->first_time < 0 ? time : page->first_time;
     page->last_time = time;
+}
+
+static bool passes_filter(struct scan *s)
+{
+    const struct decoded *undecoded = NULL;
+    if (!s->query->filter)
+        return true;
+    if (!batch_is_control(s->batch) &&
+        field_filter_matches(s->query->filter, &s->decoder, s->query->partition, &undecoded))
+        return true;
+    if (undecoded && s->page->undecoded++ == 0)
+        s->page->undecoded_note = describe_note(undecoded->note);
+    return false;
 }
 
 static void take_record(struct scan *s, const struct record *r)
@@ -272,9 +290,10 @@ static void take_record(struct scan *s, const struct record *r)
     s->page->scanned++;
     s->page->scanned_bytes += (int64_t)r->size;
     note_time(s->page, r->timestamp);
+    decoder_begin(&s->decoder, s->query->topic, r);
     if (s->query->raw != PART_NONE)
         copy_raw(s, r);
-    else if (s->query->search.len == 0 || find(s, r, &match))
+    else if (passes_filter(s) && (s->query->search.len == 0 || find(s, r, &match)))
         show(s, r, &match);
 }
 
@@ -305,6 +324,16 @@ static bool allow_large_records(struct scan *s)
         return false;
     s->page->out_of_memory = !memory_claim_add(s->memory, bytes);
     s->record_bytes_max = (uint32_t)bytes;
+    return true;
+}
+
+static bool allow_large_trees(struct decoder *d)
+{
+    struct scan *s = LIST_ENTRY(d, struct scan, decoder);
+    int64_t bytes = smaller(LARGE_TREE_BYTES, s->memory->share->limit / 8 / DECODER_GROWTH);
+    if (bytes <= (int64_t)d->bytes_max || !memory_claim_add(s->memory, DECODER_GROWTH * bytes))
+        return false;
+    d->bytes_max = (size_t)bytes;
     return true;
 }
 
@@ -377,15 +406,22 @@ void record_page_make(struct record_page *page, const struct record_query *query
                       struct memory_claim *memory)
 {
     struct scan s = {.page = page, .query = query, .memory = memory, .record_bytes_max = SMALL_RECORD_BYTES};
+    s.decoder = (struct decoder){.registry = query->registry,
+                                 .no_registry = "this node has no kraft.schema.registry.url",
+                                 .formats = {query->formats[DECODER_KEY], query->formats[DECODER_VALUE]},
+                                 .bytes_max = SMALL_TREE_BYTES,
+                                 .grow = allow_large_trees};
     *page = (struct record_page){
         .records = json_array(), .next = query->offset, .first_time = -1, .last_time = -1};
-    page->out_of_memory =
-        !memory_claim_add(memory, SMALL_RECORD_BYTES + JSON_GROWTH * (PAGE_BYTES + 4 * query->preview));
+    page->out_of_memory = !memory_claim_add(memory, SMALL_RECORD_BYTES + DECODER_GROWTH * SMALL_TREE_BYTES +
+                                                        JSON_GROWTH * (PAGE_BYTES + 6 * query->preview));
     fold_case(s.needle, query->search.data, query->search.len);
     if (from->aborted_transactions_count > 1)
         qsort(from->aborted_transactions, (size_t)from->aborted_transactions_count,
               sizeof *from->aborted_transactions, by_first_offset);
     walk(&s, from, undecided);
+    page->schemas_pending = s.decoder.pending;
+    decoder_fini(&s.decoder);
     // Compaction can leave offsets without any batch at the end of a log.
     log_offset bound = smaller(undecided ? from->high_watermark : from->last_stable_offset, query->end);
     if (from->records.bytes.len == 0 && bound > page->next)

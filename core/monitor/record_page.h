@@ -8,6 +8,7 @@
 #include "core/base/budget.h"
 #include "core/base/strbuf.h"
 #include "core/base/types.h"
+#include "core/decode/filter.h"
 #include "core/protocol/gen/fetch_response.h"
 
 #define RECORD_SEARCH_BYTES_MAX 256
@@ -31,12 +32,17 @@ static inline bool memory_claim_add(struct memory_claim *c, int64_t bytes)
 enum record_part { PART_NONE, PART_KEY, PART_VALUE };
 
 struct record_query {
-    log_offset offset, end; // the range to read; `end` is not in it
-    int64_t limit;          // records
-    int64_t preview;        // bytes to show of a key, of a value, and of all headers together
-    struct slice search;    // empty: every record. ASCII letters match in either case
-    bool all;               // also transaction markers, aborted records and undecided ones
-    enum record_part raw;   // copy this part of the record instead of making JSON
+    log_offset offset, end;            // the range to read; `end` is not in it
+    int64_t limit;                     // records
+    int64_t preview;                   // bytes to show of a key, of a value, and of all headers together
+    struct slice search;               // empty: every record. ASCII letters match in either case
+    const struct field_filter *filter; // NULL: every record
+    struct slice topic;
+    partition_id partition;
+    struct registry *registry; // may be NULL
+    enum data_format formats[DECODER_PARTS];
+    bool all;             // also transaction markers, aborted records and undecided ones
+    enum record_part raw; // copy this part of the record instead of making JSON
 };
 
 struct record_page {
@@ -47,6 +53,9 @@ struct record_page {
     log_offset next;                // everything below it has been looked at
     int64_t scanned, scanned_bytes; // records, and their unpacked size
     int64_t aborted, markers;       // left out
+    int64_t undecoded;              // left out because the filter needs a part that stays hex
+    json_t *undecoded_note;         // of the first; the caller's reference
+    bool schemas_pending;           // the same request will soon give a better answer
     time_ms first_time, last_time;  // of what was looked at; -1: nothing
 };
 

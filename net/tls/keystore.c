@@ -244,16 +244,38 @@ void keystore_fini(struct keystore *store)
     sk_X509_pop_free(store->certificates, X509_free);
 }
 
-bool keystore_write_anchors(const struct keystore *store, struct strbuf *pem)
+// Frees `memory`.
+static bool take_pem(BIO *memory, bool ok, struct strbuf *pem)
 {
-    BIO *memory = BIO_new(BIO_s_mem());
-    bool ok = memory && sk_X509_num(store->anchors) > 0;
-    for (int i = 0; ok && i < sk_X509_num(store->anchors); i++)
-        ok = PEM_write_bio_X509(memory, sk_X509_value(store->anchors, i));
     char *text = NULL;
     long len = ok ? BIO_get_mem_data(memory, &text) : 0;
     if (len > 0)
         strbuf_add(pem, text, (size_t)len);
     BIO_free(memory);
     return len > 0;
+}
+
+bool keystore_write_anchors(const struct keystore *store, struct strbuf *pem)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    bool ok = memory && sk_X509_num(store->anchors) > 0;
+    for (int i = 0; ok && i < sk_X509_num(store->anchors); i++)
+        ok = PEM_write_bio_X509(memory, sk_X509_value(store->anchors, i));
+    return take_pem(memory, ok, pem);
+}
+
+bool keystore_write_identity(const struct keystore *store, struct strbuf *pem)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    X509 *own = NULL;
+    for (int i = 0; !own && i < sk_X509_num(store->certificates); i++)
+        if (X509_check_private_key(sk_X509_value(store->certificates, i), store->key))
+            own = sk_X509_value(store->certificates, i);
+    bool ok = memory && own && PEM_write_bio_X509(memory, own);
+    for (int i = 0; ok && i < sk_X509_num(store->certificates); i++)
+        if (sk_X509_value(store->certificates, i) != own)
+            ok = PEM_write_bio_X509(memory, sk_X509_value(store->certificates, i));
+    ok = ok && PEM_write_bio_PrivateKey(memory, store->key, NULL, NULL, 0, NULL, NULL);
+    ERR_clear_error();
+    return take_pem(memory, ok, pem);
 }

@@ -26,6 +26,8 @@ struct keystore {
 int keystore_parse(const struct keystore_input *in, struct keystore *out, struct errmsg *msg);
 void keystore_fini(struct keystore *store);
 bool keystore_write_anchors(const struct keystore *store, struct strbuf *pem); // false if there are none
+bool keystore_write_identity(const struct keystore *store,
+                             struct strbuf *pem); // the key's certificate, the others, the key
 
 // ---- shared by the formats
 #define KEYSTORE_WRONG_PASSWORD "the store's password is wrong, or the file is damaged"

@@ -6,6 +6,7 @@
 # A new target: a line in `targets`, a file fuzz_NAME.c, and a function of that name in make_corpus.py.
 targets = {
   'batch': [record_dep],
+  'decode': [decode_dep],
   'jaas': [security_dep],
   'keystore': [tls_dep],
   'legacy_message': [record_dep],

@@ -13,6 +13,8 @@ import wire
 RECORDS_ON = {'kraft.http.records': 'true', 'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
               'transaction.state.log.min.isr': 1}
 TIME = 1700000000000
+ORDER_SCHEMA = {'type': 'record', 'name': 'shop.Order', 'fields': [
+    {'name': 'status', 'type': 'string'}, {'name': 'total', 'type': 'long'}, {'name': 'customer', 'type': 'string'}]}
 
 
 class Viewer:
@@ -46,6 +48,10 @@ class Viewer:
         assert self.status == 200, page
         return page
 
+    def decoded_page(self, topic, partition=0, **query):
+        """Also waits for the schemas."""
+        return kraft.wait_for('the schemas', lambda: not (page := self.page(topic, partition, **query))['schemas_pending'] and page)
+
     def values(self, topic, partition=0, **query):
         return [record['value']['text'] for record in self.page(topic, partition, **query)['records']]
 
@@ -60,6 +66,14 @@ def batch(records, **options):
                 + b''.join(sized(name) + sized(data) for name, data in headers))
         return wire.varint(len(body)) + body
     return wire.batch(records, b''.join(encode(index, *record) for index, record in enumerate(records)), **options)
+
+
+def avro_text(text):
+    return wire.varint(len(text.encode())) + text.encode()
+
+
+def avro_order(status, total, customer):
+    return avro_text(status) + wire.varint(total) + avro_text(customer)
 
 
 def produce_lines(node, topic, data, *options):

@@ -3,6 +3,7 @@
 subdir('core/base')
 subdir('core/protocol')
 subdir('core/record')
+subdir('core/decode')
 subdir('core/metadata')
 subdir('net')
 subdir('storage')

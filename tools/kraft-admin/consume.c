@@ -10,6 +10,7 @@
 #include "tools/kraft-admin/group_member.h"
 #include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/profile.h"
+#include "tools/kraft-admin/record_decoding.h"
 #include "tools/kraft-admin/record_text.h"
 #include "tools/kraft-admin/share_consumer.h"
 #include "tools/kraft-admin/time_text.h"
@@ -20,19 +21,30 @@
 static volatile sig_atomic_t interrupted; // by SIGINT or SIGTERM, in a group
 
 struct consume {
-    struct consumer consumer;    // reads the records
-    struct consumer_range range; // which of them
-    struct record_format format; // of a record
-    struct group_member member;  // with --group
-    json_t *names;               // of the topics
-    int64_t heartbeat_ms;        // when the last one was sent
+    struct consumer consumer;        // reads the records
+    struct consumer_range range;     // which of them
+    struct record_format format;     // of a record
+    struct record_decoding decoding; // and filtering
+    struct group_member member;      // with --group
+    json_t *names;                   // of the topics
+    int64_t heartbeat_ms;            // when the last one was sent
 };
+
+static int select_record(struct consumer *consumer, const struct source_partition *s, const struct record *r)
+{
+    struct consume *c = consumer->data;
+    return record_decoding_select(&c->decoding, s->topic->name, s->index, r);
+}
 
 static void print_record(struct consumer *consumer, const struct source_partition *s, const struct record *r)
 {
-    const struct consume *c = consumer->data;
+    struct consume *c = consumer->data;
+    if (c->decoding.shows && !consumer->select)
+        decoder_begin(&c->decoding.decoder, slice_str(s->topic->name), r);
     record_print(&c->format, (struct record_origin){s->topic->name, s->index, consumer->append_time}, r,
                  stdout);
+    if (c->decoding.shows)
+        record_decoding_warn(&c->decoding, s->index);
 }
 
 // Without traffic, a terminal would show nothing at all.
@@ -182,6 +194,7 @@ static int check_share_options(struct consume *c)
     static const struct {
         const char *option, *why;
     } refused[] = {{"group", "give only one of them"},
+                   {"filter", "no other member would get the records that it leaves out"},
                    {"partition", assigns},
                    {"from-beginning", starts},
                    {"offset", starts},
@@ -323,10 +336,15 @@ static void apply_properties(struct admin *a)
         {"auto.offset.reset", "earliest|smallest|beginning", "from-beginning", NULL, STARTS},
         {"auto.offset.reset", "latest|largest|end", NULL, NULL, NULL},
         {0}};
-    static const char *const of_producers[] = {
-        "*acks", "compression.*", "enable.idempotence", "partitioner*", "transaction*", "*.serializer", NULL};
+    static const char *const used_elsewhere[] = {
+        // By producers.
+        "*acks", "compression.*", "enable.idempotence", "partitioner*", "transaction*", "*.serializer",
+        // With --schema-registry.
+        "schema.registry.url", "*basic.auth.user.info", "*bearer.auth.token", "*.auth.credentials.source",
+        "schema.registry.ssl.keystore.*", "schema.registry.ssl.truststore.*",
+        "schema.registry.ssl.key.password", NULL};
     const struct profile_option in_share_group[] = {of_any[0], of_any[1], of_any[2], of_any[3], {0}};
-    profile_apply(a, args_flag(&a->args, "share-group") ? in_share_group : of_any, of_producers);
+    profile_apply(a, args_flag(&a->args, "share-group") ? in_share_group : of_any, used_elsewhere);
 }
 
 static int select_topics(struct consume *c)
@@ -357,8 +375,12 @@ static int consume(struct admin *a)
     struct consume c = {.consumer = {.a = a, .deliver = print_record, .data = &c}};
     apply_properties(a);
     int status = read_options(&c);
-    if (status || (status = select_topics(&c)))
+    if (status || (status = record_decoding_open(&c.decoding, a)) || (status = select_topics(&c))) {
+        record_decoding_close(&c.decoding);
         return status;
+    }
+    c.format.decoder = c.decoding.shows ? &c.decoding.decoder : NULL;
+    c.consumer.select = c.decoding.filter ? select_record : NULL;
     static const size_t output_bytes = 256 << 10;
     char *buffer = mem_alloc(output_bytes);
     setvbuf(stdout, buffer, _IOFBF, output_bytes);
@@ -372,6 +394,7 @@ static int consume(struct admin *a)
     fflush(stdout);
     setvbuf(stdout, NULL, _IONBF, 0);
     mem_free(buffer);
+    record_decoding_close(&c.decoding);
     codec_cache_destroy(c.consumer.cache);
     consumer_drop_sources(&c.consumer);
     mem_free(c.consumer.topics);
@@ -397,6 +420,12 @@ static const struct args_option consume_options[] = {
     {"idle-timeout", "MS", "exit after this long without a record"},
     {"exit-eof", NULL, "exit at the end of all partitions; in a share group, when its lag is 0"},
     {"format", "FORMAT", "value (default), key-value, json or a template; one record per line"},
+    {"decode", NULL,
+     "print binary keys and values as JSON where their format is recognized, and else as hex"},
+    {"schema-registry", "URL", "decode, with the Avro, Protobuf and JSON schemas of this registry"},
+    {"key-format", FORMAT_CHOICES, "decode, and read keys as this (default: auto)"},
+    {"value-format", FORMAT_CHOICES, "the same for values"},
+    {"filter", "CONDITION", "print only the records for which this holds"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
     {"header-separator", "TEXT", "printed between headers (default: a comma)"},
     {"record-separator", "TEXT", "printed after each record (default: a line feed)"},
@@ -417,9 +446,16 @@ const struct admin_verb consume_verbs[] = {
           "A template has %k key, %v value, %h headers, %T timestamp, %t topic, %p partition, %o offset, "
           "%%, \\t, \\r, \\n and \\\\. %H and %Y print headers and timestamp as Kafka's console consumer "
           "does. At a terminal, control characters are escaped; a pipe gets every "
-          "byte.",
-      .example = "kraft-admin consume orders --last 10\n"
-                 "kraft-admin consume orders --since 2h --until 1h --format json"},
+          "byte.\n\n"
+          "A filter compares key, value, headers.NAME, partition, offset or timestamp with a JSON literal, "
+          "by "
+          "==, !=, <, <=, >, >= or contains, and joins that with &&, || and !. Fields are written as "
+          "value.items[0].name, and [*] is any element. --last counts records before the filter, and "
+          "--max-messages after it.",
+      .example =
+          "kraft-admin consume orders --last 10\n"
+          "kraft-admin consume orders --since 2h --until 1h --format json\n"
+          "kraft-admin consume orders --schema-registry http://localhost:8081 --filter 'value.total > 100'"},
      consume},
     {.run = NULL},
 };

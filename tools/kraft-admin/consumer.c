@@ -74,6 +74,13 @@ static int take_batch(struct consumer *c, struct source_partition *s, const uint
                 forget_aborted(s, batch_producer_id(batch));
             if (!skip && r.offset >= s->next && r.offset < s->stop &&
                 (c->not_before == 0 || r.timestamp >= c->not_before)) {
+                rc = c->select ? c->select(c, s, &r) : 0;
+                if (rc == ERR_NOTFOUND) {
+                    c->last_ms = kclient_now_ms();
+                    continue;
+                }
+                if (rc != 0)
+                    break;
                 c->deliver(c, s, &r);
                 c->left--;
                 s->next = r.offset + 1;

@@ -50,6 +50,8 @@ struct consumer {
     bool exit_eof, committed;         // options
     bool append_time;                 // of the batch that is being delivered
     struct codec_cache *cache;        // for unpacking
+    // 0 delivers the record, ERR_NOTFOUND skips it, and another error ends the run with a->err. May be NULL.
+    int (*select)(struct consumer *c, const struct source_partition *s, const struct record *r);
     void (*deliver)(struct consumer *c, const struct source_partition *s, const struct record *r);
     int (*after_round)(struct consumer *c);   // between two rounds of fetches; may be NULL
     bool paused;                              // set by after_round to end consumer_run

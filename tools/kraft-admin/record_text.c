@@ -2,7 +2,8 @@
 // Prints records, and parses their JSON form.
 //
 // In JSON, a key, a value and both parts of a header are null, a string if they are UTF-8, or else
-// {"base64": TEXT}. Every byte survives the way there and back.
+// {"base64": TEXT}. Every byte survives the way there and back. A key or value that is decoded is JSON
+// itself, and has fields such as "value_format" beside it, so that produce refuses the line.
 #include "tools/kraft-admin/record_text.h"
 
 #include "core/base/base64.h"
@@ -26,7 +27,63 @@ static json_t *data_json(struct slice s)
     return text;
 }
 
-static void print_json(const char *topic, int32_t partition, const struct record *r, FILE *out)
+static void print_data(const struct record_format *f, struct slice s, FILE *out)
+{
+    s = slice_is_null(s) ? slice_str(f->null_text) : s;
+    fwrite(s.data, 1, s.len, out);
+}
+
+static void print_hex(struct slice s, FILE *out)
+{
+    for (size_t i = 0; i < s.len; i++) {
+        fputc("0123456789abcdef"[s.data[i] >> 4], out);
+        fputc("0123456789abcdef"[s.data[i] & 15], out);
+    }
+}
+
+static void print_part(const struct record_format *f, enum decoder_part part, const struct record *r,
+                       FILE *out)
+{
+    const struct decoded *d = f->decoder ? decoder_show(f->decoder, part) : NULL;
+    if (d && d->format == FORMAT_HEX)
+        print_hex(d->bytes, out);
+    else if (d && !slice_is_null(d->json))
+        print_data(f, d->json, out);
+    else
+        print_data(f, part == DECODER_KEY ? r->key : r->value, out);
+}
+
+// Takes the reference.
+static void print_member(const char *name, const char *suffix, json_t *value, FILE *out)
+{
+    fprintf(out, ",\"%s%s\":", name, suffix);
+    json_dumpf(value, out, JSON_COMPACT | JSON_ENCODE_ANY);
+    json_decref(value);
+}
+
+static void print_json_part(const struct record_format *f, enum decoder_part part, const struct record *r,
+                            FILE *out)
+{
+    const char *name = part == DECODER_KEY ? "key" : "value";
+    const struct decoded *d = f->decoder ? decoder_show(f->decoder, part) : NULL;
+    if (!d || d->format == FORMAT_TEXT || d->format == FORMAT_NULL) {
+        print_member(name, "", data_json(part == DECODER_KEY ? r->key : r->value), out);
+        return;
+    }
+    const char *quote = d->format == FORMAT_HEX ? "\"" : "";
+    fprintf(out, ",\"%s\":%s", name, quote);
+    print_part(f, part, r, out);
+    fprintf(out, "%s,\"%s_format\":\"%s\"", quote, name, data_format_name(d->format));
+    char id[SCHEMA_ID_TEXT_BYTES];
+    (void)schema_id_format(d->schema_id, id);
+    if (d->schema)
+        print_member(name, "_schema_id", json_string(id), out);
+    if (d->note)
+        print_member(name, "_note", data_json(slice_str(d->note)), out);
+}
+
+static void print_json(const struct record_format *f, struct record_origin from, const struct record *r,
+                       FILE *out)
 {
     struct slice left = r->headers;
     struct record_header h;
@@ -34,17 +91,16 @@ static void print_json(const char *topic, int32_t partition, const struct record
     while (record_header_next(&left, &h))
         json_array_append_new(headers,
                               json_pack("{s:o, s:o}", "key", data_json(h.key), "value", data_json(h.value)));
-    json_t *line = json_pack("{s:s*, s:i, s:I, s:I, s:o, s:o, s:o}", "topic", topic, "partition", partition,
-                             "offset", (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp, "key",
-                             data_json(r->key), "value", data_json(r->value), "headers", headers);
-    json_dumpf(line, out, JSON_COMPACT);
-    json_decref(line);
-}
-
-static void print_data(const struct record_format *f, struct slice s, FILE *out)
-{
-    s = slice_is_null(s) ? slice_str(f->null_text) : s;
-    fwrite(s.data, 1, s.len, out);
+    json_t *position =
+        json_pack("{s:s*, s:i, s:I, s:I}", "topic", f->with_topic ? from.topic : NULL, "partition",
+                  from.partition, "offset", (json_int_t)r->offset, "timestamp", (json_int_t)r->timestamp);
+    fputc('{', out);
+    json_dumpf(position, out, JSON_COMPACT | JSON_EMBED);
+    json_decref(position);
+    print_json_part(f, DECODER_KEY, r, out);
+    print_json_part(f, DECODER_VALUE, r, out);
+    print_member("headers", "", headers, out);
+    fputc('}', out);
 }
 
 static void print_headers(const struct record_format *f, struct slice left, char between, FILE *out)
@@ -63,11 +119,11 @@ static void print_field(const struct record_format *f, char name, struct record_
 {
     switch (name) {
     case 'k':
-        print_data(f, r->key, out);
+        print_part(f, DECODER_KEY, r, out);
         break;
     case 'v':
     case 's': // as in kcat
-        print_data(f, r->value, out);
+        print_part(f, DECODER_VALUE, r, out);
         break;
     case 'h':
         print_headers(f, r->headers, '=', out);
@@ -137,15 +193,15 @@ bool record_format_parse(const char *name, const char *key_separator, struct rec
 void record_print(const struct record_format *f, struct record_origin from, const struct record *r, FILE *out)
 {
     if (f->kind == RECORD_KEY_VALUE) {
-        print_data(f, r->key, out);
+        print_part(f, DECODER_KEY, r, out);
         fputs(f->text, out);
     }
     if (f->kind == RECORD_JSON)
-        print_json(f->with_topic ? from.topic : NULL, from.partition, r, out);
+        print_json(f, from, r, out);
     else if (f->kind == RECORD_TEMPLATE)
         print_template(f, from, r, out);
     else
-        print_data(f, r->value, out);
+        print_part(f, DECODER_VALUE, r, out);
     fputs(f->record_separator, out);
 }
 

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 
+#include "core/decode/decoder.h"
 #include "tools/kraft-admin/producer.h"
 
 enum record_format_kind { RECORD_VALUE, RECORD_KEY_VALUE, RECORD_JSON, RECORD_TEMPLATE };
@@ -16,6 +17,7 @@ struct record_format {
     const char *null_text;        // stands for a null key, value or header value
     const char *header_separator;
     const char *record_separator; // follows each record
+    struct decoder *decoder; // at the record that is printed; NULL: keys and values are printed as they are
 };
 
 struct record_origin {

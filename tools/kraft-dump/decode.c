@@ -4,9 +4,8 @@
 #include <string.h>
 
 #include "core/base/base64.h"
-#include "core/base/bytes.h"
 #include "core/base/mem.h"
-#include "core/protocol/json.h"
+#include "core/decode/internal_topics.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/builder.h"
 #include "tools/kraft-dump/dump.h"
@@ -57,19 +56,6 @@ enum dump_decoder dump_decoder_of(const char *path)
     return DECODE_NONE;
 }
 
-// {"type": NAME, "version": V, "data": {...}}; NULL with `err` set where the bytes are not that message.
-static json_t *message_json(const struct kp_message_type *t, int version, struct slice bytes,
-                            struct arena *arena, struct errmsg *err)
-{
-    struct kp_reader r;
-    void *message = arena_alloc(arena, t->size);
-    kp_reader_init(&r, bytes, arena, err);
-    if (kp_message_decode(t, message, &r, version))
-        return NULL;
-    return json_pack("{s:s, s:i, s:o}", "type", t->name, "version", version, "data",
-                     kp_message_to_json(t, message, version));
-}
-
 static json_t *metadata_json(struct slice value, struct arena *arena, struct errmsg *err)
 {
     struct metadata_record m;
@@ -100,21 +86,7 @@ static json_t *control_json(enum control_type type, struct slice value, struct a
     const struct kp_message_type *t = kp_message_by_name(slice_str(names[type]));
     if (type == CONTROL_ABORT || type == CONTROL_COMMIT)
         value = slice_of(value.data + 2, value.len - 2);
-    return message_json(t, 0, value, arena, err);
-}
-
-static json_t *coordinator_json(enum kp_message_kind kind, int type, bool is_value, struct slice s,
-                                struct arena *arena, struct errmsg *err)
-{
-    if (slice_is_null(s))
-        return json_null();
-    const struct kp_message_type *t = kp_message_of_record(kind, type, is_value);
-    if (s.len < 2 || !t) {
-        err_set(err, ERR_UNSUPPORTED, "record type %d is not known", type);
-        return NULL;
-    }
-    int version = is_value ? (int16_t)bytes_load_be16(s.data) : t->min_version;
-    return message_json(t, version, slice_of(s.data + 2, s.len - 2), arena, err);
+    return internal_message_json(t, 0, value, arena, err);
 }
 
 // Replaces what could not be decoded by its bytes and the reason.
@@ -148,7 +120,6 @@ struct dump_decoded dump_decode(enum dump_decoder decoder, bool control, const s
 {
     struct errmsg err = {{0}};
     struct dump_decoded d = {0};
-    int type = r->key.len >= 2 ? (int16_t)bytes_load_be16(r->key.data) : -1;
     enum kp_message_kind kind = decoder == DECODE_GROUPS         ? KP_KIND_GROUP
                                 : decoder == DECODE_TRANSACTIONS ? KP_KIND_TRANSACTION
                                                                  : KP_KIND_SHARE;
@@ -161,8 +132,8 @@ struct dump_decoded dump_decode(enum dump_decoder decoder, bool control, const s
         d.key = dump_data_json(r->key);
         d.value = dump_data_json(r->value);
     } else {
-        d.key = coordinator_json(kind, type, false, r->key, arena, &err);
-        d.value = d.key ? coordinator_json(kind, type, true, r->value, arena, &err) : NULL;
+        d.key = internal_record_json(kind, r->key, false, r->key, arena, &err);
+        d.value = d.key ? internal_record_json(kind, r->key, true, r->value, arena, &err) : NULL;
     }
     if (!d.key || !d.value)
         give_up(&d, r, &err);

@@ -9,6 +9,7 @@
 
 #include "net/http_tls.h"
 #include "net/net.h"
+#include "net/schema_registry.h"
 
 static uint64_t clock_us(clockid_t clock)
 {
@@ -95,6 +96,7 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
                                 .loggers = loggers,
                                 .log_losses = h->log_losses,
                                 .registry = &h->registry,
+                                .schema_registry = &registry_over_http,
                                 .process_usage = process_usage,
                                 .thread_cpu_us = thread_cpu_us};
     int err = monitor_create(&opts, &h->monitor, msg);

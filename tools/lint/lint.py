@@ -28,6 +28,7 @@ ROOMS = {
     'core/protocol': (core('base'), ['jansson.h']),
     'core/record': (core('base'), ['lz4.h', 'lz4frame.h', 'lz4hc.h', 'zstd.h', 'zlib.h', 'snappy-c.h', 'isa-l.h', 'isa-l/', 'xxhash.h']),
     'core/config': (core('base'), []),
+    'core/decode': (core('protocol', 'record', 'config', 'base'), []),
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
     'core/planner': (core('base'), []),
@@ -37,7 +38,7 @@ ROOMS = {
     'core/share': (core('shard', *DECIDERS), []),
     'core/group': (core('share', 'shard', *DECIDERS), ['pcre2.h']),
     'core/txn': (core('shard', *DECIDERS), []),
-    'net': (['storage', 'storage/remote'] + core('record', 'config', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
+    'net': (['storage', 'storage/remote'] + core('record', 'config', 'decode', 'security', 'base'), ['uv.h', 'openssl/', 'microhttpd.h']),
     'raft': (STORAGE + core('metadata', 'protocol', 'record', 'config', 'base'), ['raft.h']),
 }
 # Each folder of storage and of core/server includes only those before it. The folders of core/server/api do not
@@ -52,7 +53,7 @@ APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 's
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
-ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server'), ['jansson.h'])
+ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'decode'), ['jansson.h'])
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
 PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/partition_tier.h', 'server/replicas/replica_internal.h',

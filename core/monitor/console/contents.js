@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Shows the bytes of a key, a value or a header: as text, as formatted JSON or as a hex dump.
-// A field is {size, truncated} with either `text` or `hex`, or null.
+// A field is {size, truncated} with either `text` or `hex`, or null. A key or value may add `decoded`, which is a field of JSON, and a `note`.
 
 const LINE_CHARACTERS = 300, DUMP_BYTES = 65536, MARKS_MAX = 200, JSON_DEPTH_MAX = 40, JSON_COLOURS_MAX = 20000;
+const FORMATS = {text: 'Text', hex: 'Hex', integer: 'Integer', float: 'Float', uuid: 'UUID', protobuf: 'Protobuf'}; // that a viewer can choose
+const FORMAT_NAMES = {...FORMATS, avro: 'Avro', json: 'JSON Schema', internal: 'Internal'};
 
 const bytesOf = field => field.hex === undefined ? new TextEncoder().encode(field.text)
   : Uint8Array.from(field.hex.match(/../g) ?? [], digits => parseInt(digits, 16));
@@ -21,10 +23,17 @@ function marked(text, search) {
   return [...parts, visible(text.slice(at))];
 }
 
+const formatLabel = ({format, guessed}) => FORMAT_NAMES[format] + (guessed ? '?' : '');
+const sentence = note => `${note[0].toUpperCase()}${visible(note.slice(1))}.`;
+
+// The node sends text wherever it can.
+const asHex = field => field && {size: field.size, truncated: field.truncated, hex: field.hex ?? Array.from(bytesOf(field), byte => byte.toString(16).padStart(2, '0')).join('')};
+
 function oneLine(field, search, characters = LINE_CHARACTERS) {
   if (field === null || field.size === 0) return [absent(field ? 'empty' : 'null')];
+  if (field.decoded) return [span('state idle', formatLabel(field.decoded)), ...oneLine(field.decoded, search, characters)];
   if (field.hex === undefined) return marked(field.text.slice(0, characters), search);
-  return [span('state idle', 'hex'), field.hex.slice(0, characters).replace(/..(?=.)/g, '$& ')];
+  return [el('span', {class: 'state idle', title: field.note ?? ''}, 'hex'), field.hex.slice(0, characters).replace(/..(?=.)/g, '$& ')];
 }
 
 function hexDump(data) {
@@ -90,26 +99,33 @@ function copyButton(label, text) {
 
 // A titled box with a button for each way to show the field. `download` saves all of it.
 function contents(title, field, search, download) {
-  const caption = el('div', {class: 'caption'}, el('h4', {}, title), span('soft', field === null ? 'null' : field.size ? bytes(field.size) : 'empty'));
-  if (!field?.size) return el('div', {}, caption);
+  const {decoded, note} = field ?? {};
+  const facts = [field === null ? 'null' : field.size ? bytes(field.size) : 'empty', decoded?.guessed && 'the format is a guess',
+    decoded?.schema_id && `schema ${decoded.schema_id}`, decoded?.type && visible(decoded.type)];
+  const caption = el('div', {class: 'caption'}, el('h4', {}, title), span('soft', facts.filter(Boolean).join(' · ')));
+  if (!field?.size && !decoded) return el('div', {}, caption);
   const data = bytesOf(field), box = el('pre', {tabindex: 0, 'aria-label': title}), cut = el('p', {class: 'notice idle'});
-  const text = field.text ?? new TextDecoder().decode(data);
+  const text = field.text ?? new TextDecoder().decode(data), format = decoded && formatLabel(decoded);
   const views = {
-    ...isJson(field) ? {JSON: () => [formatJson(text, search)]} : {},
+    ...decoded ? {[format]: () => [formatJson(decoded.text || '""', search)]} : isJson(field) ? {JSON: () => [formatJson(text, search)]} : {},
     Text: () => marked(text, search),
     Hex: () => [hexDump(data.subarray(0, DUMP_BYTES))],
   };
   const choices = Object.keys(views).map(name => button(name, () => show(name), {class: 'button small'}));
+  let shown;
+  const copy = copyButton('Copy', () => shown.text ?? shown.hex);
   function show(name) {
-    const length = Math.min(data.length, name === 'Hex' ? DUMP_BYTES : Infinity);
-    box.className = name.toLowerCase();
+    shown = name === format ? decoded : field;
+    const length = Math.min(bytesOf(shown).length, name === 'Hex' ? DUMP_BYTES : Infinity);
+    box.className = name === format ? 'json' : name.toLowerCase();
     box.replaceChildren(...views[name]());
-    cut.textContent = `These are the first ${bytes(length)} of ${bytes(field.size)}. Download it to see the rest.`;
-    cut.hidden = length === field.size;
+    cut.textContent = `These are the first ${bytes(length)} of ${bytes(shown.size)}. ${name === format ? 'kraft-admin consume prints' : 'Download it to see'} the rest.`;
+    cut.hidden = length === shown.size;
+    copy.hidden = shown.truncated;
     for (const choice of choices) choice.setAttribute('aria-pressed', choice.textContent === name);
   }
-  show(field.hex === undefined ? Object.keys(views)[0] : 'Hex');
-  caption.append(...choices, span('aside'), ...field.truncated ? [] : [copyButton('Copy', () => field.text ?? field.hex)],
+  show(decoded || field.hex === undefined ? Object.keys(views)[0] : 'Hex');
+  caption.append(...choices, span('aside'), copy,
     button('Download', download, {class: 'button small download'}));
-  return el('div', {class: title.toLowerCase()}, caption, box, cut);
+  return el('div', {class: title.toLowerCase()}, caption, box, cut, ...note ? [el('p', {class: 'notice warning note'}, sentence(note))] : []);
 }

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// A topic's Records tab. Its hash has from=newest|oldest|offset|time, at, partition, search, show=all, follow and open.
+// A topic's Records tab. Its hash has from=newest|oldest|offset|time, at, partition, search, filter, key_format, value_format, show=all,
+// follow and open.
 
 const FOLLOW_MS = 1000, FOLLOW_ROWS = 500, DETAIL_BYTES = 262144, PARTITION_CHOICES_MAX = 2000, NOTICES_MAX = 3;
 const KEY_IN_SIGHT = 40, VALUE_IN_SIGHT = 80; // bytes
 const STARTS = {newest: 'Newest first', oldest: 'Oldest first', offset: 'From an offset', time: 'From a time'};
+const CHOICES = ['search', 'filter', 'key_format', 'value_format']; // have the same name in the form, the hash and the API
 const KINDS = {
   aborted: ['critical', 'aborted'], undecided: ['warning', 'undecided'], commit: ['good', 'commit marker'], abort: ['critical', 'abort marker'],
   control: ['idle', 'control record'], unreadable: ['critical', 'unreadable'],
@@ -19,21 +21,25 @@ function readRecordsState(parameters) {
   const number = name => /^\d{1,15}$/.test(parameters.get(name)) ? Number(parameters.get(name)) : undefined;
   const time = /^\d{10,15}$/.test(parameters.get('at')) ? number('at') * (number('at') < 1e11 ? 1000 : 1) : Date.parse(parameters.get('at'));
   const from = Object.hasOwn(STARTS, parameters.get('from')) ? parameters.get('from') : 'newest';
+  const format = name => Object.hasOwn(FORMATS, parameters.get(name)) ? parameters.get(name) : 'auto';
   return {
+    filter: parameters.get('filter') ?? '', key_format: format('key_format'), value_format: format('value_format'),
     from, at: {offset: number('at') ?? 0, time: time >= 0 ? time : 0}[from], partition: number('partition'), search: parameters.get('search') ?? '',
     show: parameters.get('show') === 'all' ? 'all' : 'committed', follow: from === 'newest' && parameters.has('follow'), open: parameters.has('open'),
   };
 }
 
-const recordsHash = (topic, {from, at, partition, search, show, follow, open}) => hashOf({
+const recordsHash = (topic, {from, at, partition, search, filter, key_format, value_format, show, follow, open}) => hashOf({
   topic, tab: 'records', partition, from: from === 'newest' ? undefined : from, at: from === 'time' ? new Date(at).toISOString() : at,
+  filter: filter || undefined, key_format: key_format === 'auto' ? undefined : key_format, value_format: value_format === 'auto' ? undefined : value_format,
   search: search || undefined, show: show === 'all' ? show : undefined, follow: follow ? 1 : undefined, open: open ? 1 : undefined,
 });
 
 // One record: a line that opens to its details.
 class RecordRow {
-  constructor(topic, record, search) {
-    Object.assign(this, {topic, record, search, filled: false});
+  constructor(source, record) {
+    const {topic, search, key_format, value_format} = source.query;
+    Object.assign(this, {source, topic, record, search, formats: {key_format, value_format}, filled: false});
     const {timestamp, partition, offset, kind, key, value} = record, isData = !KINDS[kind] || kind === 'aborted' || kind === 'undecided';
     const badge = KINDS[kind] ? [span(`state ${KINDS[kind][0]}`, KINDS[kind][1])] : [];
     const line = el('summary', {},
@@ -48,21 +54,21 @@ class RecordRow {
   preview(part, field) {
     const {match} = this.record;
     if (match?.part === 'header' && part === 'value') return [span('state busy', 'match in a header'), ...oneLine(field, '')];
-    if (match?.part === part && match.position > (part === 'key' ? KEY_IN_SIGHT : VALUE_IN_SIGHT)) return ['…', ...oneLine(match.excerpt, this.search)];
+    if (match?.part === part && match.decoded === Boolean(field.decoded) && match.position > (part === 'key' ? KEY_IN_SIGHT : VALUE_IN_SIGHT)) return ['…', ...oneLine(match.excerpt, this.search)];
     return oneLine(field, this.search);
   }
 
   async fill() {
     const {partition, offset, key, value, headers = [], headers_count: headersCount = 0} = this.record;
-    const cut = headers.length < headersCount || [key, value, ...headers.flatMap(Object.values)].some(field => field?.truncated);
+    const cut = headers.length < headersCount || [key, value, key?.decoded, value?.decoded, ...headers.flatMap(Object.values)].some(field => field?.truncated);
     this.filled = true;
     this.problem = el('p', {class: 'notice critical', role: 'alert', hidden: ''});
     this.node.append(this.detail(this.record));
     if (!cut) return;
     await this.attempt(async () => {
-      const {records} = await get('records', {topic: this.topic, partition, offset, end: offset + 1, show: 'all', preview: DETAIL_BYTES});
+      const {records} = await this.source.decoded({topic: this.topic, ...this.formats, partition, offset, end: offset + 1, show: 'all', preview: DETAIL_BYTES});
       if (!records.length) throw new Refusal('not_found', 'This record has been deleted meanwhile.');
-      this.node.lastChild.replaceWith(this.detail({...records[0], partition}));
+      this.node.lastChild.replaceWith(this.detail(records[0]));
     });
   }
 
@@ -87,7 +93,7 @@ class RecordRow {
 
   detail(record) {
     const {partition, offset, timestamp, kind, codec, producer_id: producer} = record, date = new Date(timestamp ?? NaN);
-    const link = recordsHash(this.topic, {from: 'offset', at: offset, partition, show: KINDS[kind] ? 'all' : '', open: true});
+    const link = recordsHash(this.topic, {from: 'offset', at: offset, partition, ...this.formats, show: KINDS[kind] ? 'all' : '', open: true});
     const facts = kind === 'unreadable' ? [`the batch up to offset ${record.last_offset} cannot be shown: ${record.error}`] : [
       date.toJSON() && `${record.append_time ? 'appended' : 'created'} ${date.toJSON()}`, codec !== 'none' && `compressed with ${codec}`,
       producer !== null && `producer ${producer}`, record.transactional && 'in a transaction'];
@@ -130,6 +136,8 @@ class RecordsPanel {
 
   toolbar() {
     const input = (name, label, attributes) => el('input', {class: 'field', name, 'aria-label': label, ...attributes});
+    const formats = (part, label) => el('select', {class: 'field', name: `${part}_format`, 'aria-label': `${label} format`},
+      ...Object.entries({auto: 'Automatic', ...FORMATS}).map(([value, name]) => el('option', {value}, `${label}: ${name}`)));
     this.follow = button('Follow', () => this.toggleFollow(), {id: 'follow'});
     const form = el('form', {class: 'toolbar'},
       el('select', {class: 'field', name: 'from', 'aria-label': 'Start'}, ...Object.entries(STARTS).map(([value, label]) => el('option', {value}, label))),
@@ -138,7 +146,10 @@ class RecordsPanel {
       input('search', 'Search', {type: 'search', placeholder: 'Search keys, values and headers', maxlength: 250, autocomplete: 'off'}),
       el('button', {class: 'button'}, 'Search'),
       el('label', {title: 'Also show aborted records, those of open transactions, and commit and abort markers'},
-        el('input', {type: 'checkbox', name: 'all'}), 'Uncommitted'), this.follow);
+        el('input', {type: 'checkbox', name: 'all'}), 'Uncommitted'), this.follow,
+      el('div', {class: 'decoding'},
+        input('filter', 'Filter', {type: 'search', placeholder: 'Filter: value.status == "failed" && value.total > 100', maxlength: 1000, autocomplete: 'off', spellcheck: false}),
+        formats('key', 'Key'), formats('value', 'Value')));
     this.fields = form.elements;
     form.onchange = ({target}) => target.matches('select, [type=checkbox]') && this.submit();
     form.onsubmit = event => {
@@ -146,7 +157,7 @@ class RecordsPanel {
       this.submit();
     };
     this.fields.time.onblur = this.fields.offset.onblur = ({target}) => target.value !== target.dataset.applied && this.submit();
-    this.fields.search.oninput = ({target}) => !target.value && this.state.search && this.submit();
+    this.fields.search.oninput = this.fields.filter.oninput = ({target}) => !target.value && this.state[target.name] && this.submit();
     return form;
   }
 
@@ -159,7 +170,7 @@ class RecordsPanel {
   }
 
   drawControls() {
-    const {from, at, search, show, follow} = this.state, {offset, time} = this.fields;
+    const {from, at, show, follow} = this.state, {offset, time} = this.fields;
     this.fields.from.value = from;
     offset.value = from === 'offset' ? at : '';
     time.value = from === 'time' ? localTime(at).replace(/\.000$/, '') : '';
@@ -167,18 +178,18 @@ class RecordsPanel {
       field.hidden = from !== field.name;
       field.dataset.applied = field.value;
     }
-    this.fields.search.value = search;
+    for (const name of CHOICES) this.fields[name].value = this.state[name];
     this.fields.all.checked = show === 'all';
     this.follow.setAttribute('aria-pressed', follow);
     this.drawPartitions(this.partitionCount ?? 0);
   }
 
   submit() {
-    const {from: {value: from}, offset, time, partition, search, all} = this.fields, lastHour = Math.floor(Date.now() / 60000 - 60) * 60000;
+    const {from: {value: from}, offset, time, partition, all} = this.fields, lastHour = Math.floor(Date.now() / 60000 - 60) * 60000;
     this.change({
       from, at: {offset: Math.max(0, Math.floor(offset.valueAsNumber) || 0), time: Math.max(0, new Date(time.value).getTime() || lastHour)}[from],
-      partition: partition.value ? Number(partition.value) : undefined, search: search.value, show: all.checked ? 'all' : 'committed',
-      follow: this.state.follow && from === 'newest',
+      partition: partition.value ? Number(partition.value) : undefined, show: all.checked ? 'all' : 'committed',
+      follow: this.state.follow && from === 'newest', ...Object.fromEntries(CHOICES.map(name => [name, this.fields[name].value])),
     });
   }
 
@@ -215,9 +226,9 @@ class RecordsPanel {
   // ---- reading. `run` is one reading from its start; when another has replaced it, its results are dropped.
 
   async start() {
-    const {from, at, partition, search, show, open} = this.state;
+    const {from, at, partition, show, open} = this.state, choices = Object.fromEntries(CHOICES.map(name => [name, this.state[name]]));
     this.close();
-    const run = this.run = {source: new Source({topic: this.topic, partition, search, show}), busy: true, complete: true, open};
+    const run = this.run = {source: new Source({topic: this.topic, partition, show, ...choices}), busy: true, complete: true, open};
     this.list.replaceChildren();
     this.drawControls();
     this.draw(run);
@@ -232,13 +243,13 @@ class RecordsPanel {
       return;
     }
     await this.take(run);
-    if (run !== this.run || !this.state.follow) return;
+    if (run !== this.run || !this.state.follow || run.badFilter) return;
     run.tail = new Tail(run.source, run.positions);
     this.poll(run);
   }
 
   row(record) {
-    return new RecordRow(this.topic, record, this.state.search).node;
+    return new RecordRow(this.run.source, record).node;
   }
 
   async take(run) {
@@ -283,15 +294,15 @@ class RecordsPanel {
       this.node.replaceChildren(viewer.obstacle(error, 'these records'));
       return;
     }
-    Object.assign(run, {busy: false, error: explain(error)});
+    Object.assign(run, {busy: false, error: explain(error), badFilter: error.code === 'bad_filter'});
     this.draw(run);
   }
 
   // ---- what the viewer is told
 
   statusText(run) {
-    const {scan, source, tail} = run, {search, follow} = this.state, shown = this.list.childElementCount;
-    if (!scan) return run.busy ? 'Reading…' : '';
+    const {scan, source, tail} = run, {follow} = this.state, search = source.selective, shown = this.list.childElementCount;
+    if (!scan || run.badFilter) return run.busy ? 'Reading…' : '';
     const parts = [search ? plural(shown, 'match', 'matches') : plural(shown, 'record')];
     const covered = scan.sum('covered'), total = scan.sum('total'), aborted = scan.sum('aborted');
     if (search && !tail) parts.push(covered === total ? `searched all ${plural(total, 'offset')}` : `searched ${count(covered)} of ${count(total)} offsets`);
@@ -311,16 +322,21 @@ class RecordsPanel {
     const held = run.tail ? 0 : (run.positions ?? []).reduce((sum, p) => sum + p.end_offset - p.bound, 0);
     if (held > 0) notices.push(notice('warning', `An open transaction holds back ${plural(held, 'offset')}. Tick Uncommitted to see them.`));
     if (run.missing) notices.push(notice('warning', `There is no record at offset ${count(this.state.at)} any more. These come after it.`));
-    if (run.error && run.scan) notices.push(notice('critical', run.error));
+    const undecoded = (run.scan?.sum('undecoded') ?? 0) + (run.tail?.undecoded ?? 0), why = run.source.undecodedNote;
+    if (undecoded) notices.push(notice('warning', `The filter left out ${plural(undecoded, 'record')} that cannot be decoded. ${why ? sentence(why) : ''}`));
+    if (run.source.slow) notices.push(notice('warning', 'The schema registry is slow, so some records are not decoded. Press Search to read them again.'));
+    if (run.error && run.scan && !run.badFilter) notices.push(notice('critical', run.error));
     return notices;
   }
 
   // [title, explanation] for a list without records.
-  emptyText({scan, positions, error, complete}) {
-    const {from, at, search, follow} = this.state;
+  emptyText({scan, source, positions, error, badFilter, complete}) {
+    const {from, at, filter, follow} = this.state, search = source.selective;
+    if (badFilter) return ['Check the filter', error];
     if (error || scan.cursors.some(cursor => cursor.error)) return ['The records cannot be read', scan ? '' : error];
     if (follow) return [search ? 'Waiting for a match' : 'Waiting for records', 'New ones appear here as they arrive.'];
     if (!complete) return ['Nothing found so far', 'Go on, or narrow it down to a partition or a time.'];
+    if (filter && scan.sum('total')) return ['Nothing matches', 'A filter compares names and text exactly. A field that a record lacks is null.'];
     if (search && scan.sum('total')) return ['Nothing matches', 'The search looks for this exact text. Only the letters A to Z match in either case.'];
     if (positions.every(p => p.start_offset === p.end_offset)) return ['No records yet', 'Press Follow to see them as they arrive.'];
     const end = positions.reduce((last, p) => Math.max(last, p.bound), 0);
@@ -332,16 +348,16 @@ class RecordsPanel {
     if (run !== this.run) return;
     const {scan, busy} = run, empty = !this.list.childElementCount, total = scan?.sum('total');
     this.status.textContent = this.statusText(run);
-    this.meter.hidden = !total || Boolean(run.tail) || !(this.state.search || busy);
+    this.meter.hidden = !total || Boolean(run.tail) || run.badFilter || !(run.source.selective || busy);
     this.meter.firstChild.style.width = `${total ? 100 * scan.sum('covered') / total : 0}%`;
     this.stop.hidden = !busy || !scan;
     this.columns.hidden = empty;
-    this.more.hidden = busy || !scan || scan.exhausted || Boolean(run.trimmed) || this.state.follow;
-    this.more.textContent = this.state.search ? 'Search further' : scan?.backward ? 'Show older' : 'Show newer';
+    this.more.hidden = busy || !scan || scan.exhausted || Boolean(run.trimmed || run.badFilter) || this.state.follow;
+    this.more.textContent = run.source.selective ? 'Search further' : scan?.backward ? 'Show older' : 'Show newer';
     this.node.setAttribute('aria-busy', busy);
     patch(this.notices, this.noticesOf(run));
     const [title, explanation] = empty && !busy ? this.emptyText(run) : [];
-    const retry = run.error || scan?.cursors.some(cursor => cursor.error) ? [button('Try again', () => this.start())] : [];
+    const retry = (run.error && !run.badFilter) || scan?.cursors.some(cursor => cursor.error) ? [button('Try again', () => this.start())] : [];
     patch(this.blank, title ? [el('div', {class: 'blank'}, el('h3', {}, title), el('p', {}, explanation), ...retry)] : []);
   }
 }

@@ -4,11 +4,12 @@
 const RECORDS_AT_ONCE = 50, REQUESTS_AT_ONCE = 3;
 const SCAN_BYTES = 100e6, SCAN_REQUESTS = 2000; // a scan then stops until the viewer asks for more
 const SEARCH_SPAN = 1000, SMALL_PAGE_BYTES = 250e3, TAIL_PAGES = 8;
+const SCHEMA_RETRY_MS = 100, SCHEMA_PATIENCE_MS = 3000;
 
-// What is read: {topic, partition, search, show}. Counts what its requests have looked at.
+// What is read: {topic, partition, search, filter, key_format, value_format, show}. Counts what its requests have looked at.
 class Source {
   constructor(query) {
-    Object.assign(this, {query, requests: 0, scanned: 0, bytes: 0});
+    Object.assign(this, {query, selective: Boolean(query.search || query.filter), requests: 0, scanned: 0, bytes: 0, patience: SCHEMA_PATIENCE_MS});
   }
 
   // Each partition also gets `bound`, where this view of it ends.
@@ -19,14 +20,30 @@ class Source {
     return answer;
   }
 
+  // A node does not wait for its schema registry, so this asks again. Once the registry has been too slow, it stops waiting too.
+  async decoded(query) {
+    const deadline = Date.now() + this.patience;
+    let page = await get('records', query);
+    while (page.schemas_pending && Date.now() < deadline) {
+      await new Promise(resolve => { setTimeout(resolve, SCHEMA_RETRY_MS); });
+      page = await get('records', query);
+    }
+    if (page.schemas_pending) this.patience = 0;
+    this.slow ||= page.schemas_pending;
+    for (const record of page.records) {
+      record.partition = query.partition;
+      for (const part of ['key', 'value']) if (query[`${part}_format`] === 'hex') record[part] = asHex(record[part]);
+    }
+    return page;
+  }
+
   async page(partition, offset, end, limit) {
-    const {topic, search, show} = this.query;
-    const page = await get('records', {topic, partition, offset, end, limit, search, show});
+    const page = await this.decoded({...this.query, partition, offset, end, limit});
+    this.undecodedNote ??= page.undecoded_note;
     if (page.next_offset <= offset) throw new Refusal('unavailable', `The leader has nothing readable at offset ${count(offset)}.`);
     this.requests++;
     this.scanned += page.scanned;
     this.bytes += page.scanned_bytes;
-    for (const record of page.records) record.partition = partition;
     return page;
   }
 }
@@ -34,8 +51,8 @@ class Source {
 // The unread offsets [low, high) of one partition. `frontier` is the time of the last record that was looked at.
 class Cursor {
   constructor(source, partition, low, high, limit) {
-    Object.assign(this, {source, partition, low, high, limit, total: Math.max(0, high - low), ready: [], frontier: null, aborted: 0, error: null});
-    this.span = source.query.search ? SEARCH_SPAN : limit;
+    Object.assign(this, {source, partition, low, high, limit, total: Math.max(0, high - low), ready: [], frontier: null, aborted: 0, undecoded: 0, error: null});
+    this.span = source.selective ? SEARCH_SPAN : limit;
     this.window = null;
   }
 
@@ -51,23 +68,26 @@ class Cursor {
     const page = await this.source.page(this.partition, this.low, this.high, this.limit);
     Object.assign(this, {ready: page.records, low: page.next_offset, frontier: page.last_timestamp ?? this.frontier, limit: RECORDS_AT_ONCE});
     this.aborted += page.aborted_left_out;
+    this.undecoded += page.undecoded_left_out;
   }
 
   // Reads a window below `high`. Its span adapts to about one page, whatever the records' size and the gaps between them.
   async backward() {
     const start = Math.max(this.low, this.high - this.span), first = !this.window;
-    const window = this.window ??= {at: start, records: [], time: null, aborted: 0};
+    const window = this.window ??= {at: start, records: [], time: null, aborted: 0, undecoded: 0};
     const page = await this.source.page(this.partition, window.at, this.high, RECORDS_AT_ONCE), covered = page.next_offset - window.at;
     window.records.push(...page.records);
     window.at = page.next_offset;
     window.time ??= page.first_timestamp;
     window.aborted += page.aborted_left_out;
+    window.undecoded += page.undecoded_left_out;
     if (this.high - window.at > covered) {
       Object.assign(this, {span: covered, window: null});
     } else if (window.at >= this.high) {
       if (first && 2 * page.records.length <= RECORDS_AT_ONCE) this.span *= page.scanned_bytes < SMALL_PAGE_BYTES ? 4 : 2;
       Object.assign(this, {ready: window.records.reverse(), high: start, frontier: window.time ?? this.frontier, window: null});
       this.aborted += window.aborted;
+      this.undecoded += window.undecoded;
     }
   }
 }
@@ -101,7 +121,7 @@ class Scan {
     try {
       await (this.backward ? cursor.backward() : cursor.forward());
     } catch (error) {
-      if (!(error instanceof Refusal) || viewer.isObstacle(error)) throw error;
+      if (!(error instanceof Refusal) || viewer.isObstacle(error) || error.code === 'bad_filter') throw error;
       cursor.error = error.message;
     }
   }
@@ -129,7 +149,7 @@ class Scan {
 // Reads what arrives after `positions`. It skips what it cannot keep up with, and counts that.
 class Tail {
   constructor(source, positions) {
-    Object.assign(this, {source, skipped: 0, errors: []});
+    Object.assign(this, {source, skipped: 0, undecoded: 0, errors: []});
     this.next = new Map(positions.map(p => [p.partition, p.bound]));
   }
 
@@ -137,12 +157,13 @@ class Tail {
     const {partition, bound} = position, records = [];
     const known = this.next.has(partition) ? this.next.get(partition) ?? bound : 0;
     let at = Math.max(position.start_offset, Math.min(known, bound));
-    const searching = this.source.query.search, skipped = searching ? 0 : Math.max(0, bound - at - limit);
+    const skipped = this.source.selective ? 0 : Math.max(0, bound - at - limit);
     at += skipped;
     for (let pages = 0; at < bound && pages < TAIL_PAGES && records.length < limit; pages++) {
       const page = await this.source.page(partition, at, bound, limit);
       records.push(...page.records);
       at = page.next_offset;
+      this.undecoded += page.undecoded_left_out;
     }
     this.skipped += skipped + Math.max(0, bound - at);
     this.next.set(partition, bound);

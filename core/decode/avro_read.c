@@ -1,0 +1,212 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads Avro's binary encoding. Every value costs the builder a node, which ends arrays of empty items.
+#include "core/base/bytes.h"
+#include "core/decode/avro.h"
+
+#define DECIMAL_BYTES_MAX 64 // 154 digits
+#define DAY_SECONDS 86400
+#define FIRST_DAY (-719162) // 0001-01-01, in days since 1970
+#define LAST_DAY 2932896    // 9999-12-31
+
+static void read_value(struct tree_builder *b, const struct avro_type *t, struct slice *in,
+                       struct datum *out);
+
+// ---- logical types
+
+// `bytes` is a big-endian integer in two's complement.
+static void set_decimal(struct tree_builder *b, struct datum *out, struct slice bytes, int scale)
+{
+    uint8_t magnitude[DECIMAL_BYTES_MAX];
+    char text[AVRO_SCALE_MAX + 3 * DECIMAL_BYTES_MAX], *end = text + sizeof text, *at = end;
+    bool negative = bytes.data[0] & 0x80;
+    unsigned carry = negative;
+    for (size_t i = bytes.len; i-- > 0; carry >>= 8) {
+        carry += (uint8_t)(negative ? ~bytes.data[i] : bytes.data[i]);
+        magnitude[i] = (uint8_t)carry;
+    }
+    bool more = true;
+    for (int digits = 0; more || digits <= scale; digits++) {
+        unsigned rest = 0;
+        more = false;
+        for (size_t i = 0; i < bytes.len; i++) {
+            rest = rest << 8 | magnitude[i];
+            magnitude[i] = (uint8_t)(rest / 10);
+            more |= magnitude[i] != 0;
+            rest %= 10;
+        }
+        if (digits == scale && scale > 0)
+            *--at = '.';
+        *--at = (char)('0' + rest);
+    }
+    if (negative)
+        *--at = '-';
+    datum_set_text(out, DATUM_DECIMAL, tree_copy(b, slice_of(at, (size_t)(end - at))));
+}
+
+static char *put_digits(char *at, int64_t value, int count, char after)
+{
+    for (int i = count - 1; i >= 0; i--, value /= 10)
+        at[i] = (char)('0' + value % 10);
+    at[count] = after;
+    return at + count + 1;
+}
+
+// Counts from 0000-03-01, so that a leap day is the last of its year, and 400 years have 146,097 days.
+static char *put_date(char *at, int64_t days_since_1970)
+{
+    int64_t days = days_since_1970 + 719468, century = (4 * days + 3) / 146097;
+    days -= 146097 * century / 4;
+    int64_t year = (4 * days + 3) / 1461;
+    days -= 1461 * year / 4;
+    int64_t month = (5 * days + 2) / 153; // since March
+    at = put_digits(at, 100 * century + year + (month >= 10), 4, '-');
+    at = put_digits(at, (month + 2) % 12 + 1, 2, '-');
+    return put_digits(at, days - (153 * month + 2) / 5 + 1, 2, 'T');
+}
+
+// As in ISO 8601. A number that is no such date or time stays a number.
+static void set_time(struct tree_builder *b, struct datum *out, const struct avro_type *t, int64_t value)
+{
+    int64_t per_second = t->scale == 3 ? 1000 : t->scale == 6 ? 1000000 : 1000000000;
+    int64_t per_day = t->logical == AVRO_DATE ? 1 : DAY_SECONDS * per_second;
+    int64_t days = value / per_day - (value % per_day < 0);
+    int64_t rest = (value % per_day + per_day) % per_day, seconds = rest / per_second;
+    if (days < FIRST_DAY || days > LAST_DAY || (t->logical == AVRO_TIME && days != 0))
+        return;
+    char text[32], *at = t->logical == AVRO_TIME ? text : put_date(text, days);
+    if (t->logical != AVRO_DATE) {
+        at = put_digits(at, seconds / 3600, 2, ':');
+        at = put_digits(at, seconds / 60 % 60, 2, ':');
+        at = put_digits(at, seconds % 60, 2, '.');
+        at = put_digits(at, rest % per_second, t->scale, 'Z');
+    }
+    size_t len = (size_t)(at - text) - (t->logical != AVRO_TIMESTAMP);
+    datum_set_text(out, DATUM_STRING, tree_copy(b, slice_of(text, len)));
+}
+
+// ---- values
+
+static int64_t take_long(struct tree_builder *b, struct slice *in)
+{
+    return zigzag_decode64(tree_take_varint(b, in));
+}
+
+static struct slice take_sized(struct tree_builder *b, struct slice *in)
+{
+    return tree_take(b, in, (uint64_t)take_long(b, in));
+}
+
+static void read_number(struct tree_builder *b, const struct avro_type *t, struct slice *in,
+                        struct datum *out)
+{
+    int64_t value = take_long(b, in);
+    datum_set_integer(out, DATUM_INTEGER, value);
+    if (t->kind == AVRO_INT && value != (int32_t)value)
+        (void)tree_fail(b, "an int has more than 32 bits");
+    else if (t->logical != AVRO_PLAIN)
+        set_time(b, out, t, value);
+}
+
+static void read_bytes(struct tree_builder *b, const struct avro_type *t, struct slice *in, struct datum *out)
+{
+    struct slice bytes = t->kind == AVRO_FIXED ? tree_take(b, in, t->count) : take_sized(b, in);
+    if (t->logical == AVRO_DECIMAL && bytes.len > 0 && bytes.len <= DECIMAL_BYTES_MAX)
+        set_decimal(b, out, bytes, t->scale);
+    else if (t->logical == AVRO_UUID && bytes.len > 0)
+        datum_set_uuid(b, out, bytes.data);
+    else
+        datum_set_bytes(b, out, bytes);
+}
+
+static void read_blocks(struct tree_builder *b, const struct avro_type *t, struct slice *in,
+                        struct datum *out)
+{
+    datum_set_container(out, t->kind == AVRO_MAP ? DATUM_OBJECT : DATUM_ARRAY);
+    for (int64_t count; (count = take_long(b, in)) != 0;) {
+        if (count < 0)
+            (void)take_long(b, in); // the size of the block
+        for (uint64_t left = count < 0 ? -(uint64_t)count : (uint64_t)count; left > 0 && !b->problem;
+             left--) {
+            struct datum key = {0};
+            if (t->kind == AVRO_MAP)
+                datum_set_string(b, &key, take_sized(b, in));
+            read_value(b, t->items, in, datum_add(b, out, key.text));
+        }
+    }
+}
+
+static void read_nested(struct tree_builder *b, const struct avro_type *t, struct slice *in,
+                        struct datum *out)
+{
+    if (!tree_enter(b))
+        return;
+    if (t->kind == AVRO_RECORD) {
+        datum_set_container(out, DATUM_OBJECT);
+        for (size_t i = 0; i < t->count && !b->problem; i++)
+            read_value(b, t->members[i].type, in, datum_add(b, out, t->members[i].name));
+    } else {
+        read_blocks(b, t, in, out);
+    }
+    tree_leave(b);
+}
+
+static const struct avro_member *take_member(struct tree_builder *b, const struct avro_type *t,
+                                             struct slice *in)
+{
+    uint64_t index = (uint64_t)take_long(b, in);
+    if (index >= t->count)
+        (void)tree_fail(b, "the index of a union or an enum is out of range");
+    return b->problem ? NULL : &t->members[index];
+}
+
+static void read_value(struct tree_builder *b, const struct avro_type *t, struct slice *in, struct datum *out)
+{
+    const struct avro_member *member;
+    uint64_t bits = 0;
+    for (; t->kind == AVRO_UNION; t = member->type)
+        if (!(member = take_member(b, t, in)))
+            return;
+    switch (t->kind) {
+    case AVRO_NULL:
+        break;
+    case AVRO_BOOLEAN:
+        bits = tree_take_varint(b, in);
+        datum_set_integer(out, DATUM_BOOL, bits != 0);
+        if (bits > 1)
+            (void)tree_fail(b, "a boolean is neither 0 nor 1");
+        break;
+    case AVRO_INT:
+    case AVRO_LONG:
+        read_number(b, t, in, out);
+        break;
+    case AVRO_FLOAT:
+    case AVRO_DOUBLE: {
+        struct slice bytes = tree_take(b, in, t->kind == AVRO_FLOAT ? 4 : 8);
+        memcpy(&bits, bytes.data, bytes.len);
+        datum_set_real(out, t->kind == AVRO_FLOAT ? DATUM_FLOAT : DATUM_DOUBLE, bits);
+        break;
+    }
+    case AVRO_STRING:
+        datum_set_string(b, out, take_sized(b, in));
+        break;
+    case AVRO_BYTES:
+    case AVRO_FIXED:
+        read_bytes(b, t, in, out);
+        break;
+    case AVRO_ENUM:
+        if ((member = take_member(b, t, in)))
+            datum_set_text(out, DATUM_STRING, member->name);
+        break;
+    default:
+        read_nested(b, t, in, out);
+    }
+}
+
+const struct datum *avro_read(struct tree_builder *b, const struct avro_type *type, struct slice bytes)
+{
+    struct datum *root = datum_add(b, NULL, SLICE_NULL);
+    read_value(b, type, &bytes, root);
+    if (bytes.len > 0)
+        (void)tree_fail(b, "bytes are left over");
+    return root;
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+// Builds trees within their limits, and looks things up in them.
+#include "core/decode/datum.h"
+
+#include "core/base/base64.h"
+#include "core/base/bytes.h"
+
+bool tree_fail(struct tree_builder *b, const char *problem)
+{
+    b->problem = b->problem ? b->problem : problem;
+    return false;
+}
+
+bool tree_spend(struct tree_builder *b, size_t bytes)
+{
+    if (b->problem)
+        return false;
+    b->exhausted = bytes > b->bytes_left;
+    b->bytes_left -= b->exhausted ? 0 : bytes;
+    return !b->exhausted || tree_fail(b, "it expands beyond the limit for its size");
+}
+
+bool tree_enter(struct tree_builder *b)
+{
+    if (b->problem || b->depth == DATUM_DEPTH_MAX)
+        return tree_fail(b, "it is nested too deeply");
+    b->depth++;
+    return true;
+}
+
+void *tree_array(struct tree_builder *b, size_t count, size_t size)
+{
+    return tree_spend(b, count * size + 16) ? arena_zalloc(b->arena, count * size) : NULL;
+}
+
+struct slice tree_copy(struct tree_builder *b, struct slice text)
+{
+    return tree_spend(b, text.len + 16) ? slice_of(arena_dup(b->arena, text.data, text.len), text.len)
+                                        : SLICE_LIT("");
+}
+
+struct slice tree_take(struct tree_builder *b, struct slice *in, uint64_t len)
+{
+    if (b->problem || len > in->len) {
+        (void)tree_fail(b, "it ends too early");
+        return SLICE_LIT("");
+    }
+    struct slice taken = slice_of(in->data, len);
+    *in = slice_of(in->data + len, in->len - len);
+    return taken;
+}
+
+uint64_t tree_take_varint(struct tree_builder *b, struct slice *in)
+{
+    uint64_t value = 0;
+    size_t len = uvarlong_read(in->data, in->len, &value);
+    if (len == 0)
+        (void)tree_fail(b, in->len < VARLONG_BYTES_MAX ? "it ends too early" : "a number is too long");
+    return tree_take(b, in, len).len > 0 ? value : 0;
+}
+
+struct datum *datum_add(struct tree_builder *b, struct datum *parent, struct slice name)
+{
+    (void)tree_spend(b, sizeof(struct datum));
+    struct datum *d = arena_alloc(b->arena, sizeof *d);
+    *d = (struct datum){.kind = DATUM_NULL, .name = name};
+    if (parent) {
+        *(parent->last ? &parent->last->next : &parent->first) = d;
+        parent->last = d;
+    }
+    return d;
+}
+
+void datum_set_real(struct datum *d, enum datum_kind kind, uint64_t bits)
+{
+    float single;
+    memcpy(&single, &bits, sizeof single);
+    memcpy(&d->real, &bits, sizeof d->real);
+    d->real = kind == DATUM_FLOAT ? single : d->real;
+    d->kind = kind;
+}
+
+static bool is_ascii(struct slice text)
+{
+    uint64_t bits = 0;
+    size_t at = 0;
+    for (; at + 8 <= text.len; at += 8)
+        bits |= bytes_load_le64(text.data + at);
+    for (; at < text.len; at++)
+        bits |= text.data[at];
+    return (bits & 0x8080808080808080) == 0;
+}
+
+void datum_set_string(struct tree_builder *b, struct datum *d, struct slice text)
+{
+    if (is_ascii(text) || slice_is_utf8(text))
+        datum_set_text(d, DATUM_STRING, text);
+    else
+        (void)tree_fail(b, "a string is not UTF-8");
+}
+
+void datum_set_bytes(struct tree_builder *b, struct datum *d, struct slice bytes)
+{
+    char *text = tree_array(b, BASE64_ENCODED_BYTES(bytes.len), 1);
+    if (text)
+        datum_set_text(d, DATUM_STRING, slice_of(text, base64_encode(BASE64_STANDARD, bytes, text)));
+}
+
+void datum_set_uuid(struct tree_builder *b, struct datum *d, const uint8_t bytes[16])
+{
+    char text[36], *at = text;
+    for (int i = 0; i < 16; i++) {
+        if (i == 4 || i == 6 || i == 8 || i == 10)
+            *at++ = '-';
+        *at++ = "0123456789abcdef"[bytes[i] >> 4];
+        *at++ = "0123456789abcdef"[bytes[i] & 15];
+    }
+    datum_set_text(d, DATUM_STRING, tree_copy(b, slice_of(text, sizeof text)));
+}
+
+const struct datum *datum_member(const struct datum *object, struct slice name)
+{
+    const struct datum *found = NULL;
+    for (const struct datum *d = object && object->kind == DATUM_OBJECT ? object->first : NULL; d;
+         d = d->next)
+        if (d->kind != DATUM_ABSENT && slice_equal(d->name, name))
+            found = d;
+    return found;
+}
+
+struct slice datum_string_of(const struct datum *object, const char *name)
+{
+    const struct datum *d = datum_member(object, slice_str(name));
+    return d && d->kind == DATUM_STRING ? d->text : SLICE_NULL;
+}
+
+int64_t datum_count_of(const struct datum *object, const char *name)
+{
+    const struct datum *d = datum_member(object, slice_str(name));
+    return d && d->kind == DATUM_INTEGER && d->integer >= 0 && d->integer <= INT32_MAX ? d->integer : -1;
+}
+
+size_t datum_length(const struct datum *container)
+{
+    size_t count = 0;
+    for (const struct datum *d = container->first; d; d = d->next)
+        count++;
+    return count;
+}
+
+bool is_plain_text(struct slice bytes)
+{
+    for (size_t i = 0; i < bytes.len; i++) {
+        uint8_t c = bytes.data[i];
+        if ((c < ' ' && c != '\t' && c != '\n' && c != '\r') || c == 0x7f)
+            return false;
+    }
+    return is_ascii(bytes) || slice_is_utf8(bytes);
+}

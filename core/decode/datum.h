@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+// A decoded key or value as a tree, and the builder that bounds its size and depth.
+//
+// Trees live in an arena and point into the record and its schema. They are not jansson values, which have no
+// unsigned or decimal numbers, need an allocation each and cannot be limited in size.
+#ifndef KRAFT_DECODE_DATUM_H
+#define KRAFT_DECODE_DATUM_H
+
+#include "core/base/arena.h"
+
+#define DATUM_DEPTH_MAX 128
+
+enum datum_kind {
+    DATUM_ABSENT, // a Protobuf field that is not set; readers skip it
+    DATUM_NULL,
+    DATUM_BOOL,     // in `integer`
+    DATUM_INTEGER,  // in `integer`
+    DATUM_UNSIGNED, // in `natural`
+    DATUM_FLOAT,    // in `real`, with the precision of 32 bits
+    DATUM_DOUBLE,   // in `real`
+    DATUM_DECIMAL,  // in `text`, as a JSON number
+    DATUM_STRING,   // in `text`, as UTF-8
+    DATUM_ARRAY,
+    DATUM_OBJECT,
+};
+
+struct datum {
+    enum datum_kind kind;
+    uint32_t unknown_field; // the number of a Protobuf field that no schema describes
+    struct slice name;      // in an object
+    struct datum *next;     // in its array or object
+    union {
+        struct {
+            struct datum *first, *last;
+        };
+        struct slice text;
+        int64_t integer;
+        uint64_t natural;
+        double real;
+    };
+};
+
+// The first failure stays in `problem`. Later calls are harmless, so only loops need to check it.
+struct tree_builder {
+    struct arena *arena;
+    size_t bytes_left; // to allocate; a step of work that allocates nothing counts as a byte
+    unsigned depth;
+    const char *problem; // a constant or in the arena; NULL: none
+    bool exhausted;      // the problem is `bytes_left`
+};
+
+// These return false once there is a problem.
+bool tree_fail(struct tree_builder *b, const char *problem);
+bool tree_spend(struct tree_builder *b, size_t bytes);
+bool tree_enter(struct tree_builder *b); // one level deeper; if true, tree_leave follows
+static inline void tree_leave(struct tree_builder *b)
+{
+    b->depth--;
+}
+void *tree_array(struct tree_builder *b, size_t count, size_t size); // zeroed; NULL after a problem
+struct slice tree_copy(struct tree_builder *b, struct slice text);   // empty after a problem
+
+// Each consumes the start of `in`. After a problem, the result is empty or 0.
+struct slice tree_take(struct tree_builder *b, struct slice *in, uint64_t len);
+uint64_t tree_take_varint(struct tree_builder *b, struct slice *in);
+
+// Appends a null to `parent`, which may be NULL. Never fails, but may set the problem.
+struct datum *datum_add(struct tree_builder *b, struct datum *parent, struct slice name);
+static inline void datum_set_container(struct datum *d, enum datum_kind kind)
+{
+    d->kind = kind;
+    d->first = d->last = NULL;
+}
+static inline void datum_set_integer(struct datum *d, enum datum_kind kind, int64_t value)
+{
+    d->kind = kind;
+    d->integer = value;
+}
+static inline void datum_set_text(struct datum *d, enum datum_kind kind, struct slice text)
+{
+    d->kind = kind;
+    d->text = text;
+}
+void datum_set_real(struct datum *d, enum datum_kind kind, uint64_t bits); // DATUM_FLOAT or DATUM_DOUBLE
+void datum_set_string(struct tree_builder *b, struct datum *d, struct slice text); // fails unless it is UTF-8
+void datum_set_bytes(struct tree_builder *b, struct datum *d, struct slice bytes); // as a string in base64
+void datum_set_uuid(struct tree_builder *b, struct datum *d, const uint8_t bytes[16]);
+
+// The last member of that name. NULL if there is none, or if `object` is NULL or no object.
+const struct datum *datum_member(const struct datum *object, struct slice name);
+struct slice datum_string_of(const struct datum *object, const char *name); // null unless it is a string
+int64_t datum_count_of(const struct datum *object, const char *name); // of parsed JSON; -1 unless 0 to 2^31-1
+size_t datum_length(const struct datum *container);
+
+bool is_plain_text(struct slice bytes); // UTF-8 with no control character but tabs and line ends
+
+#endif

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decodes the keys and values of records, for the console and for kraft-admin consume.
+//
+// Unless it is told the format, it tries these in order: the records of an internal topic, a schema id in a
+// header or in the first five bytes, text, and guesses at an integer, a UUID and Protobuf without a schema.
+// Each part is decoded only when it is asked for. A decoder belongs to one thread.
+#ifndef KRAFT_DECODE_DECODER_H
+#define KRAFT_DECODE_DECODER_H
+
+#include "core/decode/registry.h"
+#include "core/record/batch.h"
+
+enum decoder_part { DECODER_KEY, DECODER_VALUE, DECODER_PARTS };
+
+enum data_format {
+    FORMAT_AUTO,
+    FORMAT_TEXT,
+    FORMAT_HEX,
+    FORMAT_INTEGER,
+    FORMAT_FLOAT,
+    FORMAT_UUID,
+    FORMAT_PROTOBUF, // the last that can be asked for; it then uses no schema
+    FORMAT_AVRO,
+    FORMAT_JSON,
+    FORMAT_INTERNAL,
+    FORMAT_NULL,
+};
+#define FORMAT_CHOICES "auto|text|hex|integer|float|uuid|protobuf"
+const char *data_format_name(enum data_format format);
+bool data_format_parse(const char *name, enum data_format *out); // one of FORMAT_CHOICES
+
+// Valid until the next record begins.
+struct decoded {
+    enum data_format format; // never FORMAT_AUTO
+    struct slice bytes;
+    const struct datum *tree;    // NULL for FORMAT_HEX, FORMAT_NULL and FORMAT_TEXT
+    struct slice json;           // of `tree`, set by decoder_show
+    const struct schema *schema; // that the bytes name; NULL if there is none
+    struct uuid schema_id;
+    struct slice type_name; // in the schema; may be null
+    bool guessed;
+    bool registry_failed; // the part might be decoded at another time
+    const char *note;     // why it is hex, or what is uncertain; may be NULL
+};
+
+struct decoder {
+    // Set by the owner.
+    struct registry *registry; // may be NULL
+    const char *no_registry;   // says how to name one
+    bool waits;                // blocks while a schema is loaded
+    enum data_format formats[DECODER_PARTS];
+    size_t bytes_max; // of a tree, and of its text. The decoder holds DECODER_GROWTH times this
+    bool (*grow)(struct decoder *d); // may raise bytes_max; may be NULL
+
+    int64_t work; // bytes of trees and texts so far
+    bool pending; // a part was left as hex because its schema was not loaded yet
+
+    struct slice topic;
+    const struct record *record;
+    struct decoded parts[DECODER_PARTS]; // FORMAT_AUTO: not decoded yet
+    struct arena arenas[DECODER_PARTS];
+    struct strbuf texts[DECODER_PARTS];
+};
+#define DECODER_GROWTH 8
+
+void decoder_begin(struct decoder *d, struct slice topic, const struct record *r); // both are borrowed
+void decoder_fini(struct decoder *d);
+const struct decoded *decoder_show(struct decoder *d, enum decoder_part part);
+// For a filter: text is parsed if it is JSON, and is a string otherwise. NULL: the part stays hex, and
+// d->parts has the reason.
+const struct datum *decoder_tree(struct decoder *d, enum decoder_part part);
+
+#endif

@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+decode_deps = [protocol_dep, record_dep, config_dep, base_dep, jansson_dep]
+decode_lib = static_library('decode', files(
+    'avro_read.c',
+    'avro_schema.c',
+    'datum.c',
+    'datum_json.c',
+    'decoder.c',
+    'filter.c',
+    'internal_topics.c',
+    'protobuf_read.c',
+    'protobuf_schema.c',
+    'registry.c',
+    'schema.c',
+  ), include_directories: root_inc, implicit_include_directories: false, dependencies: decode_deps)
+decode_dep = declare_dependency(link_with: decode_lib, include_directories: root_inc, dependencies: decode_deps)

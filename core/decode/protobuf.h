@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// Protobuf descriptors and the wire format.
+//
+// Fields have their names from the .proto file. Those without presence show their default, so that a filter
+// can ask for 0 or false. Enums become names, maps objects and bytes base64. A field that no descriptor
+// explains is named by its number.
+#ifndef KRAFT_DECODE_PROTOBUF_H
+#define KRAFT_DECODE_PROTOBUF_H
+
+#include "core/decode/datum.h"
+
+enum proto_wire { WIRE_VARINT, WIRE_FIXED64, WIRE_SIZED, WIRE_GROUP, WIRE_GROUP_END, WIRE_FIXED32 };
+
+// The numbers of FieldDescriptorProto.Type.
+enum proto_kind {
+    PROTO_UNRESOLVED,
+    PROTO_DOUBLE,
+    PROTO_FLOAT,
+    PROTO_INT64,
+    PROTO_UINT64,
+    PROTO_INT32,
+    PROTO_FIXED64,
+    PROTO_FIXED32,
+    PROTO_BOOL,
+    PROTO_STRING,
+    PROTO_GROUP,
+    PROTO_MESSAGE,
+    PROTO_BYTES,
+    PROTO_UINT32,
+    PROTO_ENUM,
+    PROTO_SFIXED32,
+    PROTO_SFIXED64,
+    PROTO_SINT32,
+    PROTO_SINT64,
+    PROTO_KINDS
+};
+
+// A message's field or an enum's value.
+struct proto_field {
+    struct slice name;
+    int32_t number;
+    uint32_t position; // in the descriptor
+    uint32_t oneof;    // its index plus 1; 0: none
+    enum proto_kind kind;
+    bool repeated, has_presence;
+    struct slice type_name;
+    const struct proto_type *type; // of a message or an enum; NULL if no file defines it
+};
+
+// A message, an enum, or a file with its messages.
+struct proto_type {
+    struct slice name; // with its package
+    bool is_enum, is_map_entry;
+    size_t fields_count, messages_count;
+    struct proto_field *fields;  // sorted by number
+    struct proto_type *messages; // nested ones, in the order of the descriptor
+};
+
+// One field on the wire.
+struct proto_item {
+    uint32_t number;
+    enum proto_wire wire;
+    uint64_t value;     // of a varint or a fixed field
+    struct slice bytes; // of a sized field or a group
+};
+bool proto_next(struct tree_builder *b, struct slice *in,
+                struct proto_item *out); // false: the end, or a problem
+
+// Each file is a FileDescriptorProto. Returns the last one, which may use the types of the others and the
+// well-known ones. The result is in b's arena and does not point into `files`. It is unusable after a
+// problem.
+const struct proto_type *proto_compile(struct tree_builder *b, const struct slice *files, size_t count);
+// Consumes the indexes that a registry's serializer writes before a message. NULL without a file.
+const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
+                                         struct slice *in);
+const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type,
+                               struct slice bytes); // type may be NULL
+
+#endif

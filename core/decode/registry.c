@@ -1,0 +1,242 @@
+// SPDX-License-Identifier: Apache-2.0
+// Caches schemas. One that is loaded never changes, so readers use it without the lock.
+#include "core/decode/registry.h"
+
+#include "core/base/list.h"
+#include "core/base/mem.h"
+#include "core/base/mutex.h"
+#include "core/base/lock_rank.h"
+#include "core/config/check.h"
+
+#define URLS_MAX 8
+#define WANTED_MAX 64
+#define CACHE_BYTES (8u << 20)
+#define OUTAGE_US 10000000  // how long the registry is left alone after it has failed
+#define MISSING_US 60000000 // how long it is believed that a schema is missing or unusable
+#define LOADING_US 30000000 // for a schema with all its references
+
+struct entry {
+    struct schema schema;
+    struct list_node link; // in `wanted` or `loaded`
+    struct uuid id;
+    unsigned readers;
+    int err;         // ERR_AGAIN: it is wanted or being loaded
+    char *problem;   // of `err`
+    mono_us expires; // a failure
+};
+
+struct registry {
+    const struct registry_system *system;
+    struct config_values settings; // its arena holds the URLs too
+    const char *urls[URLS_MAX];
+    unsigned urls_count;
+    atomic_bool canceled;
+
+    // These belong to the thread that loads.
+    unsigned url; // the one that answered last
+    mono_us deadline, outage_end;
+    int outage_err;
+    struct errmsg outage;
+
+    struct mutex lock; // guards the rest
+    struct hmap entries;
+    struct list wanted, loaded; // the latter with the least recently used first
+    unsigned wanted_count;
+    size_t bytes; // of `loaded`
+};
+
+static int read_urls(struct registry *r, struct slice list, struct errmsg *msg)
+{
+    for (size_t at = 0; at <= list.len; at++) {
+        const uint8_t *comma = memchr(list.data + at, ',', list.len - at);
+        size_t end = comma ? (size_t)(comma - list.data) : list.len;
+        struct slice url = config_trim(slice_of(list.data + at, end - at));
+        while (url.len > 0 && url.data[url.len - 1] == '/')
+            url.len--;
+        const char *text = arena_printf(&r->settings.arena, SLICE_FMT, SLICE_ARG(url));
+        if ((strncmp(text, "http://", 7) != 0 && strncmp(text, "https://", 8) != 0) || strpbrk(text, "?# ") ||
+            r->urls_count == URLS_MAX)
+            return err_set(msg, ERR_INVALID, "give one to %d URLs with commas, such as http://localhost:8081",
+                           URLS_MAX);
+        r->urls[r->urls_count++] = text;
+        at = end;
+    }
+    return 0;
+}
+
+int registry_create(const struct registry_system *system, struct slice urls,
+                    const struct config_values *values, const char *prefix, struct registry **out,
+                    struct errmsg *msg)
+{
+    struct registry *r = mem_zalloc(sizeof *r);
+    size_t len = strlen(prefix);
+    r->system = system;
+    config_values_init(&r->settings);
+    mutex_init(&r->lock, LOCK_LEAF);
+    hmap_init_for_peers(&r->entries, HMAP_UUID);
+    list_init(&r->wanted);
+    list_init(&r->loaded);
+    for (size_t i = 0; i < values->count; i++) {
+        const struct config_entry *e = values->items[i];
+        if (e->key.len > len && memcmp(e->key.data, prefix, len) == 0)
+            config_values_set(&r->settings, slice_of(e->key.data + len, e->key.len - len),
+                              config_trim(e->value), e->origin, e->line);
+    }
+    int err = read_urls(r, urls, msg);
+    if (err != 0)
+        registry_free(r);
+    else
+        *out = r;
+    return err;
+}
+
+void registry_cancel(struct registry *r)
+{
+    if (r)
+        r->canceled = true;
+}
+
+static void free_entry(struct entry *e)
+{
+    arena_fini(&e->schema.arena);
+    mem_free(e->problem);
+    mem_free(e);
+}
+
+void registry_free(struct registry *r)
+{
+    if (!r)
+        return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->entries, &at));)
+        free_entry(slot->value);
+    hmap_fini(&r->entries);
+    mutex_fini(&r->lock);
+    config_values_fini(&r->settings);
+    mem_free(r);
+}
+
+// ---- the cache
+
+// An arena's blocks can be half empty.
+static size_t bytes_of(const struct entry *e)
+{
+    return sizeof *e + ERRMSG_BYTES + (e->schema.arena.head ? 4096 + 2 * e->schema.arena.used : 0);
+}
+
+static void drop_locked(struct registry *r, struct entry *e)
+{
+    MUST_HOLD(&r->lock);
+    r->bytes -= bytes_of(e);
+    list_remove(&e->link);
+    (void)hmap_remove_uuid(&r->entries, e->id);
+    free_entry(e);
+}
+
+static void add_loaded_locked(struct registry *r, struct entry *loaded)
+{
+    MUST_HOLD(&r->lock);
+    r->bytes += bytes_of(loaded);
+    for (struct list_node *n = r->loaded.head.next; n != &r->loaded.head && r->bytes > CACHE_BYTES;) {
+        struct entry *e = LIST_ENTRY(n, struct entry, link);
+        n = n->next;
+        if (e->readers == 0)
+            drop_locked(r, e);
+    }
+    list_add_tail(&r->loaded, &loaded->link);
+}
+
+int registry_acquire(struct registry *r, struct uuid id, const struct schema **out, struct errmsg *msg)
+{
+    mutex_lock(&r->lock);
+    struct entry *e = hmap_get_uuid(&r->entries, id);
+    if (e && e->problem && r->system->clock() >= e->expires) {
+        drop_locked(r, e);
+        e = NULL;
+    }
+    if (!e && r->wanted_count < WANTED_MAX) {
+        e = mem_dup(&(struct entry){.id = id, .err = ERR_AGAIN}, sizeof *e);
+        (void)hmap_put_uuid(&r->entries, id, e);
+        list_add_tail(&r->wanted, &e->link);
+        r->wanted_count++;
+    }
+    int err = e ? e->err : ERR_AGAIN;
+    if (err == 0) {
+        e->readers++;
+        list_remove(&e->link);
+        list_add_tail(&r->loaded, &e->link);
+        *out = &e->schema;
+    } else {
+        (void)err_set(msg, err, "%s", err == ERR_AGAIN ? "the registry has not answered yet" : e->problem);
+    }
+    mutex_unlock(&r->lock);
+    return err;
+}
+
+void registry_release(struct registry *r, const struct schema *schema)
+{
+    mutex_lock(&r->lock);
+    LIST_ENTRY((uintptr_t)schema, struct entry, schema)->readers--;
+    mutex_unlock(&r->lock);
+}
+
+bool registry_has_wanted(struct registry *r)
+{
+    mutex_lock(&r->lock);
+    bool any = r->wanted_count > 0;
+    mutex_unlock(&r->lock);
+    return any;
+}
+
+// ---- loading
+
+static int get_cb(void *data, const char *path, struct strbuf *out, struct errmsg *msg)
+{
+    struct registry *r = data;
+    struct strbuf url = {0};
+    int err = err_set(msg, ERR_TIMEOUT, "the registry is too slow");
+    for (unsigned i = 0; i < r->urls_count && !r->canceled && r->system->clock() < r->deadline; i++) {
+        strbuf_clear(&url);
+        strbuf_clear(out);
+        strbuf_printf(&url, "%s%s", r->urls[r->url], path);
+        err = r->system->get(&(struct registry_request){url.data, &r->settings, &r->canceled}, out, msg);
+        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID)
+            break;
+        r->url = (r->url + 1) % r->urls_count;
+    }
+    strbuf_fini(&url);
+    return err;
+}
+
+static int load(struct registry *r, struct entry *e, struct errmsg *msg)
+{
+    if (r->system->clock() >= r->outage_end) {
+        r->deadline = r->system->clock() + LOADING_US;
+        int err = schema_load(e->id, get_cb, r, &e->schema, msg);
+        e->expires = r->system->clock() + MISSING_US;
+        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID)
+            return err;
+        r->outage_end = r->system->clock() + OUTAGE_US;
+        r->outage_err = err;
+        r->outage = *msg;
+    }
+    e->expires = r->outage_end;
+    *msg = r->outage;
+    return r->outage_err;
+}
+
+void registry_load_wanted(struct registry *r)
+{
+    mutex_lock(&r->lock);
+    for (struct list_node *n; (n = list_pop(&r->wanted)); r->wanted_count--) {
+        struct entry *e = LIST_ENTRY(n, struct entry, link);
+        struct errmsg msg;
+        mutex_unlock(&r->lock);
+        int err = load(r, e, &msg);
+        mutex_lock(&r->lock);
+        e->err = err;
+        e->problem = err ? mem_strdup(msg.text) : NULL;
+        add_loaded_locked(r, e);
+    }
+    mutex_unlock(&r->lock);
+}

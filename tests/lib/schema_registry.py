@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A stand-in for a schema registry: the routes that serializers and Kraft use, with logins, TLS and ways to fail."""
+import http.server
+import json
+import ssl
+import threading
+import urllib.parse
+
+import kraft
+
+PROTO_TEXT = 'syntax = "proto3";'  # what a registry gives unless it is asked for the descriptor
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+    def reply(self, status, document, headers=()):
+        body = json.dumps(document).encode()
+        self.send_response(status)
+        for name, value in (('Content-Type', 'application/json'), ('Content-Length', len(body)), *headers):
+            self.send_header(name, str(value))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def route(self):
+        url = urllib.parse.urlsplit(self.path)
+        return [urllib.parse.unquote(part) for part in url.path.split('/')[1:]], urllib.parse.parse_qs(url.query)
+
+    def do_POST(self):
+        (_, subject, *_), _ = self.route()
+        schema = json.loads(self.rfile.read(int(self.headers['Content-Length'])))
+        self.reply(200, self.server.add(subject, schema))
+
+    def do_GET(self):
+        registry, ((_, kind, *names), query) = self.server, self.route()
+        registry.asked.append(self.path)
+        registry.answering.wait()
+        if registry.authorization and self.headers['Authorization'] != registry.authorization:
+            return self.reply(401, {'error_code': 401})
+        if registry.redirect:
+            return self.reply(307, {}, [('Location', registry.redirect + self.path)])
+        wanted = {'ids': {'id': names[0]}, 'guids': {'guid': names[0]}}.get(kind, {'subject': kind, 'version': names[-1]})
+        found = next((s for s in registry.schemas if all(str(s.get(name)) == value for name, value in wanted.items())), None)
+        if not found:
+            return self.reply(404, {'error_code': 40403, 'message': 'Schema not found'})
+        serialized = registry.serializes and kind in ('ids', 'guids') and query.get('format') == ['serialized']
+        return self.reply(200, {**found, 'schema': PROTO_TEXT} if found.get('schemaType') == 'PROTOBUF' and not serialized else found)
+
+
+class Registry(http.server.ThreadingHTTPServer):
+    """Use it as a context manager. With an identity it serves HTTPS, and only to clients with a certificate of the same authority."""
+
+    def __init__(self, identity=None):
+        super().__init__((kraft.HOST, 0), Handler)
+        self.url = f'{"https" if identity else "http"}://{kraft.HOST}:{self.server_port}'
+        self.schemas, self.asked, self.authorization, self.redirect, self.serializes = [], [], None, None, True
+        self.answering = threading.Event()
+        self.answering.set()
+        if identity:
+            context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=identity.authority.cert)
+            context.load_cert_chain(identity.pem)
+            context.verify_mode = ssl.CERT_REQUIRED
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
+
+    def __exit__(self, *_):
+        self.answering.set()
+        self.shutdown()
+        self.server_close()
+
+    def handle_error(self, *_):
+        """Clients that give up are part of the tests."""
+
+    def add(self, subject, schema):
+        versions = [s for s in self.schemas if s['subject'] == subject]
+        for version in versions:
+            if version['schema'] == schema['schema']:
+                return version
+        self.schemas.append({**schema, 'subject': subject, 'version': len(versions) + 1, 'id': len(self.schemas) + 1})
+        return self.schemas[-1]
+
+    def avro(self, schema, **more):
+        """Registers a schema, and returns the five bytes that name it."""
+        return b'\0' + self.add(more.pop('subject', 'test'), {'schema': json.dumps(schema), **more})['id'].to_bytes(4, 'big')
