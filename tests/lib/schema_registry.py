@@ -65,6 +65,9 @@ class Registry(http.server.ThreadingHTTPServer):
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
 
     def __exit__(self, *_):
+        self.stop()
+
+    def stop(self):
         self.answering.set()
         self.shutdown()
         self.server_close()

@@ -43,7 +43,7 @@ int record_decoding_open(struct record_decoding *d, struct admin *a)
             return admin_usage(a, "--%s takes " FORMAT_CHOICES, format_options[part]);
         d->shows |= name != NULL;
     }
-    if (filter && !(d->filter = field_filter_parse(slice_str(filter), &a->arena, &a->err)))
+    if (filter && !(d->filter = field_filter_parse(slice_str(filter), &d->arena, &a->err)))
         return admin_usage(a, "--filter is wrong %s", a->err.text);
     return urls ? open_registry(d, urls) : ADMIN_OK;
 }
@@ -55,6 +55,7 @@ void record_decoding_close(struct record_decoding *d)
                             (long long)d->undecoded, d->undecoded == 1 ? "" : "s");
     decoder_fini(&d->decoder);
     registry_free(d->decoder.registry);
+    arena_fini(&d->arena);
     json_decref(d->warnings);
 }
 
@@ -78,7 +79,7 @@ int record_decoding_select(struct record_decoding *d, const char *topic, int32_t
     decoder_begin(&d->decoder, slice_str(topic), r);
     if (d->filter && !field_filter_matches(d->filter, &d->decoder, partition, &undecoded)) {
         if (undecoded && undecoded->registry_failed)
-            return err_set(&d->a->err, ERR_IO, "the filter needs %s", undecoded->note);
+            return err_set(&d->a->err, ERR_STATE, "the filter needs %s", undecoded->note);
         if (undecoded)
             warn(d, partition, undecoded);
         d->undecoded += undecoded != NULL;

@@ -118,7 +118,7 @@ def random_order(r, depth=2):
 
 
 def test_avro_decodes_as_with_fastavro(site):
-    subject = 'common/money €'
+    subject = 'common/money & more'
     site.client.register_schema(subject, Schema(json.dumps(MONEY), 'AVRO'))
     serialize = AvroSerializer(site.client, Schema(json.dumps(ORDER), 'AVRO', [SchemaReference('common.Money', subject, 1)]))
     values = [serialize(random_order(random.Random(seed)), context('avro')) for seed in range(40)]
@@ -131,9 +131,9 @@ def test_avro_decodes_as_with_fastavro(site):
 # ---- Protobuf
 
 PROTO_FILES = {
-    'money.proto': '''syntax = "proto2"; package common;
-        enum Currency { EUR = 1; USD = -2; }
-        message Money { optional sint64 cents = 1; optional Currency currency = 2; repeated int32 parts = 3; }''',
+    'money.proto': '''syntax = "proto3"; package common;
+        enum Currency { EUR = 0; USD = -2; }
+        message Money { sint64 cents = 1; Currency currency = 2; repeated int32 parts = 3 [packed = false]; }''',
     'order.proto': '''syntax = "proto3"; package shop;
         import "money.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
         message First { string name = 1; }
@@ -146,6 +146,8 @@ PROTO_FILES = {
           oneof payment { string card = 20; int32 voucher = 21; }
           optional int32 discount = 22; common.Money total = 23; google.protobuf.Timestamp at = 24; google.protobuf.UInt64Value boxed = 25; Order parent = 536870911;
         }''',
+    'old.proto': '''syntax = "proto2";
+        message Old { required int32 id = 1; optional string note = 2 [default = "x"]; repeated group Part = 3 { optional bool done = 4; } }''',
 }
 
 
@@ -175,23 +177,39 @@ def random_fields(r, depth=1):
     return {name: value for name, value in {**fields, **({'parent': random_fields(r, 0)} if depth else {})}.items() if r.random() < 0.7}
 
 
-def test_protobuf_decodes_as_with_protoc(site, tmp_path):
-    def protoc(*arguments, data=None):
-        return subprocess.run(['protoc', '-I.', *arguments, 'order.proto'], cwd=tmp_path, input=data, capture_output=True, check=True).stdout
+def protoc(folder, *arguments, data=None):
+    return subprocess.run(['protoc', '-I.', *arguments, *PROTO_FILES], cwd=folder, input=data, capture_output=True, check=True).stdout
+
+
+def message_classes(folder, *names):
     for name, text in PROTO_FILES.items():
-        (tmp_path / name).write_text(text)
-    protoc('--include_imports', '--descriptor_set_out=set')
+        (folder / name).write_text(text)
+    protoc(folder, '--include_imports', '--descriptor_set_out=set')
     pool = descriptor_pool.DescriptorPool()
-    for file in descriptor_pb2.FileDescriptorSet.FromString((tmp_path / 'set').read_bytes()).file:
+    for file in descriptor_pb2.FileDescriptorSet.FromString((folder / 'set').read_bytes()).file:
         pool.Add(file)
-    order, line, first = (message_factory.GetMessageClass(pool.FindMessageTypeByName(f'shop.{name}')) for name in ('Order', 'Order.Line', 'First'))
+    return [message_factory.GetMessageClass(pool.FindMessageTypeByName(name)) for name in names]
+
+
+def read_by_protoc(folder, kind, data):
+    return plain(text_format.Parse(protoc(folder, f'--decode={kind.DESCRIPTOR.full_name}', data=data), kind()))
+
+
+def test_protobuf_decodes_as_with_protoc(site, tmp_path):
+    order, line, first = message_classes(tmp_path, 'shop.Order', 'shop.Order.Line', 'shop.First')
     messages = [order(), line(sku='nested'), first(name='first'), *(order(**random_fields(random.Random(seed))) for seed in range(20))]
     serializers = {kind: ProtobufSerializer(kind, site.client) for kind in (order, line, first)}
     values = [serializers[type(message)](message, context('protobuf')) for message in messages]
     twice = order(voucher=1, steps=[1], total={'cents': 1}).SerializeToString() + order(card='c', steps=[2], total={'parts': [2]}).SerializeToString()
     payloads = [(type(message), value[len(value) - message.ByteSize():]) for message, value in zip(messages, values, strict=True)] + [(order, twice)]
-    expected = [plain(text_format.Parse(protoc(f'--decode={kind.DESCRIPTOR.full_name}', data=data), kind())) for kind, data in payloads]
-    assert_same(decode(site, 'protobuf', [*values, values[0] + twice]), expected)
+    assert_same(decode(site, 'protobuf', [*values, values[0] + twice]), [read_by_protoc(tmp_path, *payload) for payload in payloads])
+
+
+@pytest.mark.skipif('SCHEMA_REGISTRY_URL' in os.environ, reason='Karapace 6.2 cannot store the proto2 descriptors of this serializer')
+def test_proto2_has_groups_and_shows_no_defaults(site, tmp_path):
+    old, = message_classes(tmp_path, 'Old')
+    value = ProtobufSerializer(old, site.client)(old(id=0, part=[{'done': False}, {}]), context('proto2'))
+    assert_same(decode(site, 'proto2', [value]), [read_by_protoc(tmp_path, old, value[6:])])
 
 
 # ---- JSON Schema
