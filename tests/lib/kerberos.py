@@ -14,7 +14,7 @@ SERVICE = f'kafka/{kraft.HOST}'
 class Realm:
     """The KDC runs during the `with` block. `env` points a program at it."""
 
-    def __init__(self, directory, ticket_seconds=3600):
+    def __init__(self, directory):
         self.directory, self.port, self.process = pathlib.Path(directory), kraft.free_ports(1)[0], None
         self.config = self.directory / 'krb5.conf'
         self.config.write_text(f"""
@@ -40,7 +40,6 @@ udp_preference_limit = 1
   kdc_tcp_listen = {kraft.HOST}:{self.port}
   database_name = {directory}/principals
   key_stash_file = {directory}/stash
-  max_life = {ticket_seconds}s
 }}
 [logging]
 kdc = FILE:{directory}/kdc.log
@@ -71,6 +70,10 @@ kdc = FILE:{directory}/kdc.log
 
     def client_settings(self, principal):
         return {'security.protocol': 'SASL_PLAINTEXT', 'sasl.kerberos.service.name': 'kafka', 'sasl.jaas.config': self.entry(principal)}
+
+    def java_options(self):
+        """With an empty hosts file, Java finds no name for the loopback address."""
+        return [f'-Djava.security.krb5.conf={self.config}', '-Djdk.net.hosts.file=/dev/null']
 
     def start(self):
         def listens():

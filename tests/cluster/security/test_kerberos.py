@@ -14,6 +14,7 @@ import guarded
 import kafka
 import kerberos
 import kraft
+import moving
 import quorum
 import replicated
 import sasl
@@ -34,11 +35,12 @@ def secure(node, realm, extra=None):
     return sasl.add_listeners(node, settings, controller='SASL_PLAINTEXT', INTERNAL='SASL_PLAINTEXT')
 
 
-def start_three(cluster, realm, extra=None):
+def start_three(cluster, realm, ticket_seconds=3600):
     realm.add(SERVICE, 'alice')
+    realm.run('kadmin.local', 'modprinc', '-maxlife', f'{ticket_seconds}s', SERVICE)
     nodes, _ = quorum.build(cluster, combined=True, extra=replicated.SETTINGS)
     for node in nodes:
-        secure(node, realm, extra).start(wait=False)
+        secure(node, realm).start(wait=False)
     for node in nodes:
         node.wait_answer(60)
     brokers = replicated.Brokers(nodes)
@@ -187,7 +189,7 @@ def test_java_and_kcat_across_expiry_an_outage_and_a_new_keytab(cluster, tmp_pat
 
     def write_with_both(text):
         kcat(brokers[1], realm, '-P', text=f'kcat {text}\n')
-        kafka.java(f'-Djava.security.krb5.conf={realm.config}', 'org.apache.kafka.tools.ConsoleProducer', '--topic', 'events', '--sync',
+        kafka.java(*realm.java_options(), 'org.apache.kafka.tools.ConsoleProducer', '--topic', 'events', '--sync',
                    '--bootstrap-server', address(brokers[2]), '--command-config', client_file(realm, realm.client_settings('alice')),
                    input=f'java {text}\n', timeout=180)
         written.extend([f'kcat {text}', f'java {text}'])
@@ -197,8 +199,8 @@ def test_java_and_kcat_across_expiry_an_outage_and_a_new_keytab(cluster, tmp_pat
         node.start()
         brokers.wait_isr('events', [1, 2, 3])
 
-    with kerberos.Realm(tmp_path, seconds) as realm:
-        brokers = start_three(cluster, realm)
+    with kerberos.Realm(tmp_path) as realm:
+        brokers = start_three(cluster, realm, seconds)
         write_with_both('first')
         time.sleep(seconds)
         restart(brokers[3])
@@ -214,3 +216,32 @@ def test_java_and_kcat_across_expiry_an_outage_and_a_new_keytab(cluster, tmp_pat
         write_with_both('with a new keytab')
         restart(brokers[1])
         assert kcat(brokers[3], realm, '-C', '-e').splitlines() == written
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(900)
+def test_a_broker_joins_kafka_by_kerberos_and_accepts_its_tokens(cluster, tmp_path):
+    with kerberos.Realm(tmp_path) as realm:
+        realm.add(SERVICE, 'alice')
+        settings = {'sasl.kerberos.service.name': 'kafka', 'sasl.enabled.mechanisms': 'GSSAPI,SCRAM-SHA-256', 'log.cleaner.dedupe.buffer.size': 4 << 20}
+        stock = secure(cluster.add(1), realm, settings)
+        stock.format(cluster.cluster_id, '--standalone')
+        stock.program, stock.extra_arguments = 'java', moving.Release('4.4.0').arguments(*stock.env['KAFKA_OPTS'].split(), *realm.java_options(), 'kafka.Kafka')
+        broker = secure(cluster.add(2, roles='broker', bootstrap=stock.bootstrap), realm, settings)
+        broker.format(cluster.cluster_id, '--no-initial-controllers')
+        stock.start(wait=False)
+        try:
+            kraft.wait_for('Kafka', lambda: admin(address(stock), realm, realm.client_settings('alice'), 'tokens', 'list').returncode == 0, 400, 2)
+            token = json.loads(admin(address(stock), realm, realm.client_settings('alice'), 'tokens', 'create', '-o', 'json').stdout)
+            broker.start(wait=False).wait_answer(120)
+            login = sasl.client_file(tmp_path / 'token', 'SCRAM-SHA-256', extra={
+                'sasl.jaas.config': sasl.login_entry('SCRAM-SHA-256', token['id'], token['hmac'], tokenauth='true')})
+            kraft.admin(address(broker), 'apis', '-F', login)
+            brokers = replicated.Brokers([stock, broker])
+            brokers.create_topic('events', [[1, 2], [2, 1]])
+            for partition in 0, 1:
+                brokers.produce('events', wire.batch(), partition)
+                brokers.wait_equal('events', [1, 2], partition)
+            broker.stop()
+        finally:
+            stock.kill()
