@@ -86,6 +86,8 @@ struct vfs_ops {
                 struct vfs_file **out); // creates and flocks; ERR_LOCKED; unlocked by vfs_file_unref
     int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes,
                  uint64_t *total_bytes); // for this process; ERR_UNSUPPORTED if unknown
+    // What is neither free nor withheld by the file system. May be NULL.
+    int (*used)(struct vfs *fs, const char *path, uint64_t *bytes);
     // The memory of this name (vfs_memory.h), as the last process left it. Returns NULL if another process
     // has it or the system offers none. May be NULL itself.
     struct vfs_memory *(*open_memory)(struct vfs *fs, const char *name, size_t bytes_max);

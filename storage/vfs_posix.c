@@ -488,6 +488,15 @@ static int posix_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     return 0;
 }
 
+static int posix_used(struct vfs *fs, const char *path, uint64_t *bytes)
+{
+    struct statvfs st;
+    if (statvfs(path, &st) != 0)
+        return err_from_errno(errno);
+    *bytes = (uint64_t)(st.f_blocks - st.f_bfree) * st.f_frsize;
+    return 0;
+}
+
 static const struct vfs_ops posix_ops = {
     .name = "posix",
     .open = posix_open,
@@ -514,6 +523,7 @@ static const struct vfs_ops posix_ops = {
     .list = posix_list,
     .lock = posix_lock,
     .space = posix_space,
+    .used = posix_used,
     .open_memory = vfs_posix_open_memory,
 };
 

@@ -38,6 +38,7 @@ enum pool_kind {
     POOL_SHARE,
     POOL_TXN,
     POOL_STATS,
+    POOL_AUTOPILOT,
     POOL_CONSOLE,
     POOL_SCHEMAS,
     POOL_OAUTH,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeReplicas and DescribeMovePlan: the input of the planner, and the progress of the plan.
 #include "core/controller/best_log.h"
+#include "core/controller/broker_load.h"
 #include "core/controller/drain.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/plan_runner.h"
@@ -15,9 +16,11 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
     const struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
     const struct last_removal *last = &session->last_removal;
     enum fence_reason fence = b->fenced ? (enum fence_reason)b->fence_reason : last->fence_reason;
+    const struct broker_load *load = broker_load_of(c->sessions, b);
     return (struct kp_describe_replicas_response_broker){
         .broker_id = b->id,
         .broker_epoch = b->epoch,
+        .capacity = load ? load->capacity : 0,
         .rack = arena_dup_slice(c->arena, b->rack),
         .fenced = b->fenced,
         .stopping = b->in_controlled_shutdown,
@@ -71,6 +74,7 @@ static void describe_partition(struct controller *c, const struct image_topic *t
     if (suspects > 0)
         describe_removals(c, t, p, out);
     out->leader = p->leader;
+    out->traffic = broker_load_traffic(c, t, out->partition_index);
     BROKER_LIST_STORE(out, replicas, broker_list_copy(c->arena, PARTITION_LIST(p, replicas)));
     BROKER_LIST_STORE(out, isr, broker_list_copy(c->arena, PARTITION_LIST(p, isr)));
     BROKER_LIST_STORE(out, adding, broker_list_copy(c->arena, PARTITION_LIST(p, adding)));

@@ -253,6 +253,23 @@ static bool out_of_balance(const struct controller *c, broker_id id)
     return elsewhere > 0 && (double)elsewhere > c->opts->imbalance_limit * (double)preferred;
 }
 
+bool controller__elect_preferred(struct controller *c, broker_id id, struct record_list *records)
+{
+    struct image_walk w = {0};
+    while (image_walk_next(c->image, IMAGE_SET_NOT_PREFERRED, id, &w)) {
+        if (partition_reassigning(w.partition) || !partition_in_isr(w.partition, id))
+            continue;
+        if (records->count >= CONTROLLER_ELECTIONS_MAX)
+            return true;
+        struct partition_change b;
+        partition_change__init(&b, c, w.topic, w.index, w.partition);
+        b.election = ELECTION_PREFERRED;
+        if (partition_change__acceptable(&b, id))
+            (void)partition_change__finish(&b, records);
+    }
+    return false;
+}
+
 bool controller_balance_leaders(struct controller *c, struct record_list *records)
 {
     const struct image_broker *broker = NULL;
@@ -263,20 +280,9 @@ bool controller_balance_leaders(struct controller *c, struct record_list *record
         if (!due || !image_broker_active(broker) ||
             c->now < session->unfenced + (mono_us)c->opts->balance_grace_ms * 1000)
             continue;
-        struct image_walk w = {0};
-        while (image_walk_next(c->image, IMAGE_SET_NOT_PREFERRED, broker->id, &w)) {
-            if (partition_reassigning(w.partition) || !partition_in_isr(w.partition, broker->id))
-                continue;
-            if (records->count >= CONTROLLER_ELECTIONS_MAX) {
-                session->rebalancing = true;
-                return true;
-            }
-            struct partition_change b;
-            partition_change__init(&b, c, w.topic, w.index, w.partition);
-            b.election = ELECTION_PREFERRED;
-            if (partition_change__acceptable(&b, broker->id))
-                (void)partition_change__finish(&b, records);
-        }
+        session->rebalancing = controller__elect_preferred(c, broker->id, records);
+        if (session->rebalancing)
+            return true;
     }
     return false;
 }

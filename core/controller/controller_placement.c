@@ -266,6 +266,7 @@ struct refusal controller__place(struct controller *c, const struct image_topic 
         place_one(&racks, factor, out->brokers + (size_t)i * (size_t)factor);
     for (int32_t i = 0; i < racks.count; i++)
         even_out(c, &racks.items[i].unfenced, out);
+    controller__place_by_load(c, out);
     return NO_REFUSAL;
 }
 

@@ -3,6 +3,8 @@
 //
 // The client computes the moves, which keeps the planner off the controller loop. The controller accepts them
 // only if the partitions are still where the client saw them. Every action can be repeated without harm.
+// An operator's plan ends the autopilot's, and is then computed again on the replicas that this leaves.
+#include "core/controller/autopilot_state.h"
 #include "core/controller/drain.h"
 #include "core/controller/plan_runner.h"
 #include "core/controller/reassignment.h"
@@ -22,6 +24,7 @@ struct proposal {
     struct plan_moves moves;    // in the request's order
     struct hmap by_partition;   // reassignment__key -> struct plan_move
     struct broker_list drained; // brokers that they empty
+    bool partial;               // or leave some replicas on
 };
 
 static struct refusal outdated(struct controller *c)
@@ -84,7 +87,7 @@ static struct refusal check_current(struct controller *c, const struct proposal 
         if (no.code != KE_NONE)
             return no;
     }
-    for (int32_t i = 0; i < p->drained.count; i++)
+    for (int32_t i = 0; !p->partial && i < p->drained.count; i++)
         for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_REPLICA, p->drained.ids[i], &w);)
             if (!broker_list_has(PARTITION_LIST(w.partition, removing), p->drained.ids[i]) &&
                 !hmap_get(&p->by_partition, reassignment__key(c->arena, topic_id(w.topic), w.index)))
@@ -139,9 +142,27 @@ static struct refusal add_moves(struct plan_change *change, struct slice goal, s
     return NO_REFUSAL;
 }
 
+// Without a list of brokers, every move.
+static bool involves(void *brokers, const struct plan_move *m, bool running)
+{
+    return !brokers || intersects(m->from, *(const struct broker_list *)brokers);
+}
+
+static void cancel(struct plan_change *change)
+{
+    plan_change_withdraw(change, involves, NULL);
+    if (plan_active(&change->plan))
+        change->plan.state = MOVE_PLAN_CANCELLED;
+}
+
 static struct refusal adopt(struct plan_change *change, const request *in, const struct proposal *p)
 {
     struct controller *c = change->c;
+    if (!slice_is_null(autopilot_running_goal(c->image))) {
+        cancel(change);
+        autopilot_remember(c, "withdrew its moves for an operator's plan", change->records);
+        return outdated(c);
+    }
     if (plan_active(&change->plan)) {
         bool conflict = conflicts(c, p, &change->plan);
         if (goal_known(c, in) && (conflict || p->moves.count == 0))
@@ -181,7 +202,7 @@ static void set_limits(struct plan_change *change, const request *in)
 
 static struct refusal start(struct plan_change *change, const request *in)
 {
-    struct proposal proposal = {.drained = BROKER_LIST(in, brokers)};
+    struct proposal proposal = {.drained = BROKER_LIST(in, brokers), .partial = in->partial};
     hmap_init_for_peers(&proposal.by_partition, HMAP_SLICE);
     struct refusal no = controller__require(change->c, CAPABILITY_REASSIGNMENT, KE_POLICY_VIOLATION);
     if (no.code == KE_NONE)
@@ -192,32 +213,6 @@ static struct refusal start(struct plan_change *change, const request *in)
         set_limits(change, in);
     hmap_fini(&proposal.by_partition);
     return no;
-}
-
-// Withdraws the moves that involve one of `brokers`, or all moves if it is NULL.
-static void withdraw(struct plan_change *change, const struct broker_list *brokers)
-{
-    struct controller *c = change->c;
-    struct plan *plan = &change->plan;
-    if (!plan_active(plan))
-        return;
-    struct plan_moves running = plan_read_running(c->image, c->arena);
-    for (int32_t i = 0; i < running.count; i++)
-        if (!brokers || intersects(running.items[i].from, *brokers))
-            plan_change_retire(change, &running.items[i]);
-    for (int64_t chunk = 0; chunk < plan->chunks; chunk++) {
-        struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena), left = {pending.items, 0};
-        for (int32_t i = 0; i < pending.count; i++) {
-            if (!brokers || intersects(pending.items[i].from, *brokers))
-                plan_change_count(change, &pending.items[i], false);
-            else
-                left.items[left.count++] = pending.items[i];
-        }
-        if (left.count < pending.count)
-            plan_write_chunk(chunk, left, change->records);
-    }
-    if (!brokers || plan->moves_done + plan->moves_skipped >= plan->moves_total)
-        plan->state = MOVE_PLAN_CANCELLED;
 }
 
 static struct refusal undrain(struct plan_change *change, const request *in)
@@ -233,8 +228,19 @@ static struct refusal undrain(struct plan_change *change, const request *in)
     }
     for (int32_t i = 0; i < marked.count; i++)
         drain__set_mark(c->image, marked.ids[i], false, change->records);
-    withdraw(change, &marked);
+    plan_change_withdraw(change, involves, &marked);
     return NO_REFUSAL;
+}
+
+// Otherwise it might start at once what the operator has just cancelled.
+static void pause_autopilot(struct plan_change *change)
+{
+    struct controller *c = change->c;
+    if (!plan_active(&change->plan) || autopilot_mode(c->image) == AUTOPILOT_ADVISE ||
+        autopilot_paused(c->image))
+        return;
+    private_state_set(change->records, AUTOPILOT_SECTION, SLICE_LIT("paused"), SLICE_LIT("true"));
+    autopilot_remember(c, "paused, because a plan was cancelled", change->records);
 }
 
 static struct refusal act(struct plan_change *change, const request *in)
@@ -255,7 +261,8 @@ static struct refusal act(struct plan_change *change, const request *in)
         set_limits(change, in);
         return NO_REFUSAL;
     case MOVE_PLAN_CANCEL:
-        withdraw(change, NULL);
+        pause_autopilot(change);
+        cancel(change);
         return NO_REFUSAL;
     case MOVE_PLAN_UNDRAIN:
         return undrain(change, in);

@@ -71,6 +71,8 @@ struct placement {
 // Places `count` partitions of `factor` replicas; `topic` NULL for a new topic, else its striping goes on.
 struct refusal controller__place(struct controller *c, const struct image_topic *topic, int32_t count,
                                  int32_t factor, struct placement *out);
+// load_placement.c: keeps new replicas off crowded disks, and their leaders off busy brokers.
+void controller__place_by_load(struct controller *c, struct placement *placed);
 // Directory that a new replica on the broker gets.
 struct uuid controller__default_dir(const struct image *img, broker_id id);
 // Appends the record of a new partition on `replicas`. False: none of them may lead.
@@ -135,6 +137,8 @@ void controller__write_fence(struct controller *c, const struct image_broker *b,
 void controller__remove_from_isrs(struct controller *c, broker_id id, bool unclean,
                                   struct record_list *records);
 void controller__elect_leaderless(struct controller *c, broker_id added, struct record_list *records);
+// Lets a broker lead the partitions that prefer it. True: CONTROLLER_ELECTIONS_MAX cut that short.
+bool controller__elect_preferred(struct controller *c, broker_id id, struct record_list *records);
 // The broker has none of its former directories: replicas whose directory was never reported are lost too.
 void controller__lose_unassigned(struct controller *c, broker_id id, struct record_list *records);
 // The broker's directories `dirs` are no longer usable: leave the ISRs of the partitions on them.

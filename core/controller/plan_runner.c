@@ -76,6 +76,32 @@ void plan_change_retire(struct plan_change *change, const struct plan_move *m)
     plan_change_count(change, m, done);
 }
 
+void plan_change_withdraw(struct plan_change *change,
+                          bool (*chosen)(void *data, const struct plan_move *m, bool running), void *data)
+{
+    struct controller *c = change->c;
+    struct plan *plan = &change->plan;
+    if (!plan_active(plan))
+        return;
+    struct plan_moves running = plan_read_running(c->image, c->arena);
+    for (int32_t i = 0; i < running.count; i++)
+        if (chosen(data, &running.items[i], true))
+            plan_change_retire(change, &running.items[i]);
+    for (int64_t chunk = 0; chunk < plan->chunks; chunk++) {
+        struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena), left = {pending.items, 0};
+        for (int32_t i = 0; i < pending.count; i++) {
+            if (chosen(data, &pending.items[i], false))
+                plan_change_count(change, &pending.items[i], false);
+            else
+                left.items[left.count++] = pending.items[i];
+        }
+        if (left.count < pending.count)
+            plan_write_chunk(chunk, left, change->records);
+    }
+    if (plan->moves_done + plan->moves_skipped >= plan->moves_total)
+        plan->state = MOVE_PLAN_CANCELLED;
+}
+
 // A reassignment that involves a closed broker may never end, so a move replaces it instead of waiting.
 static bool waits_for_other_reassignment(struct controller *c, const struct plan_move *m,
                                          const struct image_partition *p)

@@ -21,6 +21,9 @@ void plan_change_end(struct plan_change *change);
 void plan_change_count(struct plan_change *change, const struct plan_move *m, bool done);
 // Takes a running move out of the plan. If it has not completed, the partition returns to its old replicas.
 void plan_change_retire(struct plan_change *change, const struct plan_move *m);
+// Takes the moves that `chosen` picks out of the active plan. A plan that is left without moves is cancelled.
+void plan_change_withdraw(struct plan_change *change,
+                          bool (*chosen)(void *data, const struct plan_move *m, bool running), void *data);
 
 // Why a move cannot start or finish now; NULL if nothing is in its way.
 const char *plan_move_obstacle(struct controller *c, const struct plan_move *m,

@@ -3,11 +3,13 @@
 #include "core/controller/sessions.h"
 
 #include "core/base/mem.h"
+#include "core/controller/broker_load.h"
 
 void controller_sessions_init(struct controller_sessions *s, mono_us now)
 {
     hmap_init(&s->by_id, HMAP_U64);
     hmap_init(&s->removals, HMAP_U64);
+    hmap_init(&s->loads, HMAP_U64);
     log_surveys_init(&s->surveys);
     s->started = now;
 }
@@ -18,6 +20,10 @@ void controller_sessions_reset(struct controller_sessions *s, mono_us now)
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->by_id, &at)) != NULL;)
         mem_free(slot->value);
     hmap_clear(&s->by_id);
+    at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->loads, &at)) != NULL;)
+        broker_load_unref(slot->value);
+    hmap_clear(&s->loads);
     hmap_clear(&s->removals);
     log_surveys_clear(&s->surveys);
     s->repair = true; // the previous controller may have left elections undone
@@ -29,6 +35,7 @@ void controller_sessions_fini(struct controller_sessions *s)
     controller_sessions_reset(s, 0);
     hmap_fini(&s->by_id);
     hmap_fini(&s->removals);
+    hmap_fini(&s->loads);
     log_surveys_fini(&s->surveys);
 }
 
@@ -83,4 +90,5 @@ void controller_sessions_extend(struct controller_sessions *s, mono_us pause, mo
 void controller_session_forget(struct controller_sessions *s, broker_id id)
 {
     mem_free(hmap_remove_u64(&s->by_id, (uint32_t)id));
+    broker_load_unref(hmap_remove_u64(&s->loads, (uint32_t)id));
 }

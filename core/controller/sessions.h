@@ -46,6 +46,7 @@ struct controller_sessions {
     mono_us started;            // when this controller became active
     bool repair;                // elections may be left over: the next tick looks for them
     struct hmap removals;       // see forced_removals_note
+    struct hmap loads;          // broker id -> struct broker_load, with one reference
     struct log_surveys surveys; // of leaderless partitions
 };
 

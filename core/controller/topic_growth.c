@@ -79,9 +79,11 @@ static void grow(struct controller *c, const struct image_topic *t, int32_t fact
                                .partitions = arena_alloc(c->arena, room * sizeof *in.partitions),
                                .scope = PLANNER_REQUIRED};
     for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
-        brokers[in.brokers_count++] = (struct planner_broker){
-            b->id, b->rack, takes_replicas(c->image, b) ? PLANNER_OPEN : PLANNER_FROZEN,
-            image_set_count(c->image, IMAGE_SET_REPLICA, b->id)};
+        brokers[in.brokers_count++] =
+            (struct planner_broker){.id = b->id,
+                                    .rack = b->rack,
+                                    .role = takes_replicas(c->image, b) ? PLANNER_OPEN : PLANNER_FROZEN,
+                                    .other_replicas = image_set_count(c->image, IMAGE_SET_REPLICA, b->id)};
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
         if (!can_grow(c->image, p, factor))

@@ -30,6 +30,7 @@ static const struct {
     [CAPABILITY_SHRINK_CHECK] = {RELEASE_HAND_OVER, false, "verify a log before replicas are removed", NULL,
                                  NULL},
     [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
+    [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -45,6 +45,7 @@ enum capability {
     CAPABILITY_SHARE_GROUPS,   // __share_group_state, share.version
     CAPABILITY_TIERING,        // logs whose oldest records are in the object store; stock nodes lack it too
     CAPABILITY_SHRINK_CHECK, // replicas that stay verify their logs before others go; stock nodes lack it too
+    CAPABILITY_AUTOPILOT,    // load reports, and moves that nobody has asked for; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 console_page = custom_target('console_page',
   input: ['../../tools/generate/embed_console.py', 'console/index.html', 'console/style.css', 'console/page.js', 'console/viewer.js',
-    'console/contents.js', 'console/scan.js', 'console/records.js', 'console/tables.js', 'console/app.js'],
+    'console/contents.js', 'console/scan.js', 'console/records.js', 'console/tables.js', 'console/autopilot.js', 'console/app.js'],
   output: 'console_page.c',
   command: [python, '@INPUT@', '@OUTPUT@'])
 build_info = vcs_tag(command: ['git', 'rev-parse', '--short', 'HEAD'], fallback: 'unknown',
@@ -9,10 +9,12 @@ build_info = vcs_tag(command: ['git', 'rev-parse', '--short', 'HEAD'], fallback:
 
 monitor_lib = static_library('monitor', console_page, build_info, files(
     'access.c',
+    'autopilot_view.c',
     'exposition.c',
     'health.c',
     'leader_call.c',
     'loop_watch.c',
+    'metrics_autopilot.c',
     'metrics_damage.c',
     'metrics_failover.c',
     'metrics_groups.c',

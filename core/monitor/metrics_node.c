@@ -195,6 +195,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         write_key_sets(&e);
         metrics_damage(&e);
         metrics_failover(&e);
+        metrics_autopilot(&e);
     }
     if (m->server && m->server->opts.tls)
         write_certificates(&e, m->server->opts.tls);

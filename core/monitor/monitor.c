@@ -5,6 +5,7 @@
 #include "core/config/check.h"
 #include "core/config/pools.h"
 #include "core/group/pattern.h"
+#include "core/monitor/autopilot_view.h"
 #include "core/monitor/exposition.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/restart_check.h"
@@ -58,6 +59,7 @@ static const struct route {
     {"/api/v1/topics", CONSOLE_API, .table = &table_topics},
     {"/api/v1/partitions", CONSOLE_API, .table = &table_partitions},
     {"/api/v1/moves", CONSOLE_API, .table = &table_moves},
+    {"/api/v1/autopilot", CONSOLE_API, .handle = autopilot_view_serve},
     {"/api/v1/tiers", CONSOLE_API, .table = &table_tiers},
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},

@@ -2,11 +2,14 @@
 // The planner: where replicas and preferred leaders should be. Pure and deterministic.
 //
 // Its aims, in order of priority:
-//  1. every partition has the wanted number of replicas, none of them on a draining broker;
-//  2. replicas are spread over racks at least as well as before;
-//  3. replica counts differ by at most one between brokers, as far as racks allow, with the fewest copies;
-//  4. bytes differ little between brokers;
-//  5. preferred leader counts differ by at most one.
+//  1. no copy goes to a broker that lacks the room for it;
+//  2. every partition has the wanted number of replicas, none of them on a draining broker;
+//  3. replicas are spread over racks at least as well as before;
+//  4. replica counts follow the sizes of the disks, as far as racks allow, with the fewest copies; between
+//     equal brokers they differ by at most one;
+//  5. bytes differ little between equal brokers;
+//  6. no broker leads much more traffic than the others;
+//  7. preferred leader counts differ by at most one.
 // Among equally good moves it picks the one that spreads a topic most evenly.
 #ifndef KRAFT_CONTROLLER_PLANNER_H
 #define KRAFT_CONTROLLER_PLANNER_H
@@ -24,12 +27,25 @@ struct planner_broker {
     struct slice rack;      // brokers with a null rack form one rack
     enum planner_role role; // what may happen to its replicas
     int64_t other_replicas; // replicas of partitions that are not in the input; breaks ties
+    int64_t capacity;       // bytes of its disks; 0: unknown, and the fields below are ignored
+    int64_t room;           // bytes that may be copied to it
+    int64_t reserve;        // further bytes for a required copy that fits nowhere else
+    int64_t excess;         // PLANNER_RELIEVE: bytes that should leave it
 };
 
 enum planner_obstacle {
     PLANNER_FEASIBLE,
     PLANNER_TOO_FEW_BROKERS, // fewer usable brokers than replicas
     PLANNER_TOO_FEW_RACKS,   // the partition would span fewer racks than it does now
+    PLANNER_NO_ROOM,         // the brokers that could take a replica are too full
+    PLANNER_OBSTACLES
+};
+
+// What may happen to a partition besides the required changes.
+enum planner_freedom {
+    PLANNER_FREE,
+    PLANNER_RESTING, // only its preferred leader may change
+    PLANNER_FIXED,   // nothing
 };
 
 struct planner_partition {
@@ -38,6 +54,9 @@ struct planner_partition {
     int64_t size;                   // bytes of one replica
     struct broker_list replicas;    // now, preferred leader first; not empty
     struct broker_list isr;         // a partition that shrinks gives up other replicas first
+    int64_t traffic;                // bytes per second that its leader takes and serves
+    enum planner_freedom freedom;   // see there
+    struct broker_list leaving;     // PLANNER_REPLACE, PLANNER_RELIEVE: one of these replicas should go
     struct broker_list target;      // out: the planned replicas; equal to `replicas` if it stays
     enum planner_obstacle obstacle; // out
 };
@@ -45,7 +64,13 @@ struct planner_partition {
 enum planner_scope {
     PLANNER_REQUIRED,     // copy only what draining brokers and changed factors require
     PLANNER_KEEP_BALANCE, // and, if replica counts were even before, what it takes to keep them even
-    PLANNER_REBALANCE,    // and what it takes to even out racks, replica counts and bytes
+    PLANNER_REBALANCE,    // and what it takes to even out racks, replica counts, bytes and traffic
+    // Each of these pursues one aim and changes no other partition.
+    PLANNER_REPLACE, // replace a leaving replica of every partition that has one
+    PLANNER_RELIEVE, // the same, until the brokers have shed their excess
+    PLANNER_RACKS,   // spread over racks
+    PLANNER_FILL,    // even out the counts of replicas and leaders
+    PLANNER_TRAFFIC, // even out the leaders' traffic
 };
 
 struct planner_input {
@@ -57,8 +82,12 @@ struct planner_input {
     bool allow_fewer_racks;               // never report PLANNER_TOO_FEW_RACKS
 };
 
-// Fills in `target` and `obstacle` of every partition. Returns false, and plans no move at all, if any
-// partition has an obstacle. The targets and the working memory are allocated in `arena`.
+// Fills in `target` and `obstacle` of every partition. One with an obstacle stays as it is, and makes the
+// result false; the others are planned all the same. The targets and the working memory are allocated in
+// `arena`.
 bool planner_run(const struct planner_input *in, struct arena *arena);
+
+// Whether a broker that leads `traffic` bytes per second has clearly more than its share.
+bool planner_is_busy(int64_t traffic, int64_t mean);
 
 #endif

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Evens out bytes between brokers by swapping a large replica for a small one.
+// Evens out bytes between brokers of equal weight by swapping a large replica for a small one.
 //
 // A swap copies both replicas, so it must be worth it: the two brokers differ clearly, the large replica is
 // at least twice the small one, and the difference between the brokers shrinks without much overshoot.
@@ -22,7 +22,7 @@ static struct layout_partition *closest(const struct layout *l, int32_t from, in
 {
     struct layout_partition *best = NULL;
     int64_t distance = INT64_MAX;
-    for (enum layout_origin origin = 0; origin < LAYOUT_ORIGINS; origin++) {
+    for (enum layout_origin origin = 0; origin < LAYOUT_HELD; origin++) {
         const struct layout_holding *h = &l->brokers[from].holdings[origin];
         if (!layout_any_may_move(l, origin, from, to))
             continue;
@@ -30,7 +30,7 @@ static struct layout_partition *closest(const struct layout *l, int32_t from, in
         for (int32_t i = 0; i < h->count; i++) {
             struct layout_partition *p = h->items[i];
             if (llabs(p->size - want.ideal) < distance && p->size >= want.min && p->size <= want.max &&
-                layout_may_move(l, p, from, to)) {
+                layout_fits(l, p, to, 0) && layout_may_move(l, p, from, to)) {
                 distance = llabs(p->size - want.ideal);
                 best = p;
             }
@@ -42,7 +42,8 @@ static struct layout_partition *closest(const struct layout *l, int32_t from, in
 static bool swap(struct layout *l, int32_t heavy, int32_t light, int64_t *budget)
 {
     int64_t gap = l->brokers[heavy].bytes - l->brokers[light].bytes;
-    if (gap < TOLERANCE_BYTES || gap < l->brokers[heavy].bytes / 100 * TOLERANCE_PERCENT)
+    if (l->brokers[heavy].weight != l->brokers[light].weight || gap < TOLERANCE_BYTES ||
+        gap < l->brokers[heavy].bytes / 100 * TOLERANCE_PERCENT)
         return false;
     struct layout_partition *small = closest(l, light, heavy, (struct size_range){0, 0, gap}, budget);
     if (!small)

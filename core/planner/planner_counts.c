@@ -4,7 +4,7 @@
 // The fullest broker gives one to the emptiest broker that can take it and has at least two fewer. Where
 // racks or shared partitions leave no such broker, a breadth-first search finds a chain of brokers that each
 // pass one on (an augmenting path). If there is no chain either, the brokers it reached are as even as they
-// can be.
+// can be. Replica counts are compared relative to the brokers' weights.
 #include <stdlib.h>
 
 #include "core/planner/planner_layout.h"
@@ -24,6 +24,7 @@ struct leveler {
     int32_t brokers;             // count
     int32_t sample;              // candidates to look at
     bool *settled;               // by broker: has nothing more to give
+    bool *blocked;               // by giver and taker: room or traffic rules out every candidate
     int32_t *previous;           // by broker: its predecessor in the search; LAYOUT_NONE if not reached
     int32_t *queue;              // of the search
 };
@@ -40,8 +41,32 @@ static int32_t load(const struct leveler *v, int32_t broker)
     return v->layout->brokers[broker].load[v->measure];
 }
 
+// What is compared between brokers, with `more` replicas or leaders.
+static int64_t level(const struct leveler *v, int32_t broker, int32_t more)
+{
+    return v->measure == LAYOUT_LEADERS ? load(v, broker) + more : layout_fill(v->layout, broker, more);
+}
+
+static bool *blocked(const struct leveler *v, int32_t from, int32_t to)
+{
+    return &v->blocked[(size_t)from * (size_t)v->brokers + (size_t)to];
+}
+
+static bool may_pass(const struct leveler *v, const struct layout_partition *p, int32_t from, int32_t to)
+{
+    const struct layout *l = v->layout;
+    if (v->measure == LAYOUT_REPLICAS)
+        return layout_fits(l, p, to, 0) && layout_may_move(l, p, from, to);
+    if (p->leader != from || p->freedom == PLANNER_FIXED || !layout_holds(p, to))
+        return false;
+    int64_t traffic = l->brokers[to].traffic + p->input->traffic;
+    return p->input->traffic == 0 || traffic <= l->traffic_ceiling || traffic <= l->brokers[from].traffic;
+}
+
 static bool can_pass(const struct leveler *v, int32_t from, int32_t to)
 {
+    if (*blocked(v, from, to) || (v->measure == LAYOUT_REPLICAS && v->layout->brokers[to].room < 0))
+        return false;
     if (v->measure == LAYOUT_LEADERS)
         return v->layout->brokers[from].followers[to] > 0;
     return layout_any_may_move(v->layout, LAYOUT_PLANNED, from, to) ||
@@ -66,9 +91,7 @@ static void search_holding(struct leveler *v, enum layout_origin origin, int32_t
     for (int32_t seen = 0; seen < h->count && (seen < v->sample || !best->partition); seen++) {
         h->cursor = (int32_t)(((uint32_t)h->cursor + SAMPLE_STRIDE) % (uint32_t)h->count);
         struct layout_partition *p = h->items[h->cursor];
-        bool possible = v->measure == LAYOUT_LEADERS ? p->leader == from && layout_holds(p, to)
-                                                     : layout_may_move(v->layout, p, from, to);
-        if (!possible)
+        if (!may_pass(v, p, from, to))
             continue;
         int32_t excess =
             layout_topic_load(p->topic, v->measure, from) - layout_topic_load(p->topic, v->measure, to);
@@ -79,18 +102,24 @@ static void search_holding(struct leveler *v, enum layout_origin origin, int32_t
     }
 }
 
-static void pass_one(struct leveler *v, int32_t from, int32_t to)
+static bool pass_one(struct leveler *v, int32_t from, int32_t to)
 {
     struct candidate best = {0};
     if (v->measure == LAYOUT_LEADERS) {
         search_holding(v, LAYOUT_EXISTING, from, to, &best);
         search_holding(v, LAYOUT_PLANNED, from, to, &best);
-        layout_set_leader(v->layout, best.partition, to);
-        return;
+        search_holding(v, LAYOUT_HELD, from, to, &best);
+        if (best.partition)
+            layout_set_leader(v->layout, best.partition, to);
+        return best.partition != NULL;
     }
-    bool planned = layout_any_may_move(v->layout, LAYOUT_PLANNED, from, to);
-    search_holding(v, planned ? LAYOUT_PLANNED : LAYOUT_EXISTING, from, to, &best);
-    layout_move(v->layout, best.partition, from, to);
+    if (layout_any_may_move(v->layout, LAYOUT_PLANNED, from, to))
+        search_holding(v, LAYOUT_PLANNED, from, to, &best);
+    if (!best.partition && v->may_copy)
+        search_holding(v, LAYOUT_EXISTING, from, to, &best);
+    if (best.partition)
+        layout_move(v->layout, best.partition, from, to);
+    return best.partition != NULL;
 }
 
 // Returns the end of the shortest chain from `giver`, linked by `previous`, or settles all that it reaches.
@@ -99,15 +128,16 @@ static int32_t find_taker(struct leveler *v, int32_t giver)
     for (int32_t b = 0; b < v->brokers; b++)
         v->previous[b] = LAYOUT_NONE;
     v->previous[giver] = v->queue[0] = giver;
-    int32_t reached = 1, taker = LAYOUT_NONE, lowest = load(v, giver) - 1;
+    int32_t reached = 1, taker = LAYOUT_NONE;
+    int64_t lowest = level(v, giver, -1) + 1;
     for (int32_t next = 0; next < reached && taker == LAYOUT_NONE; next++) {
         for (int32_t b = 0; b < v->brokers; b++) {
             if (v->settled[b] || v->previous[b] != LAYOUT_NONE || !can_pass(v, v->queue[next], b))
                 continue;
             v->previous[b] = v->queue[next];
             v->queue[reached++] = b;
-            if (load(v, b) < lowest) {
-                lowest = load(v, b);
+            if (level(v, b, 1) < lowest) {
+                lowest = level(v, b, 1);
                 taker = b;
             }
         }
@@ -117,13 +147,15 @@ static int32_t find_taker(struct leveler *v, int32_t giver)
     return taker;
 }
 
-// False if the chain broke because two of its links needed the same partition.
+// False if the chain broke because two of its links needed the same partition. A link that turns out to be
+// blocked ends the chain too, but no later search takes it.
 static bool pass_along(struct leveler *v, int32_t giver, int32_t taker)
 {
     for (int32_t to = taker; to != giver; to = v->previous[to]) {
         if (!can_pass(v, v->previous[to], to))
             return false;
-        pass_one(v, v->previous[to], to);
+        if (!pass_one(v, v->previous[to], to))
+            return *blocked(v, v->previous[to], to) = true;
     }
     return true;
 }
@@ -132,9 +164,9 @@ static bool pass_along(struct leveler *v, int32_t giver, int32_t taker)
 static int32_t fullest(const struct leveler *v)
 {
     int32_t found = LAYOUT_NONE;
-    int64_t highest = -1;
+    int64_t highest = INT64_MIN;
     for (int32_t b = 0; b < v->brokers; b++) {
-        int64_t rank = 2 * (int64_t)load(v, b) + (v->layout->brokers[b].holdings[LAYOUT_PLANNED].count > 0);
+        int64_t rank = 2 * level(v, b, -1) + (v->layout->brokers[b].holdings[LAYOUT_PLANNED].count > 0);
         if (!v->settled[b] && rank > highest) {
             highest = rank;
             found = b;
@@ -152,6 +184,7 @@ void layout_level_counts(struct layout *l, enum layout_measure measure, bool may
                         .brokers = l->in->brokers_count,
                         .sample = SAMPLE_MIN + SAMPLE_BUDGET / (l->in->partitions_count + 1),
                         .settled = arena_alloc(l->arena, room * sizeof(bool)),
+                        .blocked = arena_zalloc(l->arena, room * room * sizeof(bool)),
                         .previous = arena_alloc(l->arena, room * sizeof(int32_t)),
                         .queue = arena_alloc(l->arena, room * sizeof(int32_t))};
     for (int32_t b = 0; b < v.brokers; b++)

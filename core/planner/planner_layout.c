@@ -5,6 +5,8 @@
 #include "core/base/assert.h"
 
 #define SMALL_TOPIC_PARTITIONS 8 // below this a topic is cheaper to count than to keep a table for
+#define EQUAL_DISKS_PERCENT 90   // a disk with this share of the largest counts as its equal
+#define ROOM_UNLIMITED (INT64_MAX / 2)
 
 static int32_t *counters(struct layout *l, int32_t count)
 {
@@ -58,7 +60,9 @@ static void count_barred(struct layout *l, const struct layout_partition *p, int
 static void attach(struct layout *l, struct layout_partition *p, int32_t broker)
 {
     bool exists = broker_list_has(p->input->replicas, l->in->brokers[broker].id);
-    enum layout_origin origin = exists ? LAYOUT_EXISTING : LAYOUT_PLANNED;
+    enum layout_origin origin = !exists                      ? LAYOUT_PLANNED
+                                : p->freedom == PLANNER_FREE ? LAYOUT_EXISTING
+                                                             : LAYOUT_HELD;
     struct layout_holding *h = &l->brokers[broker].holdings[origin];
     if (h->count == h->capacity) {
         h->capacity = 2 * h->capacity + 16;
@@ -70,6 +74,7 @@ static void attach(struct layout *l, struct layout_partition *p, int32_t broker)
     p->replicas[p->count++] = (struct layout_replica){broker, l->brokers[broker].rack, h->count, origin};
     h->items[h->count++] = p;
     l->brokers[broker].bytes += p->size;
+    l->brokers[broker].room -= exists ? 0 : p->size;
     count_load(l, p, LAYOUT_REPLICAS, broker, 1);
 }
 
@@ -88,6 +93,7 @@ static void detach(struct layout *l, struct layout_partition *p, int32_t broker)
     struct layout_holding *h = &l->brokers[broker].holdings[r->origin];
     h->items[r->position] = h->items[--h->count];
     replica_on(h->items[r->position], broker)->position = r->position;
+    l->brokers[broker].room += r->origin == LAYOUT_PLANNED ? p->size : 0;
     *r = p->replicas[--p->count];
     l->brokers[broker].bytes -= p->size;
     count_load(l, p, LAYOUT_REPLICAS, broker, -1);
@@ -107,7 +113,8 @@ void layout_move(struct layout *l, struct layout_partition *p, int32_t from, int
 static void count_leader(struct layout *l, const struct layout_partition *p, int32_t sign)
 {
     count_load(l, p, LAYOUT_LEADERS, p->leader, sign);
-    for (int32_t i = 0; i < p->count; i++)
+    l->brokers[p->leader].traffic += sign * p->input->traffic;
+    for (int32_t i = 0; p->freedom != PLANNER_FIXED && i < p->count; i++)
         l->brokers[p->leader].followers[p->replicas[i].broker] += sign;
 }
 
@@ -117,6 +124,27 @@ void layout_set_leader(struct layout *l, struct layout_partition *p, int32_t bro
         count_leader(l, p, -1);
     p->leader = broker;
     count_leader(l, p, 1);
+}
+
+// Brokers are equal unless all that take replicas have told their capacity.
+static void weigh_brokers(struct layout *l)
+{
+    int64_t largest = 0;
+    bool known = true;
+    for (const struct planner_broker *b = l->in->brokers; b < l->in->brokers + l->in->brokers_count; b++) {
+        known = known && (b->role != PLANNER_OPEN || b->capacity > 0);
+        if (b->role == PLANNER_OPEN && b->capacity > largest)
+            largest = b->capacity;
+    }
+    for (int32_t i = 0; i < l->in->brokers_count; i++) {
+        const struct planner_broker *b = &l->in->brokers[i];
+        double share = known && largest > 0 ? (double)b->capacity / (double)largest : 1;
+        int32_t weight = 100 * share >= EQUAL_DISKS_PERCENT
+                             ? LAYOUT_WEIGHT_MAX
+                             : (int32_t)(2 * LAYOUT_WEIGHT_MAX * share + 1) / 2;
+        l->brokers[i].weight = weight > 0 ? weight : 1;
+        l->brokers[i].room = b->capacity > 0 ? b->room : ROOM_UNLIMITED;
+    }
 }
 
 static void init_brokers(struct layout *l)
@@ -158,6 +186,7 @@ static void init_partitions(struct layout *l)
             (struct layout_partition){.replicas = arena_alloc(l->arena, room * sizeof(struct layout_replica)),
                                       .leader = LAYOUT_NONE,
                                       .size = in->size,
+                                      .freedom = in->freedom,
                                       .topic = topic,
                                       .input = in};
     }
@@ -167,6 +196,7 @@ void layout_init(struct layout *l, const struct planner_input *in, struct arena 
 {
     *l = (struct layout){.in = in, .arena = arena};
     init_brokers(l);
+    weigh_brokers(l);
     init_partitions(l);
     for (struct layout_partition *p = l->partitions; p < l->partitions + in->partitions_count; p++) {
         for (int32_t k = 0; k < p->input->replicas.count; k++)

@@ -8,10 +8,12 @@
 #include "core/planner/planner.h"
 
 #define LAYOUT_NONE (-1) // no broker
+#define LAYOUT_WEIGHT_MAX 16
+#define LAYOUT_SCALE 720720 // every weight divides it
 
 enum layout_measure { LAYOUT_REPLICAS, LAYOUT_LEADERS, LAYOUT_MEASURES };
-// A planned replica does not exist yet, so sending it elsewhere costs nothing.
-enum layout_origin { LAYOUT_PLANNED, LAYOUT_EXISTING, LAYOUT_ORIGINS };
+// A planned replica does not exist yet, so sending it elsewhere costs nothing. A held one exists and stays.
+enum layout_origin { LAYOUT_PLANNED, LAYOUT_EXISTING, LAYOUT_HELD, LAYOUT_ORIGINS };
 
 struct layout_replica {
     int32_t broker;            // where it is
@@ -31,6 +33,7 @@ struct layout_partition {
     int32_t count;                   // of them
     int32_t leader;                  // preferred; LAYOUT_NONE until all replicas are placed
     int64_t size;                    // bytes of one replica
+    enum planner_freedom freedom;    // PLANNER_FIXED after an obstacle
     struct layout_topic *topic;      // whose
     struct planner_partition *input; // as it is now
 };
@@ -49,7 +52,10 @@ struct layout_broker {
     int32_t rack;                                   // index
     int32_t load[LAYOUT_MEASURES];                  // replicas and preferred leaders
     int64_t bytes;                                  // of its replicas
-    int32_t *followers;                             // by broker: partitions led here with a replica there
+    int32_t weight;                                 // its share of replicas, from 1 to LAYOUT_WEIGHT_MAX
+    int64_t room;                                   // less the planned replicas
+    int64_t traffic;                                // of the partitions led here
+    int32_t *followers;                             // by broker: partitions led here that may be led there
     struct layout_holding holdings[LAYOUT_ORIGINS]; // its replicas
 };
 
@@ -59,6 +65,7 @@ struct layout {
     struct layout_broker *brokers;       // in->brokers_count of them
     struct layout_partition *partitions; // in->partitions_count of them
     int32_t racks_count;                 // distinct racks
+    int64_t traffic_ceiling;             // evening out leader counts takes no broker above it
 };
 
 void layout_init(struct layout *l, const struct planner_input *in, struct arena *arena);
@@ -92,6 +99,22 @@ static inline bool layout_first_in_rack(const struct layout_partition *p, int32_
     return true;
 }
 
+// Whether `to` has room for the partition, given `reserve` more bytes, and is not a broker that it is
+// leaving.
+static inline bool layout_fits(const struct layout *l, const struct layout_partition *p, int32_t to,
+                               int64_t reserve)
+{
+    return p->size <= l->brokers[to].room + reserve &&
+           !broker_list_has(p->input->leaving, l->in->brokers[to].id);
+}
+
+// The replicas of a broker, with `more` of them, relative to its weight.
+static inline int64_t layout_fill(const struct layout *l, int32_t broker, int32_t more)
+{
+    const struct layout_broker *b = &l->brokers[broker];
+    return (int64_t)(b->load[LAYOUT_REPLICAS] + more) * (LAYOUT_SCALE / b->weight);
+}
+
 // Whether the replica on `from` can go to `to` without making the partition's spread over racks worse.
 static inline bool layout_may_move(const struct layout *l, const struct layout_partition *p, int32_t from,
                                    int32_t to)
@@ -113,5 +136,8 @@ static inline bool layout_any_may_move(const struct layout *l, enum layout_origi
 void layout_level_counts(struct layout *l, enum layout_measure measure, bool may_copy);
 // planner_bytes.c: swaps large replicas for small ones; counts stay as they are.
 void layout_level_bytes(struct layout *l);
+// planner_traffic.c: the first sets `traffic_ceiling`; the second takes leaders from busy brokers.
+void layout_bound_traffic(struct layout *l);
+void layout_level_traffic(struct layout *l);
 
 #endif

@@ -550,6 +550,7 @@ void server_free(struct server *s)
     isr_proposals_free(s->proposals);
     server_failover_free(s);
     log_reports_free(s->log_reports);
+    load_reports_free(s->load_reports);
     controller_channel_free(s->metadata);
     controller_channel_free(s->registrations);
     server_observer_free(s);

@@ -529,6 +529,7 @@ static void close_lines(struct server *s)
     replica_fetchers_stop(s->fetchers);
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
+    load_reports_stop(s->load_reports);
     tier_stop(s->broker.tier);
     controller_channel_close(s->isr_changes);
     controller_channel_close(s->forwards);
@@ -614,6 +615,7 @@ void server_broker_start(struct server *s)
     s->isr_changes = server_open_channel(s, s->broker_loop, "isr", c->broker_session_ms / 2, on_found);
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
+    s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
     s->fetchers = replica_fetchers_start(&s->broker);
     if (!c->is_controller)
         start_follower(s);

@@ -26,6 +26,7 @@
 #include "core/server/active/controller_node.h"
 #include "core/server/controller_client/controller_registration.h"
 #include "core/server/controller_client/dir_assignments.h"
+#include "core/server/controller_client/load_reports.h"
 #include "core/server/controller_client/log_reports.h"
 #include "core/server/controller_client/forward.h"
 #include "core/server/replication/isr_proposals.h"
@@ -100,6 +101,7 @@ struct server {
     struct dir_assignments *dirs;                                // which replica is where
     struct controller_channel *isr_changes;                      // never waits behind admin requests
     struct log_reports *log_reports;                             // losses, and logs for elections
+    struct load_reports *load_reports;                           // for the autopilot
     struct isr_proposals *proposals;                             // of the partitions it leads
     struct replica_fetchers *fetchers;                           // of the partitions it follows
     struct broker_lifecycle *lifecycle;                          // registration and heartbeats

@@ -75,6 +75,15 @@ groups:
           description: A replica has been out of sync for 5 minutes.
           runbook: Restart no other broker. Run `kraft-admin topics describe --unhealthy`, then `kraft-admin partitions explain` for the cause.
 
+      - alert: KraftAutopilotBlocked
+        expr: max by (kafka_cluster) (kraft_autopilot_blocked) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The autopilot cannot heal the cluster'
+          description: The autopilot has needed an operator for 5 minutes.
+          runbook: Run `kraft-admin autopilot`. Its lines that begin with `blocked` name the cause and the remedy.
+
       - alert: KraftUncleanElection
         expr: increase(kafka_controller_controllerstats_uncleanleaderelections_total[10m]) > 0
         labels: {severity: critical}

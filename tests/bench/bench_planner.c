@@ -33,8 +33,9 @@ static double plan_ms(const struct scenario *s, struct arena *arena)
     struct planner_partition *partitions = arena_alloc(arena, PARTITIONS * sizeof *partitions);
     uint64_t random = 0;
     for (int b = 0; b < BROKERS; b++)
-        brokers[b] = (struct planner_broker){b, slice_str(arena_printf(arena, "%d", b % s->racks)),
-                                             b < s->draining ? PLANNER_DRAINING : PLANNER_OPEN, 0};
+        brokers[b] = (struct planner_broker){.id = b,
+                                             .rack = slice_str(arena_printf(arena, "%d", b % s->racks)),
+                                             .role = b < s->draining ? PLANNER_DRAINING : PLANNER_OPEN};
     for (int i = 0; i < PARTITIONS; i++) {
         struct broker_list replicas = broker_list_create(arena, FACTOR);
         while (replicas.count < FACTOR) {

@@ -53,6 +53,7 @@ struct admin_verb {
 };
 
 extern const struct admin_verb acls_verbs[], apply_verbs[];
+extern const struct admin_verb autopilot_verbs[];
 extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
 extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];

@@ -201,14 +201,27 @@ static void report_tally(struct health *h, const char *kind, const char *state,
                     t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
 }
 
+static void warn_of_single_replicas(struct health *h, const struct partition_tally *t)
+{
+    const char *message = arena_printf(
+        &h->a->arena,
+        "%d partition%s only one replica: %s%s; see 'kraft-admin topics alter --replication-factor'",
+        t->count, t->count == 1 ? " has" : "s have", t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
+    json_array_append_new(
+        json_object_get(h->report, "warnings"),
+        json_pack("{s:s, s:o}", "problem", "single_replica", "message", admin_text(slice_str(message))));
+}
+
 static void check_partitions(struct health *h, const struct kp_metadata_response *m)
 {
-    struct partition_tally offline = {0, ""}, under = {0, ""};
+    struct partition_tally offline = {0, ""}, under = {0, ""}, single = {0, ""};
     int64_t total = 0;
     for (int32_t i = 0; i < m->topics_count; i++) {
         const char *topic = topic_text(h, m->topics[i].name);
         for (int32_t k = 0; k < m->topics[i].partitions_count; k++, total++) {
             const struct kp_metadata_response_metadata_response_partition *p = &m->topics[i].partitions[k];
+            if (p->replica_nodes_count == 1 && m->brokers_count > 1)
+                tally(h, &single, topic, p->partition_index);
             if (p->leader_id < 0)
                 tally(h, &offline, topic, p->partition_index);
             else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index)))
@@ -218,6 +231,8 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
     set_number(h, "partitions", total);
     report_tally(h, "offline_partitions", "offline", &offline);
     report_tally(h, "under_replicated_partitions", "under-replicated", &under);
+    if (single.count > 0)
+        warn_of_single_replicas(h, &single);
 }
 
 // Fills h->report, or returns why the cluster cannot be asked.

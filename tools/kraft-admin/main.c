@@ -14,7 +14,8 @@ static const struct admin_verb *const groups[] = {
     configs_verbs,         users_verbs,       tokens_verbs,          acls_verbs,
     quotas_verbs,          apply_verbs,       features_verbs,        quorum_verbs,
     quorum_backup_verbs,   migrate_verbs,     produce_verbs,         consume_verbs,
-    replay_verbs,          bench_verbs,       diagnostics_verbs,     profiles_verbs};
+    replay_verbs,          bench_verbs,       diagnostics_verbs,     profiles_verbs,
+    autopilot_verbs};
 #define GROUPS (sizeof(groups) / sizeof(groups[0]))
 
 #define VERBS_MAX 128
@@ -59,7 +60,8 @@ static const struct args_section sections[] = {
                            "delete,topics,produce,consume,configs,apply,export"},
     {"Groups and transactions", "groups,txn"},
     {"Access", "users,tokens,acls,quotas"},
-    {"Brokers and replicas", "brokers list,brokers describe,brokers,brokers unregister,rebalance,partitions"},
+    {"Brokers and replicas",
+     "brokers list,brokers describe,brokers,brokers unregister,rebalance,autopilot,partitions"},
     {"Storage", "log-dirs,tier,cleanup,replay"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
     {"Benchmarks", "bench"},
@@ -74,6 +76,7 @@ static const struct args_alias aliases[] = {
     {"acls list", "security acls list", NULL},
     {"acls remove", "acls delete", NULL},
     {"acls remove", "security acls delete", NULL},
+    {"autopilot", "autopilot status", NULL},
     {"brokers list", "brokers ls", NULL},
     {"cluster", "cluster info", NULL},
     {"cluster", "cluster metadata", NULL},

@@ -2,7 +2,10 @@
 // Submits plans to the active controller; kraft-admin rebalance.
 #include "tools/kraft-admin/moves.h"
 
+#include "core/controller/autopilot_state.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
+#include "core/protocol/gen/describe_autopilot_request.h"
+#include "core/protocol/gen/describe_autopilot_response.h"
 #include "tools/kraft-admin/units.h"
 
 #define PLAN_ATTEMPTS 5 // a plan is computed again if the cluster changed meanwhile
@@ -32,12 +35,17 @@ int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request
     return r.error_code ? admin_refusal(a, SLICE_LIT("plan"), r.error_code, r.error_message) : ADMIN_OK;
 }
 
-// Sets *running if the active plan pursues this goal already.
+static bool is_autopilots(const struct kp_describe_move_plan_response *plan)
+{
+    return plan->goals_count == 1 && autopilot_is_own_goal(plan->goals[0]);
+}
+
+// The autopilot's plan gives way. Sets *running if the active plan pursues this goal already.
 static int find_goal(struct admin *a, const struct move_goal *goal, bool *running)
 {
     struct kp_describe_move_plan_response plan;
     int status = moves_describe(a, &plan);
-    if (status != ADMIN_OK || !moves_active(&plan))
+    if (status != ADMIN_OK || !moves_active(&plan) || is_autopilots(&plan))
         return status;
     for (int32_t i = 0; i < plan.goals_count; i++)
         *running = *running || slice_equal_str(plan.goals[i], goal->name);
@@ -116,7 +124,8 @@ static int follow(struct admin *a, const struct move_goal *goal, json_t *report)
             puts("The controller is moving the replicas. To watch: kraft-admin rebalance --status --wait");
         json_object_set_new(report, "status", progress);
     }
-    return status == ADMIN_OK && wait ? verify(a, goal) : status;
+    return status == ADMIN_OK && wait && !json_is_false(json_object_get(report, "complete")) ? verify(a, goal)
+                                                                                             : status;
 }
 
 int moves_run(struct admin *a, const struct move_goal *goal)
@@ -136,7 +145,7 @@ int moves_run(struct admin *a, const struct move_goal *goal)
     if (planned && a->json)
         (void)admin_print_json(json_incref(report));
     json_decref(report);
-    return status;
+    return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
 }
 
 static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t factor, bool dry_run)
@@ -164,7 +173,7 @@ int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool 
         status = dry_run ? moves_plan(a, &goal, &request, report) : submit(a, &goal, &request, report);
     json_decref(report);
     *needed = request.moves_count > 0;
-    return status;
+    return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
 }
 
 static int show_status(struct admin *a)
@@ -179,6 +188,14 @@ static int show_status(struct admin *a)
     return status;
 }
 
+static void warn_of_paused_autopilot(struct admin *a)
+{
+    struct kp_describe_autopilot_response r;
+    if (admin_call(a, KP_API_DESCRIBE_AUTOPILOT, &(struct kp_describe_autopilot_request){0}, &r) == 0 &&
+        r.paused)
+        (void)admin_refused(a, "warning: the autopilot is paused too, until 'kraft-admin autopilot resume'");
+}
+
 static int steer(struct admin *a, enum move_plan_action action)
 {
     struct kp_alter_move_plan_request request;
@@ -186,6 +203,8 @@ static int steer(struct admin *a, enum move_plan_action action)
     int status = moves_request(a, action, &request);
     if (status == ADMIN_OK)
         status = moves_send(a, &request, &changed);
+    if (status == ADMIN_OK && action == MOVE_PLAN_CANCEL && changed)
+        warn_of_paused_autopilot(a);
     return status == ADMIN_OK ? show_status(a) : status;
 }
 
@@ -216,7 +235,7 @@ static const struct args_option rebalance_options[] = {
     {"status", NULL, "show the current or the last plan"},
     {"pause", NULL, "start no further moves; running ones finish"},
     {"resume", NULL, "continue a paused plan, or change the limits of a running one"},
-    {"cancel", NULL, "end the plan and revert its running moves"},
+    {"cancel", NULL, "end the plan, revert its running moves and pause the autopilot"},
     MOVE_OPTIONS,
     {0},
 };

@@ -30,7 +30,8 @@ struct move_goal {
     bool dry_run;              // only show the plan
 };
 
-// moves_plan.c: computes the moves into `request` and describes them in `report`.
+// moves_plan.c: computes the moves into `request` and describes them in `report`. If only some are
+// feasible, it says why and sets `request->partial`.
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
                json_t *report);
 void moves_print_plan(json_t *report, bool with_moves);

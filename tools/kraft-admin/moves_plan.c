@@ -6,6 +6,11 @@
 
 #define REBALANCE_MOVES_MAX                                                                                  \
     50000 // a larger rebalance might not fit in the metadata log's batch; it takes several runs
+// A plan fills a broker's disks to the first mark, or to a little above the cluster's mean if that is higher.
+// Only a required copy that fits nowhere else goes beyond.
+#define FILL_PERCENT 75
+#define FILL_ABOVE_MEAN 5
+#define FILL_PERCENT_MAX 95
 
 struct totals {
     int32_t replicas, leaders;
@@ -28,6 +33,25 @@ static enum planner_role role_of(const struct move_goal *goal, const broker_info
     return b->accepts_replicas && !b->fenced && !b->stopping ? PLANNER_OPEN : PLANNER_FROZEN;
 }
 
+static void set_room(const struct inventory *inv, struct planner_broker *brokers)
+{
+    double capacity = 1, used = 0;
+    for (int32_t i = 0; i < inv->brokers_count; i++) {
+        const struct inventory_broker *b = &inv->brokers[i];
+        brokers[i].capacity = b->free_bytes >= 0 && b->info.capacity > 0 ? b->info.capacity : 0;
+        if (brokers[i].role == PLANNER_OPEN && brokers[i].capacity > 0) {
+            capacity += (double)b->info.capacity;
+            used += (double)(b->info.capacity - b->free_bytes);
+        }
+    }
+    int64_t percent = (int64_t)(100 * used / capacity) + FILL_ABOVE_MEAN;
+    percent = percent < FILL_PERCENT ? FILL_PERCENT : percent > FILL_PERCENT_MAX ? FILL_PERCENT_MAX : percent;
+    for (int32_t i = 0; i < inv->brokers_count; i++) {
+        brokers[i].reserve = brokers[i].capacity / 100 * (100 - percent);
+        brokers[i].room = inv->brokers[i].free_bytes - brokers[i].reserve;
+    }
+}
+
 // A partition that is being reassigned counts as having arrived.
 static int make_input(struct draft *d)
 {
@@ -48,15 +72,19 @@ static int make_input(struct draft *d)
     struct planner_partition *partitions = arena_alloc(arena, (size_t)count * sizeof *partitions + 1);
     for (int32_t i = 0; i < inv->brokers_count; i++) {
         const struct inventory_broker *b = &inv->brokers[i];
-        brokers[i] = (struct planner_broker){b->info.broker_id, b->info.rack, role_of(goal, &b->info),
-                                             goal->topic ? b->replicas : 0};
+        brokers[i] = (struct planner_broker){.id = b->info.broker_id,
+                                             .rack = b->info.rack,
+                                             .role = role_of(goal, &b->info),
+                                             .other_replicas = goal->topic ? b->replicas : 0};
     }
+    set_room(inv, brokers);
     for (int32_t i = 0; i < count; i++) {
         const struct inventory_partition *p = &d->chosen[i];
         partitions[i] =
             (struct planner_partition){.topic = (int32_t)(p->topic - d->chosen->topic),
                                        .factor = goal->factor,
                                        .size = p->size,
+                                       .traffic = p->info->traffic,
                                        .replicas = broker_list_minus(arena, BROKER_LIST(p->info, replicas),
                                                                      BROKER_LIST(p->info, removing)),
                                        .isr = BROKER_LIST(p->info, isr)};
@@ -85,7 +113,7 @@ static int take_target(struct draft *d)
 }
 
 static void report_obstacle(const struct draft *d, enum planner_obstacle obstacle, const char *problem,
-                            const char *remedy)
+                            const char *outcome, const char *remedy)
 {
     struct strbuf names = {0};
     const topic_info *last = NULL;
@@ -96,23 +124,25 @@ static void report_obstacle(const struct draft *d, enum planner_obstacle obstacl
         strbuf_printf(&names, "%s" SLICE_FMT, names.len ? ", " : "", SLICE_ARG(last->name));
     }
     if (last)
-        (void)admin_refused(d->a, "%s for the replicas of: %s\nNothing was moved. %s", problem,
-                            strbuf_text(&names), remedy);
+        (void)admin_refused(d->a, "%s for the replicas of: %s\n%s %s", problem, strbuf_text(&names), outcome,
+                            remedy);
     strbuf_fini(&names);
 }
 
-static int report_obstacles(const struct draft *d)
+static void report_obstacles(const struct draft *d, bool others_move)
 {
+    const char *outcome = others_move ? "These stay where they are." : "Nothing was moved.";
     int32_t open = 0;
     for (int32_t i = 0; i < d->input.brokers_count; i++)
         open += d->input.brokers[i].role == PLANNER_OPEN;
     report_obstacle(d, PLANNER_TOO_FEW_BROKERS,
-                    arena_printf(&d->a->arena, "too few brokers (%d usable)", open),
+                    arena_printf(&d->a->arena, "too few brokers (%d usable)", open), outcome,
                     "Add a broker, or choose a lower factor with 'kraft-admin topics alter --topic NAME "
                     "--replication-factor N'.");
-    report_obstacle(d, PLANNER_TOO_FEW_RACKS, "too few racks would remain",
+    report_obstacle(d, PLANNER_TOO_FEW_RACKS, "too few racks would remain", outcome,
                     "Add a broker in the same rack, or use 'kraft-admin brokers drain --allow-fewer-racks'.");
-    return ADMIN_REFUSED;
+    report_obstacle(d, PLANNER_NO_ROOM, "no disk has room", outcome,
+                    "Free some space, or add a disk or a broker.");
 }
 
 static void count_replicas(const struct draft *d, struct totals *totals, struct broker_list replicas,
@@ -129,6 +159,8 @@ static void count_replicas(const struct draft *d, struct totals *totals, struct 
 // A move that changes no replica still elects the preferred leader.
 static bool needs_move(const struct draft *d, const struct planner_partition *p, const partition_info *now)
 {
+    if (p->obstacle != PLANNER_FEASIBLE)
+        return false;
     if (!broker_list_equal(p->replicas, p->target))
         return true;
     return d->goal->scope != PLANNER_REQUIRED && now->leader >= 0 && now->leader != p->target.ids[0] &&
@@ -247,11 +279,15 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         status = take_target(&d);
     if (status != ADMIN_OK)
         return status;
-    if (goal->target.count == 0 && !planner_run(&d.input, &a->arena))
-        return report_obstacles(&d);
+    request->partial = goal->target.count == 0 && !planner_run(&d.input, &a->arena);
     d.before = arena_zalloc(&a->arena, 2 * (size_t)d.inventory.brokers_count * sizeof *d.before + 1);
     d.after = d.before + d.inventory.brokers_count;
     collect_moves(&d, request, report);
+    json_object_set_new(report, "complete", json_boolean(!request->partial));
+    if (request->partial)
+        report_obstacles(&d, request->moves_count > 0);
+    if (request->partial && request->moves_count == 0)
+        return ADMIN_REFUSED;
     if (warn_of_write_pauses(&d) && !goal->dry_run &&
         !admin_confirm(a, "producers with acks=all will have to wait."))
         return admin_refused(a, "no replica was moved");

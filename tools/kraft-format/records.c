@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// The initial metadata records: finalized feature levels and SCRAM users.
+// The initial metadata records: finalized feature levels, SCRAM users and the autopilot's mode.
 #include <stdio.h>
 
 #include "core/base/base64.h"
 #include "core/config/check.h"
+#include "core/controller/autopilot_state.h"
+#include "core/controller/private_state.h"
 #include "core/metadata/metadata_version.h"
 #include "core/security/scram.h"
 #include "tools/kraft-format/format.h"
@@ -264,6 +266,15 @@ static void add_default_levels(const struct format_options *o, int16_t metadata_
     }
 }
 
+static void add_autopilot_setting(struct record_list *out, const char *key, const char *value)
+{
+    record_list_add(out, METADATA_CONFIG, 0)->body.config =
+        (struct kp_config_record){.resource_type = PRIVATE_STATE_RESOURCE,
+                                  .resource_name = SLICE_LIT(AUTOPILOT_SECTION),
+                                  .name = slice_str(key),
+                                  .value = slice_str(value)};
+}
+
 int format_initial_records(const struct format_options *o, struct arena *arena, struct record_list *out,
                            struct errmsg *msg)
 {
@@ -301,5 +312,7 @@ int format_initial_records(const struct format_options *o, struct arena *arena, 
     for (unsigned i = 0; rc == 0 && i < o->scram_count; i++) {
         rc = format_add_scram(o->scram[i], arena, out, msg);
     }
+    add_autopilot_setting(out, "mode", autopilot_mode_name(AUTOPILOT_HEAL));
+    add_autopilot_setting(out, "since", "0");
     return rc;
 }

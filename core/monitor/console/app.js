@@ -116,10 +116,10 @@ function heading(page, name, tab) {
 function navigate() {
   const parameters = new URLSearchParams(location.hash.slice(1)), [[page, name] = ['']] = parameters;
   const tab = Object.hasOwn(TABS, parameters.get('tab')) ? parameters.get('tab') : 'overview';
-  const details = page === 'topic' ? TABS[tab] : DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page);
+  const details = page === 'topic' ? TABS[tab] : DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page) && page !== 'autopilot';
   const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : [page]);
   topic = page !== 'topic' ? null : topic?.name === name ? topic : {name, traffic: []};
-  cards = names.map(table => new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
+  cards = names.map(table => table === 'autopilot' ? new AutopilotPanel() : new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
   recordsPanel?.close();
   recordsPanel = topic && tab === 'records' ? new RecordsPanel(name, parameters) : null;
   byId('heading').replaceChildren(...details ? heading(page, name, tab) : []);

@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_roll_call.h"
 #include "core/server/link/broker_presence.h"
 #include "core/server/link/reach.h"
@@ -37,6 +38,7 @@ static void tick_cb(struct node_timer *t)
         controller_node_run(cn, &controller_op_expire);
     }
     controller_node_move_replicas(cn);
+    autopilot_host_tick(cn);
     if (cn->state == CONTROLLER_ACTIVATING && cn->activate_again)
         controller_node_activate(cn);
     node_timer_start(cn->opts.loop, &cn->tick, CONTROLLER_TICK_MS);
@@ -374,6 +376,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
         return err;
     }
     cn->directory_id = opts->quorum->directory_id;
+    cn->autopilot = autopilot_host_create(cn);
     cn->followed_leader = -1;
     cn->opts.quorum = NULL; // the caller's, not needed any more
     cn->turn_end.run = turn_end_cb;
@@ -429,5 +432,6 @@ void controller_node_destroy(struct controller_node *cn)
 void controller_node_free(struct controller_node *cn)
 {
     MUST(cn->quorum == NULL);
+    autopilot_host_free(cn->autopilot);
     mem_free(cn);
 }

@@ -61,6 +61,7 @@ struct controller_node {
     mono_us tokens_swept;                // when expired delegation tokens were last removed; 0: never
     bool mover_queued;                   // a step of the move plan is queued or in flight
     uint32_t mover_cursor;               // where the next one continues
+    struct autopilot_host *autopilot;    // moves that nobody has asked for
     struct list watches;                 // heartbeat connections
     struct broker_presence *presence;    // connections to the brokers; NULL once stopping
     struct node_timer gone_timer;        // looks at refused brokers again

@@ -11,6 +11,9 @@ struct controller_stats {
     _Atomic uint64_t unclean_elections;
     _Atomic uint64_t fencings[FENCE_REASON_COUNT];
     _Atomic uint64_t isr_removals[FORCED_REMOVAL_COUNT];
+    _Atomic uint64_t autopilot_moves;      // that it has planned to make
+    _Atomic int64_t autopilot_proposed;    // that it only advises
+    _Atomic int64_t autopilot_blocked;     // waits that need an operator
     struct metric_histogram queue_time;    // of an operation, until it is decided
     struct metric_histogram decide_time;   // of an operation
     struct metric_histogram commit_time;   // of a batch, from its proposal

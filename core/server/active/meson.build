@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'autopilot_host.c',
   'change_audit.c',
   'controller_fitness.c',
   'controller_mover.c',
@@ -12,4 +13,5 @@ server_sources += files(
   'fencing_log.c',
   'quorum_change.c',
   'removal_log.c',
+  'voter_replacement.c',
 )

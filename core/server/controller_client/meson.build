@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'aside_inventory.c',
   'auto_topics.c',
   'broker_lifecycle.c',
   'controller_channel.c',
@@ -9,6 +10,7 @@ server_sources += files(
   'forward.c',
   'internal_topics.c',
   'kafka_probe.c',
+  'load_reports.c',
   'log_reports.c',
   'metadata_follower.c',
   'metadata_follower_snapshot.c',

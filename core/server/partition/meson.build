@@ -16,6 +16,7 @@ server_sources += files(
   'partition_search.c',
   'partition_tier.c',
   'read_guard.c',
+  'partition_usage.c',
   'remote_objects.c',
   'remote_read.c',
   'topic_rules.c',

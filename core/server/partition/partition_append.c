@@ -233,6 +233,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
         if (s.written > 0) {
             log_offset end = plog_end_offset(p->log);
             partition_appended_locked(p, s.written);
+            p->meter.written += (int64_t)s.written;
             traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
             traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
             if (partition_state_appended(&p->state, end, now)) {

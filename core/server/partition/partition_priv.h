@@ -27,6 +27,14 @@ struct move_progress {
     uint64_t copied_bytes;   // size of the future log
 };
 
+// For load reports (partition_usage.h). The lock guards what is not atomic.
+struct partition_meter {
+    int64_t written;           // bytes from producers since the last sample
+    _Atomic int64_t read;      // the same to consumers
+    int64_t rate_in, rate_out; // bytes per second
+    _Atomic mono_us moved;     // when the partition was last seen moving; 0 never
+};
+
 struct partition {
     struct partition_hot hot; // first: see partition_hot()
     uint32_t magic;           // PARTITION_MAGIC
@@ -61,6 +69,7 @@ struct partition {
     mono_us sync_point_wanted;        // since when it is known to need one; 0 not (sync_points.c)
     struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover
     int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
+    struct partition_meter meter;     // its traffic
     struct damage_state damage;       // see partition_damage.h
     struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
 };

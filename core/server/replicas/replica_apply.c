@@ -3,13 +3,16 @@
 // configuration.
 #include <stdio.h>
 #include "core/base/assert.h"
+#include "core/base/broker_list.h"
 #include "core/base/mem.h"
+#include "core/controller/autopilot_state.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_tier.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/topic_needs.h"
@@ -85,14 +88,21 @@ static unsigned find_offline_dir(const struct replica_manager *m)
     return i;
 }
 
-static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b)
+static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b, bool by_room)
 {
-    return a->cordoned != b->cordoned ? b->cordoned : a->partitions < b->partitions;
+    int64_t own = a->room, other = b->room;
+    if (a->cordoned != b->cordoned) {
+        return b->cordoned;
+    }
+    return own != other && (by_room || (own < 0) != (other < 0)) ? own > other
+                                                                 : a->partitions < b->partitions;
 }
 
 // The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
-// one with the fewest partitions. A cordoned one is the last resort.
-static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted)
+// one with the fewest partitions. A crowded or cordoned one is the last resort. The autopilot has
+// planned its moves `by_room`, for the roomiest one.
+static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted,
+                           bool by_room)
 {
     unsigned best = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
     if (best == m->dirs_count && !uuid_is_reserved(wanted)) {
@@ -110,7 +120,7 @@ static unsigned choose_dir(struct replica_manager *m, const struct delta_partiti
     }
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i) &&
-            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best]))) {
+            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best], by_room))) {
             best = i;
         }
     }
@@ -289,7 +299,8 @@ static struct partition *create(struct applying *a, const struct delta_partition
     bool held = is_held(m, name, d->index);
     log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
-    unsigned dir = log == NULL ? choose_dir(m, d, wanted) : find_dir(m, log_dir_id(plog_dir(log)));
+    bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
+    unsigned dir = log == NULL ? choose_dir(m, d, wanted, by_room) : find_dir(m, log_dir_id(plog_dir(log)));
     if (log == NULL && !held) {
         step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
         log = new_log(m, dir, d, name, rules);
@@ -409,8 +420,9 @@ static void checkpoint_watermarks(struct applying *a)
     }
 }
 
+// With `keep`, the line to log, it is only set aside.
 static void delete_log(struct replica_manager *m, struct partition *p, const struct delta_partition *d,
-                       bool keep, struct wake_list *wl)
+                       const char *keep, struct wake_list *wl)
 {
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
@@ -424,6 +436,7 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         replica_random_hex(m, hex);
         (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
         struct log_dir *dir = plog_dir(log);
+        int64_t bytes = (int64_t)plog_size(log);
         unsigned at = find_dir(m, log_dir_id(dir));
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
@@ -431,14 +444,29 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
             log_error(m->env->log, "log", "log could not be deleted", "reason=%s", why.text);
         }
         if (keep) {
-            log_warn(m->env->log, "log", "log is not in the recovered metadata, kept aside as stray",
-                     "log=%s-%d dir=%s", topic, d->index, log_dir_path(dir));
+            log_warn(m->env->log, "log", keep, "log=%s-%d dir=%s", topic, d->index, log_dir_path(dir));
             replica_aside_changed(m);
         } else {
-            replica_doom_directory(m, dir, topic, d->index, hex, delay_ms);
+            replica_doom_directory(m, dir, topic, d->index, hex, delay_ms, bytes);
         }
     }
     mutex_unlock(&p->io_lock);
+}
+
+// What a recovery of the quorum has dropped, nobody has asked to delete. A replica that was replaced while
+// this broker was cut off may still be needed; if it is not, the autopilot deletes it later.
+static const char *why_keep(const struct applying *a, const struct delta_partition *d)
+{
+    if (generation_of(a->delta->from) != generation_of(a->image)) {
+        return "log is not in the recovered metadata, kept aside as stray";
+    }
+    bool unseen =
+        d->after != NULL && autopilot_mode(a->image) != AUTOPILOT_ADVISE &&
+        broker_list_missing(PARTITION_LIST(d->after, replicas), PARTITION_LIST(d->before, replicas)) > 0;
+    return unseen && (d->after->isr_count < d->after->replicas_count - d->after->adding_count ||
+                      autopilot_unclean_epoch(a->image, topic_id(d->topic)) > d->before->epoch)
+               ? "log was replaced while this broker was away, kept aside as stray"
+               : NULL;
 }
 
 static void remove_partition(struct applying *a, const struct delta_partition *d)
@@ -450,8 +478,7 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
     }
     a->removed = true;
     step_begin(a, p->dir);
-    // What a recovery of the quorum has dropped, nobody has asked to delete.
-    delete_log(a->m, p, d, generation_of(a->delta->from) != generation_of(a->image), &a->wl);
+    delete_log(a->m, p, d, why_keep(a, d), &a->wl);
     if (step_end(a)) {
         remove_from_table(a->m, p);
         notify_role(a->m, p, d, REPLICA_NONE);
@@ -549,6 +576,9 @@ static void follow(struct applying *a, const struct delta_partition *d)
     p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
     if (p == NULL) {
         return;
+    }
+    if (d->after->adding_count > 0) {
+        partition_usage_note_move(p);
     }
     struct partition_assignment to = {.leader = d->after->leader,
                                       .epoch = d->after->epoch,

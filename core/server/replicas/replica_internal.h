@@ -33,6 +33,7 @@ struct doomed {
     struct log_dir *dir;      // where that is; NULL for segments
     char *topic;              // whose; own copy
     partition_id partition;   // "
+    int64_t bytes;            // of that directory
     char uuid_text[33];       // as plog_delete was given it
 };
 
@@ -85,7 +86,8 @@ void replica_doomed_free(struct doomed *d);          // not its segments
 void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files);
 // What plog_delete has left of a partition.
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
-                            partition_id partition, const char uuid_text[33], int64_t delay_ms);
+                            partition_id partition, const char uuid_text[33], int64_t delay_ms,
+                            int64_t bytes);
 // replica_placement.c
 void replica_placements_init(struct replica_manager *m);
 void replica_placements_fini(struct replica_manager *m);

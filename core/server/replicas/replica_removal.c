@@ -23,10 +23,12 @@ void replica_doom_segments(struct replica_manager *m, struct plog_doomed *files)
 }
 
 void replica_doom_directory(struct replica_manager *m, struct log_dir *dir, const char *topic,
-                            partition_id partition, const char uuid_text[33], int64_t delay_ms)
+                            partition_id partition, const char uuid_text[33], int64_t delay_ms, int64_t bytes)
 {
     struct doomed *d = mem_zalloc(sizeof *d);
     d->dir = dir;
+    d->bytes = bytes;
+    replica_dir_of(m->env, dir)->releasing += bytes;
     d->topic = mem_strdup(topic);
     d->partition = partition;
     memcpy(d->uuid_text, uuid_text, sizeof d->uuid_text);
@@ -70,6 +72,9 @@ void replica_removal_run(struct replica_manager *m)
         struct doomed *d = due;
         due = d->next;
         if (remove_doomed(d)) {
+            if (d->dir != NULL) {
+                replica_dir_of(m->env, d->dir)->releasing -= d->bytes;
+            }
             replica_doomed_free(d);
         } else {
             doom(m, d, REMOVAL_AGAIN_MS);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // A fetch's visit to a share partition: its turn in the queue, the log's batches and the window's decision.
 #include "core/base/mem.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "core/server/share/share_partition_priv.h"
 
@@ -122,6 +123,7 @@ static void acquire(struct share_partition *sp, struct share_visit *v, struct wa
     send_piece(sp, v, &piece);
     window_claim_end(&sp->window, &v->claim);
     traffic_add(sp->partition, TRAFFIC_BYTES_OUT, v->bytes);
+    partition_usage_count_read(sp->partition, v->bytes);
     if (!keeps_reader(sp))
         share_partition__close_reader(sp);
     mono_us due_in = sp->reader ? SHARE_READER_KEEP_US : (mono_us)sp->rules.lock_ms * 1000;

@@ -152,8 +152,8 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     struct uuid dir_id = log_dir_id(to);
     if (m->env->ops->assign_replica_dir)
         m->env->ops->assign_replica_dir(m->env->broker, &p->topic_id, p->index, &dir_id);
-    replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix,
-                           p->rules->log->file_delete_delay_ms);
+    replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix, p->rules->log->file_delete_delay_ms,
+                           (int64_t)plog_size(p->log));
     log_info(m->env->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
              plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(to));
     return 0;

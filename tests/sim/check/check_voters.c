@@ -8,6 +8,7 @@
 // that was deposed and does not know it yet answers with what was right in its epoch.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/controller/autopilot_state.h"
 #include "core/record/batch.h"
 #include "core/record/builder.h"
 #include "raft/voter_set.h"
@@ -131,6 +132,10 @@ static unsigned differences(const struct voter_set *set, const struct sim_voters
 
 static bool is_wished(const struct voters *v, bool add, node_id id)
 {
+    const struct sim_reference *r = sim_checks_reference(v->sim->checks);
+    for (size_t i = sim_reference_count(r); i-- > 0;) // the autopilot notes a replacement first
+        if (autopilot_number(sim_reference_batch(r, i)->after, "voter") == id)
+            return true;
     for (size_t i = 0; i < v->wishes_count; i++)
         if (v->wishes[i].add == add && v->wishes[i].id == id)
             return true;

@@ -27,6 +27,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_last_copy,
     &check_hand_over,
     &check_move_plans,
+    &check_autopilot,
     // tiered storage
     &check_local_data_goes_after_commit,
     &check_lost_objects_keep_their_copies,

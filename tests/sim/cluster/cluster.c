@@ -108,6 +108,8 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "broker.heartbeat.interval.ms", p->heartbeat_ms);
     add_number(b, "replica.lag.time.max.ms", p->lag_ms);
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
+    add_number(b, "kraft.autopilot.interval.ms", p->autopilot_ms);
+    add_number(b, "kraft.autopilot.dead.after.ms", p->dead_after_ms);
     if (plan_has_transactions(p))
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))
@@ -168,6 +170,7 @@ static void format_disk(void *data)
                             .transaction_version = (int16_t)n->sim->plan->transaction_version,
                             .share_group = plan_has_share_group(n->sim->plan) ? SIM_SHARE_GROUP : NULL,
                             .share_configs = share_configs,
+                            .autopilot = n->sim->plan->balances ? "balance" : "heal",
                             .voters = c->voters,
                             .voters_count = c->count};
     memcpy(f.dirs, n->dirs, sizeof f.dirs);

@@ -4,13 +4,15 @@
 
 #include <stdio.h>
 #include "core/base/assert.h"
+#include "core/controller/autopilot_state.h"
+#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
 #include "core/protocol/metadata_record.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
 
 #define RECORD_BYTES 96
-#define RECORDS_MAX 12
+#define RECORDS_MAX 14
 
 const char *format_dir_path(unsigned i)
 {
@@ -41,12 +43,13 @@ static struct slice encode(const struct metadata_record *r, uint8_t out[RECORD_B
     return slice_of(out, metadata_record_size(r));
 }
 
-static struct slice group_config_record(const char *group, const char *const *pair, uint8_t out[RECORD_BYTES])
+static struct slice config_record(int8_t type, const char *name, const char *const *pair,
+                                  uint8_t out[RECORD_BYTES])
 {
     struct metadata_record r;
     metadata_record_init(&r, METADATA_CONFIG, 0);
-    r.body.config.resource_type = CONFIG_RESOURCE_GROUP;
-    r.body.config.resource_name = slice_str(group);
+    r.body.config.resource_type = type;
+    r.body.config.resource_name = slice_str(name);
     r.body.config.name = slice_str(pair[0]);
     r.body.config.value = slice_str(pair[1]);
     return encode(&r, out);
@@ -75,9 +78,14 @@ int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg 
     if (f->share_group)
         features[count++] = feature_record("share.version", 2, bytes[3]);
     for (size_t i = 0; f->share_group && f->share_configs[2 * i]; i++) {
-        MUST(4 + i < RECORDS_MAX);
-        features[count++] = group_config_record(f->share_group, &f->share_configs[2 * i], bytes[4 + i]);
+        MUST(4 + i < RECORDS_MAX - 2);
+        features[count++] =
+            config_record(CONFIG_RESOURCE_GROUP, f->share_group, &f->share_configs[2 * i], bytes[4 + i]);
     }
+    const char *const autopilot[] = {"mode", f->autopilot, "since", "0"};
+    for (size_t i = 0; f->autopilot && i < 2; i++)
+        features[count++] = config_record(PRIVATE_STATE_RESOURCE, AUTOPILOT_SECTION, &autopilot[2 * i],
+                                          bytes[RECORDS_MAX - 2 + i]);
     int err = 0;
     // The directory of the metadata log gets its meta.properties last, as kraft-format does.
     for (unsigned i = f->dirs_count; i-- > 0 && err == 0;) {

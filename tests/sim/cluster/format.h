@@ -23,6 +23,7 @@ struct node_format {
     int16_t transaction_version;       // feature level
     const char *share_group;           // NULL: share groups stay off
     const char *const *share_configs;  // of that group: keys and values, then NULL
+    const char *autopilot;             // its mode; NULL: none is set, as in an upgraded cluster
     const struct quorum_voter *voters; // dynamic: the first voters; NULL: it joins a quorum later
     uint32_t voters_count;             // of them
 };

@@ -164,6 +164,9 @@ struct plan {
     uint32_t min_isr;        // their min.insync.replicas
     uint32_t lag_ms;         // replica.lag.time.max.ms; 0: default
     uint32_t balance_s;      // leader.imbalance.check.interval.seconds; 0: default
+    uint32_t autopilot_ms;   // kraft.autopilot.interval.ms; 0: default
+    uint32_t dead_after_ms;  // kraft.autopilot.dead.after.ms; 0: default
+    bool balances;           // the autopilot's mode is balance, else heal
     bool elr;                // eligible leader replicas (KIP-966)
     bool tiered;             // every topic of the clients is
     uint32_t local_ms;       // their local.retention.ms
@@ -190,6 +193,7 @@ struct plan_filter {
     bool replicated;              // every plan has replicated topics, instead of every other one
     bool share;                   // every plan has a share group; implies `replicated`
     bool tiered;                  // every plan is, instead of none
+    bool autopilot;               // its times are short enough for it to act; implies `replicated`
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

@@ -184,6 +184,16 @@ static void draw_tiering(struct plan *p, struct plan_random *r)
     p->local_ms = (uint32_t)plan_scaled(r, 100, 10000);
 }
 
+// Many faults outlast the timeout, and there is a broker to heal onto.
+static void draw_autopilot(struct plan *p, struct plan_random *r)
+{
+    p->autopilot_ms = (uint32_t)plan_between(r, 100, 300);
+    p->dead_after_ms = (uint32_t)plan_between(r, 1000, 2500);
+    p->balances = plan_chance(r, 50);
+    while (plan_brokers(p) <= p->replicas)
+        p->brokers++;
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -204,7 +214,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "loops");
     p->data_loops = plan_chance(&r, 35) ? (uint32_t)plan_between(&r, 2, 3) : 1;
     r = plan_random_make(seed, "replication");
-    if ((plan_chance(&r, 50) || f->replicated) && p->mode == PLAN_SURVIVE)
+    if ((plan_chance(&r, 50) || f->replicated || f->autopilot) && p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
     if (plan_is_replicated(p) && plan_chance(&r, 50))
@@ -218,6 +228,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "share group");
     if (f->share && p->mode == PLAN_SURVIVE)
         draw_share_group(p, &r);
+    r = plan_random_make(seed, "autopilot");
+    if (f->autopilot && plan_is_replicated(p))
+        draw_autopilot(p, &r);
     plan_make_events(p, f);
     if (plan_has_share_group(p) && !f->only && plan_chance(&r, 70))
         spare_the_disks(p);

@@ -2,6 +2,7 @@
 server_sources += files(
   'api_add_raft_voter.c',
   'api_allocate_producer_ids.c',
+  'api_alter_autopilot.c',
   'api_alter_move_plan.c',
   'api_alter_partition.c',
   'api_alter_partition_reassignments.c',
@@ -18,6 +19,7 @@ server_sources += files(
   'api_create_partitions.c',
   'api_create_topics.c',
   'api_delete_topics.c',
+  'api_describe_autopilot.c',
   'api_describe_broker_stats.c',
   'api_describe_cluster.c',
   'api_describe_followers.c',
@@ -38,6 +40,7 @@ server_sources += files(
   'api_metadata.c',
   'api_observe_quorum.c',
   'api_remove_raft_voter.c',
+  'api_report_load.c',
   'api_report_logs.c',
   'api_restore_topic.c',
   'api_retry_log_dirs.c',

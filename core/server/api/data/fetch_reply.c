@@ -10,6 +10,7 @@
 #include "core/server/api/data/leader_hints.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/quota_meter.h"
+#include "core/server/partition/partition_usage.h"
 #include "core/server/partition/traffic.h"
 #include "core/server/request/request_stats.h"
 #include "storage/remote/cache_file.h"
@@ -115,6 +116,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         traffic_add(s->item->partition,
                     op->replica >= 0 || op->repair ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
                     (int64_t)r->range.len);
+        if (op->replica < 0 && !op->repair) {
+            partition_usage_count_read(s->item->partition, (int64_t)r->range.len);
+        }
     }
     if (r->tells_purge && rq->version >= TAGS_FROM) {
         tell_purge(rq, r->purge, a);

@@ -143,11 +143,12 @@ static int64_t carry_out(struct world *w, enum planner_scope scope)
     bool feasible = planner_run(&w->in, &w->arena);
     int64_t copies = 0;
     for (struct planner_partition *p = w->partitions; p < w->partitions + w->in.partitions_count; p++) {
-        EXPECT(w, feasible ? p->target.count == (p->factor ? p->factor : p->replicas.count)
-                           : broker_list_equal(p->target, p->replicas));
+        bool planned = p->obstacle == PLANNER_FEASIBLE;
+        EXPECT(w, planned ? p->target.count == (p->factor ? p->factor : p->replicas.count)
+                          : !feasible && broker_list_equal(p->target, p->replicas));
         int racks = racks_of(w, p->target);
         EXPECT(w, racks >= racks_of(w, p->replicas) || racks == p->target.count || w->in.allow_fewer_racks);
-        for (int i = 0; feasible && i < p->target.count; i++) {
+        for (int i = 0; planned && i < p->target.count; i++) {
             enum planner_role role = w->brokers[p->target.ids[i]].role;
             EXPECT(w, !broker_list_has(broker_list_of(p->target.ids, i), p->target.ids[i]));
             EXPECT(w, role == PLANNER_OPEN ||
@@ -317,6 +318,91 @@ static void a_new_broker_gets_its_share_of_every_topic(void **state)
     }
 }
 
+static void set_disks(struct world *w, int broker, int64_t capacity, int64_t room)
+{
+    w->brokers[broker].capacity = capacity;
+    w->brokers[broker].room = room;
+}
+
+static void one_obstacle_does_not_stop_the_rest_of_a_drain(void **state)
+{
+    struct world *w = *state;
+    begin(w, 1, 1, 3, 3);
+    scatter(w, 2, 2);
+    w->factor = 2;
+    scatter(w, 12, 12);
+    w->brokers[0].role = PLANNER_DRAINING;
+    EXPECT(w, carry_out(w, PLANNER_KEEP_BALANCE) < 0 && loads_of(w).replicas[0] == 2);
+}
+
+static void brokers_are_filled_in_proportion_to_their_disks(void **state)
+{
+    struct world *w = *state;
+    begin(w, 1, 1, 2, 3);
+    scatter(w, 130, 130);
+    add_brokers(w, 1);
+    for (int b = 0; b < 4; b++)
+        set_disks(w, b, b < 3 ? 400 * GB : 100 * GB, 75 * GB);
+    carry_out(w, PLANNER_REBALANCE);
+    assert_int_equal(loads_of(w).replicas[3], 20);
+    expect_empty_plan(w);
+}
+
+static void no_plan_copies_more_to_a_broker_than_it_has_room_for(void **state)
+{
+    struct world *w = *state;
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        begin_random(w, seed, 3);
+        add_brokers(w, between(w, 0, 3));
+        for (int b = 0; b < w->in.brokers_count; b++)
+            set_disks(w, b, between(w, 100, 400) * GB, between(w, -5, 40) * GB);
+        for (int i = 0; i < w->in.partitions_count; i++)
+            w->partitions[i].size = between(w, 0, 9) * GB;
+        w->brokers[0].role = (enum planner_role)between(w, PLANNER_OPEN, PLANNER_DRAINING);
+        w->in.scope = PLANNER_REBALANCE;
+        (void)planner_run(&w->in, &w->arena);
+        int64_t copied[BROKERS_MAX] = {0};
+        for (const struct planner_partition *p = w->partitions; p < w->partitions + w->in.partitions_count;
+             p++)
+            for (int i = 0; i < p->target.count; i++)
+                copied[p->target.ids[i]] += broker_list_has(p->replicas, p->target.ids[i]) ? 0 : p->size;
+        for (int b = 0; b < w->in.brokers_count; b++)
+            EXPECT(w, copied[b] == 0 || copied[b] <= w->brokers[b].room);
+    }
+}
+
+static void only_a_required_copy_takes_the_reserve(void **state)
+{
+    struct world *w = *state;
+    begin(w, 1, 1, 1, 1);
+    scatter(w, 6, 6);
+    add_brokers(w, 1);
+    set_disks(w, 0, 100 * GB, 0);
+    set_disks(w, 1, 100 * GB, GB);
+    w->brokers[1].reserve = 2 * GB;
+    EXPECT(w, carry_out(w, PLANNER_REBALANCE) == 1);
+    w->brokers[0].role = PLANNER_DRAINING;
+    EXPECT(w, carry_out(w, PLANNER_REQUIRED) < 0 && loads_of(w).replicas[0] == 2);
+    EXPECT(w, w->partitions[5].obstacle == PLANNER_NO_ROOM || w->partitions[4].obstacle == PLANNER_NO_ROOM);
+}
+
+static void a_rebalance_spreads_hot_leaders_and_keeps_the_counts_even(void **state)
+{
+    struct world *w = *state;
+    begin(w, 1, 1, 4, 4);
+    scatter(w, 16, 1);
+    carry_out(w, PLANNER_REBALANCE);
+    for (int i = 0; i < 16; i++)
+        w->partitions[i].traffic = w->partitions[i].replicas.ids[0] == 0 ? 10000000 : 1000;
+    EXPECT(w, carry_out(w, PLANNER_REBALANCE) == 0);
+    int hot[4] = {0};
+    for (int i = 0; i < 16; i++)
+        hot[w->partitions[i].replicas.ids[0]] += w->partitions[i].traffic > 1000;
+    struct loads after = loads_of(w);
+    EXPECT(w, hot[0] == 1 && hot[1] == 1 && hot[2] == 1 && range_of(w, after.leaders, 0, 1) == 0);
+    expect_empty_plan(w);
+}
+
 int main(void)
 {
     static struct world w;
@@ -332,6 +418,11 @@ int main(void)
         cmocka_unit_test_prestate(a_shrinking_partition_keeps_its_in_sync_replica, &w),
         cmocka_unit_test_prestate(large_partitions_on_one_broker_are_swapped_for_small_ones, &w),
         cmocka_unit_test_prestate(a_new_broker_gets_its_share_of_every_topic, &w),
+        cmocka_unit_test_prestate(one_obstacle_does_not_stop_the_rest_of_a_drain, &w),
+        cmocka_unit_test_prestate(brokers_are_filled_in_proportion_to_their_disks, &w),
+        cmocka_unit_test_prestate(no_plan_copies_more_to_a_broker_than_it_has_room_for, &w),
+        cmocka_unit_test_prestate(only_a_required_copy_takes_the_reserve, &w),
+        cmocka_unit_test_prestate(a_rebalance_spreads_hot_leaders_and_keeps_the_counts_even, &w),
     };
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     arena_fini(&w.arena);

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster as one decision of the autopilot sees it: the image joined with the load reports.
+#ifndef KRAFT_CONTROLLER_AUTOPILOT_MODEL_H
+#define KRAFT_CONTROLLER_AUTOPILOT_MODEL_H
+
+#include "core/controller/autopilot.h"
+#include "core/planner/planner.h"
+
+// One file system of a broker, at the index of its first directory.
+struct model_disk {
+    int64_t arriving; // bytes that transfers and a minute of writes will add
+    int64_t leaving;  // bytes that transfers and pending deletions will free
+};
+
+struct model_broker {
+    const struct image_broker *info; // NULL: not registered
+    struct broker_watch *watch;      // in the decision
+    broker_summary *summary;         // the same
+    const struct broker_load *load;  // NULL: none
+    bool fresh;                      // the report is recent and shows the last round
+    struct model_disk *disks;        // for each directory of the report
+    int64_t arriving;                // bytes that running reassignments have yet to copy to it
+    int64_t preferred_traffic;       // of the partitions that prefer it
+};
+
+struct model_partition {
+    const struct image_topic *topic;
+    const struct image_partition *state;
+    partition_id index;
+    int64_t write_rate; // bytes per second
+    bool measured;      // an in-sync replica has told its size
+    bool pinned;
+    bool damaged;
+    bool stays;   // optional moves would lose cutoff files or refuse writes
+    bool resting; // it has moved lately
+};
+
+struct model {
+    struct autopilot_decision *d;
+    struct controller context;    // image, options and the scratch arena; no sessions
+    struct model_broker *brokers; // these three are as many as d->watch.brokers, in its order
+    struct planner_broker *plan_brokers;
+    int32_t brokers_count;
+    struct model_partition *partitions; // these two are adjacent by topic
+    struct planner_partition *plan_partitions;
+    int32_t partitions_count;
+    int32_t out_of_sync; // partitions
+};
+
+void model_build(struct model *m, struct autopilot_decision *d, struct arena *scratch);
+struct model_broker *model_broker(const struct model *m, broker_id id); // NULL: it is unknown
+// Bytes that the disk of a directory can take until it is `mark` points above the high mark.
+int64_t model_disk_room(const struct model *m, const struct model_broker *b, int32_t dir, int32_t mark);
+// Whether that disk stays above such a mark even after what is leaving it has gone; returns the excess.
+int64_t model_disk_excess(const struct model *m, const struct model_broker *b, int32_t dir, int32_t mark);
+// Whether the replica has been away, or in a failed directory, for long enough to be replaced.
+bool model_is_lost(const struct model *m, const struct image_partition *p, broker_id id);
+
+static inline int64_t model_age(const struct model *m, int64_t since)
+{
+    return m->d->watch.clock_ms - since;
+}
+static inline int64_t model_ms(const struct model *m, int64_t intervals)
+{
+    return intervals * m->d->settings.interval_ms;
+}
+
+// autopilot_review.c: lists the moves of the running round that are to be withdrawn.
+// `held`: no move may start. `unsettled`: no optional one. `healing_due`: optional ones are in the way.
+void autopilot__review(struct model *m, bool held, bool unsettled, bool healing_due);
+
+#endif

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and writes the autopilot's replicated state.
+#include "core/controller/autopilot_state.h"
+
+#include <stdio.h>
+
+#include "core/config/check.h"
+#include "core/controller/plan_store.h"
+#include "core/metadata/release.h"
+
+#define HISTORY_MAX 20
+#define SWEEP_RECORDS_MAX 100
+
+static int64_t number_of(struct slice text)
+{
+    int64_t number;
+    return text.len > 0 && config_read_long(text, &number) ? number : -1;
+}
+
+static struct slice get_for_topic(const struct image *img, const char *section, struct uuid topic)
+{
+    char key[UUID_TEXT_BYTES];
+    uuid_format(topic, key);
+    return private_state_get(img, section, slice_str(key));
+}
+
+enum autopilot_mode autopilot_mode(const struct image *img)
+{
+    struct slice name = private_state_get(img, AUTOPILOT_SECTION, SLICE_LIT("mode"));
+    enum autopilot_mode mode = AUTOPILOT_BALANCE;
+    while (mode > AUTOPILOT_ADVISE && !slice_equal_str(name, autopilot_mode_name((int)mode)))
+        mode--;
+    return mode;
+}
+
+bool autopilot_paused(const struct image *img)
+{
+    return !slice_is_null(private_state_get(img, AUTOPILOT_SECTION, SLICE_LIT("paused")));
+}
+
+bool autopilot_engaged(const struct image *img)
+{
+    return autopilot_mode(img) != AUTOPILOT_ADVISE && !autopilot_paused(img) &&
+           release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
+}
+
+bool autopilot_pinned(const struct image *img, struct uuid topic)
+{
+    return !slice_is_null(get_for_topic(img, AUTOPILOT_PINNED, topic));
+}
+
+bool autopilot_confirmed(const struct image *img, broker_id id)
+{
+    char key[12];
+    (void)snprintf(key, sizeof key, "%d", id);
+    return !slice_is_null(private_state_get(img, AUTOPILOT_CONFIRMED, slice_str(key)));
+}
+
+struct slice autopilot_running_goal(const struct image *img)
+{
+    const struct image_config *goals = private_state_section(img, PLAN_GOALS);
+    if (goals->entries_count != 1 || !autopilot_is_own_goal(goals->entries->key) ||
+        !controller_plan_active(img))
+        return SLICE_NULL;
+    size_t prefix = sizeof AUTOPILOT_GOAL_PREFIX - 1;
+    return slice_of(goals->entries->key.data + prefix, goals->entries->key.len - prefix);
+}
+
+int64_t autopilot_number(const struct image *img, const char *key)
+{
+    return number_of(private_state_get(img, AUTOPILOT_SECTION, slice_str(key)));
+}
+
+leader_epoch autopilot_unclean_epoch(const struct image *img, struct uuid topic)
+{
+    return (leader_epoch)number_of(get_for_topic(img, AUTOPILOT_UNCLEAN, topic));
+}
+
+void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,
+                   struct record_list *records)
+{
+    if (!slice_equal(private_state_get(img, section, key), value))
+        private_state_set(records, section, key, value);
+}
+
+void autopilot_set_number(const struct image *img, const char *key, int64_t value,
+                          struct record_list *records)
+{
+    autopilot_set(img, AUTOPILOT_SECTION, slice_str(key),
+                  value < 0 ? SLICE_NULL : slice_str(arena_printf(records->arena, "%lld", (long long)value)),
+                  records);
+}
+
+void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
+                             struct slice value, struct record_list *records)
+{
+    char key[UUID_TEXT_BYTES];
+    uuid_format(topic, key);
+    autopilot_set(img, section, slice_str(key), value, records);
+}
+
+void autopilot_remember(struct controller *c, const char *text, struct record_list *records)
+{
+    const struct image_config *history = private_state_section(c->image, AUTOPILOT_HISTORY);
+    for (int32_t i = 0; i <= history->entries_count - HISTORY_MAX; i++)
+        private_state_set(records, AUTOPILOT_HISTORY, history->entries[i].key, SLICE_NULL);
+    private_state_set(records, AUTOPILOT_HISTORY,
+                      slice_str(arena_printf(c->arena, "%019lld", (long long)c->next_offset)),
+                      slice_str(arena_printf(c->arena, "%lld %.1000s", (long long)c->wall, text)));
+}
+
+static void sweep_topics(const struct image *img, const char *name, struct record_list *records)
+{
+    const struct image_config *section = private_state_section(img, name);
+    for (int32_t i = 0; i < section->entries_count && records->count < SWEEP_RECORDS_MAX; i++) {
+        struct uuid id;
+        if (!uuid_parse(section->entries[i].key, &id) || !image_topic(img, id))
+            private_state_set(records, name, section->entries[i].key, SLICE_NULL);
+    }
+}
+
+void autopilot_sweep(const struct image *img, struct record_list *records)
+{
+    sweep_topics(img, AUTOPILOT_PINNED, records);
+    sweep_topics(img, AUTOPILOT_UNCLEAN, records);
+    const struct image_config *confirmed = private_state_section(img, AUTOPILOT_CONFIRMED);
+    for (int32_t i = 0; i < confirmed->entries_count; i++) {
+        const struct image_broker *b = image_broker(img, (broker_id)number_of(confirmed->entries[i].key));
+        if (!b || !b->fenced)
+            private_state_set(records, AUTOPILOT_CONFIRMED, confirmed->entries[i].key, SLICE_NULL);
+    }
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the autopilot keeps in the metadata log, in these sections of private_state.h:
+//
+//   autopilot            mode = its name; absent means advise
+//                        paused = true
+//                        since = wall clock from which unclean elections are noted; absent: they are not
+//                        voter = node id of the voter that is being replaced
+//   autopilot.pinned     TOPIC_ID = true
+//   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
+//   autopilot.unclean    TOPIC_ID = the highest leader epoch that an unclean election has begun in the topic
+//   autopilot.history    OFFSET = "TIME_MS TEXT", for the latest decisions
+//
+// A move plan is the autopilot's if its goal begins with AUTOPILOT_GOAL_PREFIX.
+#ifndef KRAFT_CONTROLLER_AUTOPILOT_STATE_H
+#define KRAFT_CONTROLLER_AUTOPILOT_STATE_H
+
+#include "core/controller/controller.h"
+
+#define AUTOPILOT_SECTION "autopilot"
+#define AUTOPILOT_PINNED "autopilot.pinned"
+#define AUTOPILOT_CONFIRMED "autopilot.confirmed"
+#define AUTOPILOT_UNCLEAN "autopilot.unclean"
+#define AUTOPILOT_HISTORY "autopilot.history"
+#define AUTOPILOT_GOAL_PREFIX "autopilot: "
+
+// The numbers of both enums are on the wire.
+enum autopilot_mode { AUTOPILOT_ADVISE, AUTOPILOT_HEAL, AUTOPILOT_BALANCE, AUTOPILOT_MODES };
+enum autopilot_action {
+    AUTOPILOT_SET_MODE,
+    AUTOPILOT_PAUSE,
+    AUTOPILOT_RESUME,
+    AUTOPILOT_PIN,
+    AUTOPILOT_UNPIN,
+    AUTOPILOT_CONFIRM
+};
+
+static inline const char *autopilot_mode_name(int mode)
+{
+    return mode == AUTOPILOT_BALANCE ? "balance" : mode == AUTOPILOT_HEAL ? "heal" : "advise";
+}
+
+static inline bool autopilot_is_own_goal(struct slice goal)
+{
+    size_t length = sizeof AUTOPILOT_GOAL_PREFIX - 1;
+    return goal.len >= length && memcmp(goal.data, AUTOPILOT_GOAL_PREFIX, length) == 0;
+}
+
+enum autopilot_mode autopilot_mode(const struct image *img);
+bool autopilot_paused(const struct image *img);
+// Whether it may heal: the mode allows it, it is not paused, and the upgrade gate is open.
+bool autopilot_engaged(const struct image *img);
+bool autopilot_pinned(const struct image *img, struct uuid topic);
+bool autopilot_confirmed(const struct image *img, broker_id id);
+// The goal of the active plan, without the prefix; null unless that is the autopilot's.
+struct slice autopilot_running_goal(const struct image *img);
+// A number of the main section; -1 if it is absent.
+int64_t autopilot_number(const struct image *img, const char *key);
+leader_epoch autopilot_unclean_epoch(const struct image *img, struct uuid topic); // -1: none
+
+// Each of these appends a record if the value changes. A null or negative value deletes the key.
+void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,
+                   struct record_list *records);
+void autopilot_set_number(const struct image *img, const char *key, int64_t value,
+                          struct record_list *records);
+void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
+                             struct slice value, struct record_list *records);
+// Adds a line to the history and drops the oldest. Call it at most once in an operation.
+void autopilot_remember(struct controller *c, const char *text, struct record_list *records);
+// Drops the entries of deleted topics, and the confirmations of brokers that are back or gone.
+void autopilot_sweep(const struct image *img, struct record_list *records);
+
+#endif

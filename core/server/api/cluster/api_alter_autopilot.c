@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// AlterAutopilot (Kraft only): the operator's settings of the autopilot.
+#include "core/server/api/controller_api.h"
+
+#include "core/controller/autopilot.h"
+#include "core/protocol/gen/alter_autopilot_request.h"
+#include "core/protocol/gen/alter_autopilot_response.h"
+
+CONTROLLER_API_DECIDE(alter_autopilot, controller_alter_autopilot)
+CONTROLLER_API_FAIL(alter_autopilot)
+CONTROLLER_API(alter_autopilot)
+
+const struct request_api api_alter_autopilot = {
+    .key = KP_API_ALTER_AUTOPILOT, .on_broker = forward_handler, .on_controller = handle_on_controller};

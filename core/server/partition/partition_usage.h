@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+// A replica's size and traffic, for the broker's load report. Any thread.
+#ifndef KRAFT_SERVER_PARTITION_USAGE_H
+#define KRAFT_SERVER_PARTITION_USAGE_H
+
+#include "core/server/partition/partition.h"
+
+struct partition_usage {
+    const struct log_dir *dir, *moving_to; // the second is NULL without a move
+    int64_t size;                          // bytes
+    int64_t bytes_in, bytes_out;           // per second, smoothed over a few samples
+    mono_us moved;                         // when it was last seen moving; 0 never
+    bool damaged;
+};
+
+void partition_usage_count_read(struct partition *p, int64_t bytes); // to a consumer; `p` may be NULL
+void partition_usage_note_move(struct partition *p);
+// Ends a sample that has lasted `elapsed`. False: the replica has no log.
+bool partition_usage_sample(struct partition *p, mono_us elapsed, struct partition_usage *out);
+
+#endif

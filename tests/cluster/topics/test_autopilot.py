@@ -1,0 +1,288 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The autopilot on real processes, with shortened times and under a producer with acks=all."""
+import collections
+import glob
+import json
+import os
+import shutil
+import subprocess
+import time
+import urllib.request
+
+import pytest
+
+import kraft
+import quorum
+import releases
+import replicated
+import wire
+from steady_load import Load
+
+DEAD_AFTER_S = 3
+QUICK = {'kraft.autopilot.interval.ms': 100, 'kraft.autopilot.dead.after.ms': 1000 * DEAD_AFTER_S,
+         'kraft.autopilot.disk.high.percent': 100, 'auto.leader.rebalance.enable': 'true'}
+CRAWL = {'kraft.autopilot.throttled.rate': 10_000}
+FILLED_BYTES = 2_000_000  # more than one fetch carries
+
+
+def run(brokers, command, check=True):
+    return kraft.admin(','.join(n.address for n in brokers.running()), *command.split(), check=check, timeout=120)
+
+
+def ask(brokers, command='autopilot'):
+    return json.loads(run(brokers, f'{command} --output json').stdout)
+
+
+def wait_status(brokers, what, holds, seconds=90):
+    def look():
+        done = run(brokers, 'autopilot --output json', check=False)
+        status = done.returncode == 0 and json.loads(done.stdout)
+        return status and holds(status) and status
+    return kraft.wait_for(what, look, seconds, 0.1)
+
+
+def reasons(status):
+    return {wait['reason'] for wait in status['waits']}
+
+
+def column(status, key):
+    return {row['broker']: row[key] for row in status['brokers']}
+
+
+def placement(brokers, topic='events'):
+    return [p.replicas for p in replicated.partitions(brokers.running()[0], topic)]
+
+
+def create_events(brokers, count, factor, filled=0, ids=None):
+    ids = ids or [n.id for n in brokers.nodes]
+    brokers.create_topic('events', [[ids[(p + r) % len(ids)] for r in range(factor)] for p in range(count)])
+    for partition in range(count):
+        for _ in range(filled // 100_000):
+            brokers.produce('events', wire.batch([b'x' * 100_000]), partition)
+
+
+def wait_in_sync(brokers, factor, without=None):
+    def whole():
+        partitions = replicated.partitions(brokers.running()[0], 'events')
+        return all(len(p.isr) == len(p.replicas) == factor and without not in p.replicas for p in partitions)
+    kraft.wait_for('full replication', whole, 120, 0.1)
+
+
+def add_broker(cluster, brokers, extra=None):
+    last = brokers.nodes[-1]
+    node = cluster.add(last.id + 1, roles='broker', bootstrap=last.bootstrap, extra={**last.extra, **(extra or {})})
+    node.write_config()
+    brokers.nodes.append(node.start())
+    return node
+
+
+def folders(node, pattern='events-*'):
+    return glob.glob(os.path.join(node.data, pattern))
+
+
+@pytest.mark.slow
+def test_a_dead_broker_is_replaced_and_its_old_copies_are_deleted_when_it_returns(cluster):
+    brokers = replicated.start(cluster, brokers=5, extra={**QUICK, 'kraft.autopilot.dead.after.ms': 3_600_000})
+    create_events(brokers, 10, 3)
+    brokers.create_topic('lone', [[15]])
+    assert 'only one replica: lone-0' in run(brokers, 'health').stdout
+    before = placement(brokers)
+    with Load(brokers) as load:
+        load.wait_for_more()
+        brokers[15].kill()
+        status = wait_status(brokers, 'countdown', lambda s: 'countdown' in reasons(s))
+        assert (status['mode'], status['history'], placement(brokers)) == ('heal', [], before)
+        run(brokers, 'configs alter --all-brokers --set kraft.autopilot.dead.after.ms=1000')
+        wait_in_sync(brokers, 3, without=15)
+        load.wait_for_more()
+    load.assert_nothing_lost()
+    wait_status(brokers, 'the single replica', lambda s: 'no_leader' in reasons(s))
+    shown = run(brokers, 'autopilot').stdout
+    assert 'blocked: cannot replace lost replicas for lone-0' in shown and 'replace lost replicas: 6 moves' in shown
+    assert len(folders(brokers[15])) == 6
+    brokers[15].start()
+    kraft.wait_for('deletion of the old copies', lambda: not folders(brokers[15]), 60, 0.1)
+    assert brokers.wait_leader('lone').id == 15
+
+
+@pytest.mark.extended
+def test_healing_outlives_the_active_controller_and_keeps_to_its_throttle(cluster):
+    rate = 400_000
+    brokers = replicated.start(cluster, brokers=5, controllers=3, extra={
+        **QUICK, 'kraft.autopilot.interval.ms': 1000, 'kraft.autopilot.throttled.rate': rate})
+    create_events(brokers, 10, 3, 2 * FILLED_BYTES)
+    with Load(brokers) as load:
+        killed = time.monotonic()
+        brokers[15].kill()
+        wait_status(brokers, 'healing', lambda s: s['doing'])
+        assert time.monotonic() - killed >= DEAD_AFTER_S
+        active = quorum.leader_of(brokers[11])
+        next(c for c in brokers.controllers if c.id == active).kill()
+        wait_in_sync(brokers, 3, without=15)
+        assert time.monotonic() - killed > 2 * FILLED_BYTES / rate
+    load.assert_nothing_lost()
+    assert len(ask(brokers)['history']) == 1
+
+
+@pytest.mark.extended
+def test_a_rolling_restart_and_a_flapping_broker_move_nothing_and_leaders_return(cluster):
+    brokers = replicated.start(cluster, brokers=4, extra={**QUICK, 'kraft.autopilot.dead.after.ms': 20_000})
+    create_events(brokers, 8, 3)
+    run(brokers, 'autopilot mode balance')
+    before = placement(brokers)
+    with Load(brokers) as load:
+        for turn, node in enumerate(brokers.nodes + [brokers[12]] * 20):
+            node.stop() if turn < len(brokers.nodes) else node.kill()
+            wait_status(brokers, 'absence', lambda s, node=node: not column(s, 'up')[node.id])
+            node.start()
+            wait_status(brokers, 'return', lambda s, node=node: column(s, 'up')[node.id])
+            wait_in_sync(brokers, 3)
+    load.assert_nothing_lost()
+    status = wait_status(brokers, 'even leaders', lambda s: set(column(s, 'leaders').values()) == {2} and not s['waits'])
+    assert placement(brokers) == before and len(status['history']) == 1
+
+
+@pytest.mark.slow
+def test_a_new_broker_is_advised_first_and_filled_in_the_mode_balance(cluster):
+    brokers = replicated.start(cluster, extra=QUICK)
+    create_events(brokers, 12, 3)
+    http = kraft.free_ports(1)[0]
+    add_broker(cluster, brokers, {'http.listener': f'{kraft.HOST}:{http}'})
+    with Load(brokers) as load:
+        advice = wait_status(brokers, 'advice', lambda s: s['proposal'])
+        assert advice['proposal']['goal'] == 'fill brokers' and column(advice, 'replicas')[14] == 0
+        assert "run 'kraft-admin autopilot mode balance'" in run(brokers, 'autopilot').stdout
+        with urllib.request.urlopen(f'http://{kraft.HOST}:{http}/api/v1/autopilot', timeout=30) as response:
+            assert json.load(response).keys() == advice.keys()
+        assert run(brokers, 'autopilot mode fast', check=False).returncode == 2
+        assert 'does not exist' in run(brokers, 'autopilot pin events absent', check=False).stderr
+        run(brokers, 'autopilot pin events')
+        run(brokers, 'autopilot mode balance')
+        status = wait_status(brokers, 'decision', lambda s: s['decided'])
+        assert status['pinned'] == ['events'] and not status['proposal'] and not status['doing']
+        run(brokers, 'autopilot unpin events')
+        status = wait_status(brokers, 'balance', lambda s: not s['doing'] and set(column(s, 'leaders').values()) == {3})
+        load.wait_for_more()
+    load.assert_nothing_lost()
+    assert set(column(status, 'replicas').values()) == {9}
+    assert sum(len(folders(n, 'events-*-delete')) for n in brokers.nodes) <= 9
+
+
+@pytest.mark.extended
+def test_an_operators_plan_takes_over_and_a_cancel_pauses_the_autopilot(cluster):
+    brokers = replicated.start(cluster, extra={**QUICK, **CRAWL})
+    create_events(brokers, 4, 2, FILLED_BYTES)
+    run(brokers, 'autopilot mode balance')
+    add_broker(cluster, brokers)
+    wait_status(brokers, 'moves', lambda s: s['doing'])
+    assert 'autopilot is paused too' in run(brokers, 'rebalance --cancel').stderr
+    wait_status(brokers, 'pause', lambda s: s['paused'] and not s['doing'])
+    run(brokers, 'autopilot resume')
+    wait_status(brokers, 'moves', lambda s: s['doing'])
+    run(brokers, 'brokers drain 11 --wait')
+    assert all(11 not in replicas for replicas in placement(brokers))
+
+
+def start_with_disks(cluster, sizes):
+    """Brokers on file systems of their own, each in its own mount namespace. Returns them and a way into each."""
+    if subprocess.run(['unshare', '-rm', 'mount', '-t', 'tmpfs', 'none', cluster.root], capture_output=True, check=False).returncode:
+        pytest.skip('needs user namespaces')
+    settings = {**replicated.SETTINGS, **QUICK, 'kraft.autopilot.disk.high.percent': 80, 'log.segment.delete.delay.ms': 100}
+    controllers, _ = quorum.build(cluster, 1, 0, extra=settings)
+    controllers[0].start()
+    nodes, disks = [], {}
+    for index, megabytes in enumerate(sizes):
+        node = cluster.add(11 + index, roles='broker', bootstrap=controllers[0].bootstrap)
+        disk = node.data + '-disk'
+        os.makedirs(disk)
+        node.extra = {**settings, 'metadata.log.dir': node.data, 'log.dirs': f'{disk}/logs'}
+        node.write_config()
+        nodes.append(node.start(prefix=['unshare', '-rm', 'sh', '-c', f'mount -t tmpfs -o size={megabytes}m none "$0" && exec "$@"', disk]))
+        disks[node.id] = f'/proc/{node.process.pid}/root{disk}'
+    kraft.wait_for('all brokers', lambda: all(len(kraft.live_brokers(n.port)) == len(nodes) for n in nodes))
+    return replicated.Brokers(nodes, controllers), disks
+
+
+def fill_from_outside(disk, percent):
+    usage = shutil.disk_usage(disk)
+    with open(os.path.join(disk, 'other'), 'ab') as other:
+        os.posix_fallocate(other.fileno(), other.tell(), max(1, usage.total * percent // 100 - usage.used))
+
+
+@pytest.mark.extended
+def test_a_small_disk_refuses_no_write_and_full_disks_move_nothing(cluster):
+    brokers, disks = start_with_disks(cluster, [400, 400, 400, 100])
+    create_events(brokers, 32, 2)
+    batch = wire.batch([b'x' * 200_000])
+    written = collections.Counter()
+    while sum(shutil.disk_usage(d).used for d in disks.values()) < 0.58 * (1300 << 20):
+        for partition in range(32):
+            assert brokers.produce('events', batch, partition) == written[partition]
+            written[partition] += 1
+        wait_status(brokers, 'relief', lambda s: column(s, 'disk_percent')[14] < 80 and not s['doing'])
+    assert any('relieve disks' in event['message'] for event in ask(brokers)['history'])
+    run(brokers, 'autopilot pause')
+    before = wait_status(brokers, 'rest', lambda s: not s['doing']) and placement(brokers)
+    for disk in disks.values():
+        fill_from_outside(disk, 85)
+    wait_status(brokers, 'reports', lambda s: min(column(s, 'disk_percent').values()) >= 84)
+    run(brokers, 'autopilot resume')
+    wait_status(brokers, 'lack of room', lambda s: s['decided'] and 'no_room' in reasons(s) and not s['doing'])
+    assert placement(brokers) == before
+    fill_from_outside(disks[14], 100)
+    for partition in range(32):
+        def accepted(partition=partition):
+            with wire.Client(brokers.wait_leader('events', partition).port, timeout=40) as client:
+                return client.produce('events', batch, partition, -1, timeout=30000)[0] == wire.NONE
+        kraft.wait_for('write beside a full disk', accepted)
+
+
+@pytest.mark.extended
+def test_each_wiped_voter_is_replaced_without_a_command(cluster):
+    brokers = replicated.start(cluster, brokers=1, controllers=3, extra=QUICK)
+    brokers.create_topic('events', [[11]])
+
+    def voters():
+        done = run(brokers, 'quorum describe --output json', check=False)
+        rows = json.loads(done.stdout)['replicas'] if done.returncode == 0 else []
+        return {r['directory_id'] for r in rows if r['role'] in ('leader', 'voter') and r['state'] == 'online'}
+    for node in brokers.controllers:
+        before = kraft.wait_for('three voters', lambda: len(now := voters()) == 3 and now, 60, 0.2)
+        node.kill()
+        shutil.rmtree(node.data)
+        node.format(cluster.cluster_id, '--no-initial-controllers')
+        node.start(wait=False)
+        kraft.wait_for('the new voter', lambda before=before: len(now := voters()) == 3 and now != before, 90, 0.2)
+    assert sum('replace voter' in event['message'] for event in ask(brokers)['history']) >= 3
+
+
+@pytest.mark.extended
+def test_an_upgraded_cluster_only_advises(cluster):
+    tools = releases.release_tools(releases.THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    controller = cluster.add(1, roles='controller', extra=dict(replicated.SETTINGS))
+    controller.write_config()
+    subprocess.run([tools / 'kraft-format', 'format', '-t', cluster.cluster_id, '-c', controller.config, '--standalone'], check=True)
+    nodes = [cluster.add(i, roles='broker', bootstrap=controller.bootstrap, extra=dict(replicated.SETTINGS)) for i in range(11, 16)]
+    for node in [controller, *nodes]:
+        node.program = tools / 'kraft-server'
+        node.write_config()
+        node.start()
+    kraft.wait_for('all brokers', lambda: all(len(kraft.live_brokers(n.port)) == len(nodes) for n in nodes))
+    brokers = replicated.Brokers(nodes, [controller])
+    create_events(brokers, 8, 3, ids=[11, 12, 13, 14])
+    before = placement(brokers)
+    brokers[14].kill()
+    with Load(brokers) as load:
+        for node in [controller, *brokers.running()]:
+            node.extra.update(QUICK)
+            node.write_config()
+            releases.restart_as(node, kraft.tool('kraft-server'))
+            load.wait_for_more()
+        status = wait_status(brokers, 'advice', lambda s: s['proposal'])
+    load.assert_nothing_lost()
+    assert (status['mode'], status['proposal']['goal'], status['history']) == ('advise', 'replace lost replicas', [])
+    assert placement(brokers) == before
+    assert 'Broker 14 runs an older Kraft release' in run(brokers, 'autopilot mode heal', check=False).stderr
+    run(brokers, 'brokers unregister 14')
+    run(brokers, 'autopilot mode heal')
+    wait_in_sync(brokers, 3, without=14)

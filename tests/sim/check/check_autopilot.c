@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// autopilot-does-no-harm: judges every round that the autopilot starts by the committed metadata before it.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/controller/autopilot_state.h"
+#include "core/controller/controller_moves.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/pending_moves.h"
+#include "tests/sim/check/reference.h"
+
+#define NAME "autopilot-does-no-harm"
+#define DEAD_AFTER_MS 900000 // the default
+#define CLOCK_SLACK 0.9      // clocks drift, and the reference may see a fencing late
+#define CALM_ROUNDS_MAX 12   // after the faults; each goal needs a few at most
+
+struct rounds {
+    struct sim *sim;
+    size_t seen;                           // batches
+    mono_us away_since[SIM_NODES_MAX + 1]; // by node id; 0: it is up
+    unsigned calm_rounds;
+};
+
+static void *make(struct sim *s)
+{
+    struct rounds *r = calloc(1, sizeof *r);
+    MUST(r != NULL);
+    r->sim = s;
+    return r;
+}
+
+static void check_absence(struct rounds *r, const struct image *img)
+{
+    int32_t missed = 0, all = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+        bool is_missed = b->fenced && image_set_count(img, IMAGE_SET_REPLICA, b->id) > 0;
+        missed += is_missed;
+        all += is_missed || !b->fenced;
+    }
+    if (3 * missed > all)
+        sim_fail(r->sim, NAME, "a round starts while %d of %d brokers are away", missed, all);
+}
+
+static bool is_lost(const struct rounds *r, const struct image *img, const struct image_partition *p,
+                    broker_id id, mono_us now)
+{
+    const struct image_broker *b = image_broker(img, id);
+    uint32_t dead_ms = r->sim->plan->dead_after_ms ? r->sim->plan->dead_after_ms : DEAD_AFTER_MS;
+    if (b && !b->fenced)
+        return !image_broker_dir_online(b, partition_directory_of(p, id));
+    return (double)(now - r->away_since[id]) >= CLOCK_SLACK * 1000 * dead_ms;
+}
+
+static void check_move(struct rounds *r, const struct image *img, const struct pending_move *m, bool heals,
+                       mono_us now)
+{
+    const struct image_partition *p = image_partition(img, m->topic, m->index);
+    if (!p)
+        return;
+    if (m->to.count != m->from.count)
+        sim_fail(r->sim, NAME, "a move changes the number of replicas from %d to %d", m->from.count,
+                 m->to.count);
+    for (int32_t i = 0; i < m->to.count; i++) {
+        if (!broker_list_has(m->from, m->to.ids[i]) && !image_broker_active(image_broker(img, m->to.ids[i])))
+            sim_fail(r->sim, NAME, "a replica goes to broker %d, which is away", m->to.ids[i]);
+        if (heals && !broker_list_has(m->to, m->from.ids[i]) && !is_lost(r, img, p, m->from.ids[i], now))
+            sim_fail(r->sim, NAME, "a replica on broker %d is replaced before the timeout", m->from.ids[i]);
+    }
+}
+
+static void check_round(struct rounds *r, const struct image *before, const struct reference_batch *batch)
+{
+    struct slice goal = autopilot_running_goal(batch->after);
+    bool heals = slice_equal_str(goal, "replace lost replicas");
+    if (!autopilot_engaged(before))
+        sim_fail(r->sim, NAME, "a round starts while the autopilot is paused");
+    // Another operation of the batch may have come before or after the round.
+    for (const struct image_broker *b = NULL; (b = image_broker_next(batch->after, b)) != NULL;)
+        if (image_broker(before, b->id) != b)
+            return;
+    check_absence(r, before);
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count;
+    const struct pending_move *moves = pending_moves(batch->after, &arena, &count);
+    for (int32_t i = 0; i < count; i++)
+        check_move(r, before, &moves[i], heals, batch->since_us);
+    arena_fini(&arena);
+    if (batch->since_us / 1000 > r->sim->plan->faults_ms && ++r->calm_rounds > CALM_ROUNDS_MAX)
+        sim_fail(r->sim, NAME, "the moves do not end with the faults: " SLICE_FMT, SLICE_ARG(goal));
+}
+
+static void changed(void *state, struct sim_node *n, unsigned what)
+{
+    struct rounds *r = state;
+    const struct sim_reference *reference = sim_checks_reference(r->sim->checks);
+    for (; r->seen < sim_reference_count(reference); r->seen++) {
+        const struct reference_batch *batch = sim_reference_batch(reference, r->seen);
+        const struct image *before = r->seen > 0 ? sim_reference_batch(reference, r->seen - 1)->after : NULL;
+        if (before && !batch->founds && !slice_is_null(autopilot_running_goal(batch->after)) &&
+            !controller_plan_active(before))
+            check_round(r, before, batch);
+        for (broker_id id = 1; id <= SIM_NODES_MAX; id++) {
+            const struct image_broker *b = image_broker(batch->after, id);
+            if (b && !b->fenced)
+                r->away_since[id] = 0;
+            else if (r->away_since[id] == 0)
+                r->away_since[id] = batch->since_us;
+        }
+    }
+}
+
+const struct sim_checker check_autopilot = {
+    .name = NAME,
+    .what = "the autopilot replaces only lost replicas, holds still while many brokers are away, and comes "
+            "to rest",
+    .make = make,
+    .changed = changed,
+    .drop = free,
+};

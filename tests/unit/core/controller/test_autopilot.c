@@ -1,0 +1,535 @@
+// SPDX-License-Identifier: Apache-2.0
+// The autopilot's decisions at their default times, with the real plan runner.
+#include "core/protocol/gen/alter_move_plan_request.h"
+#include "core/protocol/gen/alter_move_plan_response.h"
+#include "core/protocol/gen/unregister_broker_request.h"
+#include "core/protocol/gen/unregister_broker_response.h"
+#include "tests/unit/core/controller/flight.h"
+
+#define TIMEOUT (15 * MINUTE)
+
+static int64_t replicas_on(const struct flight *f, broker_id id)
+{
+    return image_set_count(f->k.img, IMAGE_SET_REPLICA, id);
+}
+
+static int64_t copied(const struct flight *f)
+{
+    int64_t bytes = 0;
+    for (int id = 0; id < NODES; id++)
+        bytes += f->brokers[id].copied;
+    return bytes;
+}
+
+static int count_waits(const struct flight *f, const char *reason, bool blocked)
+{
+    int count = 0;
+    for (int32_t i = 0; i < f->last.waits_count; i++)
+        count += (!reason || slice_equal_str(f->last.waits[i].reason, reason)) &&
+                 f->last.waits[i].blocked == blocked;
+    return count;
+}
+
+static void assert_within_one(const struct flight *f, enum image_set set, broker_id brokers)
+{
+    for (broker_id a = 1; a <= brokers; a++)
+        for (broker_id b = 1; b <= brokers; b++)
+            assert_true(image_set_count(f->k.img, set, a) <= image_set_count(f->k.img, set, b) + 1);
+}
+
+static void assert_whole(const struct flight *f, int factor)
+{
+    for (partition_id i = 0; i < topic_partition_count(flight_topic(f)); i++) {
+        assert_int_equal(topic_partition(flight_topic(f), i)->replicas_count, factor);
+        assert_int_equal(topic_partition(flight_topic(f), i)->isr_count, factor);
+    }
+    assert_false(controller_plan_active(f->k.img));
+}
+
+// Five brokers, of which the last has died and its replicas are being copied.
+static void begin_healing(struct flight *f)
+{
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 60, 3);
+    cluster_gone(&f->k, 5);
+    fly(f, TIMEOUT + 12);
+    assert_true(image_reassigning_count(f->k.img) > 0);
+}
+
+static enum kafka_error alter_plan(struct flight *f, struct kp_alter_move_plan_request in)
+{
+    struct kp_alter_move_plan_response out;
+    controller_alter_plan(cluster_op(&f->k), &in, &out, &f->k.records);
+    cluster_commit(&f->k);
+    return (enum kafka_error)out.error_code;
+}
+
+// ---- lost replicas ----
+
+static void a_dead_broker_is_replaced_after_the_timeout_at_the_throttle(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 60, 3);
+    fly(f, MINUTE);
+    cluster_gone(&f->k, 5);
+    fly(f, TIMEOUT - 1);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "countdown", false), 1);
+    fly(f, 3 * 9 * GB / f->settings.throttle / 2); // 36 replicas for four brokers
+    assert_whole(f, 3);
+    assert_int_equal(copied(f), 36 * GB);
+    assert_non_null(image_broker(f->k.img, 5));
+}
+
+static void a_new_controller_finishes_the_round_and_counts_from_zero(void **state)
+{
+    struct flight *f = *state;
+    begin_healing(f);
+    flight_fail_over(f);
+    fly(f, 5 * MINUTE);
+    assert_whole(f, 3);
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT - MINUTE);
+    flight_fail_over(f);
+    fly(f, TIMEOUT - MINUTE);
+    assert_int_equal(f->rounds, 1);
+    fly(f, 20 * MINUTE);
+    assert_whole(f, 3);
+}
+
+static void a_pause_of_the_controller_is_no_absence(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 10, 3);
+    cluster_gone(&f->k, 5);
+    fly(f, MINUTE);
+    f->seconds += 2 * TIMEOUT;
+    fly(f, MINUTE);
+    assert_int_equal(f->rounds, 0);
+}
+
+static void a_single_replica_is_reported_and_left_alone(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 10, 1);
+    cluster_gone(&f->k, 5);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "no_leader", true), 1);
+}
+
+static void an_unregistered_broker_is_replaced_by_a_later_controller(void **state)
+{
+    struct flight *f = *state;
+    struct kp_unregister_broker_response out;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 10, 3);
+    cluster_gone(&f->k, 3);
+    controller_unregister_broker(cluster_op(&f->k), &(struct kp_unregister_broker_request){.broker_id = 3},
+                                 &out, &f->k.records);
+    cluster_commit(&f->k);
+    flight_fail_over(f);
+    fly(f, TIMEOUT + 3 * MINUTE);
+    assert_whole(f, 3);
+}
+
+static void the_replicas_of_a_failed_directory_are_replaced(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 12, 2);
+    cluster_gone(&f->k, 4);
+    struct kp_broker_registration_request *again = cluster_registration(&f->k, 4, 999, NULL);
+    again->log_dirs[0] = uuid_number(7000);
+    assert_int_equal(cluster_register(&f->k, again), KE_NONE);
+    flight_revive(f, 4);
+    fly(f, TIMEOUT - 1);
+    assert_int_equal(f->rounds, 0);
+    fly(f, 3 * MINUTE);
+    assert_whole(f, 2);
+    assert_int_equal(copied(f), 6 * GB);
+}
+
+static void pinned_and_damaged_partitions_stay(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 8, 3);
+    assert_int_equal(flight_alter(f, AUTOPILOT_PIN, 0), KE_NONE);
+    struct image_walk w = {0};
+    assert_true(image_walk_next(f->k.img, IMAGE_SET_REPLICA, 4, &w));
+    f->parts[w.index].damaged = true;
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + MINUTE);
+    assert_int_equal(count_waits(f, "pinned", false), 1);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 1);
+    assert_int_equal(count_waits(f, "damaged", true), 1);
+}
+
+static void a_returning_broker_keeps_what_is_not_replaced_and_is_refilled(void **state)
+{
+    struct flight *f = *state;
+    begin_healing(f);
+    fly(f, MINUTE);
+    flight_revive(f, 5);
+    fly(f, 20);
+    assert_whole(f, 3);
+    assert_in_range(replicas_on(f, 5), 10, 30);
+    assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_BALANCE), KE_NONE);
+    fly(f, 20 * MINUTE);
+    assert_within_one(f, IMAGE_SET_REPLICA, 5);
+    for (int i = 0; i < 60; i++)
+        assert_in_range(f->parts[i].copies, 0, 1);
+}
+
+static void a_copy_that_does_not_gain_goes_to_another_broker(void **state)
+{
+    struct flight *f = *state;
+    f->brokers[1].stalls = true;
+    begin_healing(f);
+    fly(f, 15 * MINUTE);
+    assert_whole(f, 3);
+}
+
+// ---- holding still ----
+
+static void rolling_restarts_and_flapping_move_nothing(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 24, 3);
+    flight_add_broker(f, 5, 0);
+    for (int i = 0; i < 24; i++) {
+        broker_id id = i < 4 ? i + 1 : 2;
+        cluster_gone(&f->k, id);
+        fly(f, 3 * MINUTE);
+        flight_revive(f, id);
+        fly(f, MINUTE);
+    }
+    assert_int_equal(f->rounds, 0);
+}
+
+static void an_absent_rack_holds_everything_until_it_is_confirmed(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 6, 3, 24, 2);
+    cluster_gone(&f->k, 3);
+    cluster_gone(&f->k, 6);
+    fly(f, 3 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "rack_away", true), 1);
+    assert_int_equal(count_waits(f, NULL, true), 1);
+    assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
+    fly(f, 5 * MINUTE);
+    assert_whole(f, 2);
+    flight_revive(f, 3);
+    fly(f, 10);
+    assert_false(autopilot_confirmed(f->k.img, 3));
+}
+
+static void healing_never_narrows_the_racks(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 3, 12, 3);
+    cluster_gone(&f->k, 3);
+    assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "too_few_racks", true), 1);
+}
+
+static void over_a_third_of_the_brokers_hold_everything(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 5, 0, 10, 3);
+    cluster_gone(&f->k, 4);
+    cluster_gone(&f->k, 5);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "brokers_away", true), 1);
+}
+
+static void without_a_mode_it_only_advises(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_ADVISE, 4, 0, 12, 3);
+    flight_add_broker(f, 5, 0);
+    cluster_gone(&f->k, 4);
+    log_offset offset = image_offset(f->k.img);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(image_offset(f->k.img), offset);
+    assert_int_equal(f->last.moves.count, 9);
+    assert_int_equal(count_waits(f, "mode", false), 1);
+}
+
+static void an_older_node_closes_the_gate(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 12, 3);
+    struct kp_broker_registration_request *old = cluster_registration(&f->k, 5, 105, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
+    assert_int_equal(cluster_register(&f->k, old), KE_NONE);
+    assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_BALANCE), KE_POLICY_VIOLATION);
+    cluster_gone(&f->k, 4);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "upgrade", true), 1);
+}
+
+static void an_operators_plan_wins_and_a_cancel_pauses(void **state)
+{
+    struct flight *f = *state;
+    struct kp_alter_move_plan_request start = {.goal = SLICE_LIT("mine"), .throttle = -1};
+    begin_healing(f);
+    assert_int_equal(alter_plan(f, start), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(image_reassigning_count(f->k.img), 0);
+    fly(f, 20);
+    assert_int_equal(alter_plan(f, start), KE_NONE);
+    fly(f, 30);
+    assert_true(controller_plan_active(f->k.img));
+    assert_int_equal(alter_plan(f, (struct kp_alter_move_plan_request){.action = MOVE_PLAN_CANCEL}), KE_NONE);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(count_waits(f, "paused", true), 1);
+    assert_int_equal(flight_alter(f, AUTOPILOT_RESUME, 0), KE_NONE);
+    fly(f, 5 * MINUTE);
+    assert_whole(f, 3);
+}
+
+// ---- disks, racks and balance ----
+
+static void a_fourth_broker_is_filled_with_the_fewest_copies(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 3, 0, 60, 3);
+    fly(f, 10 * MINUTE);
+    flight_add_broker(f, 4, 0);
+    fly(f, 5 * MINUTE - 1);
+    assert_int_equal(f->rounds, 0);
+    fly(f, 120 * MINUTE);
+    assert_true(f->rounds > 1);
+    assert_int_equal(copied(f), 45 * GB);
+    assert_within_one(f, IMAGE_SET_REPLICA, 4);
+    assert_within_one(f, IMAGE_SET_LEADER, 4);
+}
+
+static void a_small_disk_is_relieved_as_the_cluster_grows(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 64, 2);
+    for (broker_id id = 1; id <= 4; id++)
+        f->brokers[id].capacity = id < 4 ? 200 * GB : 50 * GB;
+    while (128 * f->parts[0].size < 650 * GB * 60 / 100) {
+        for (int i = 0; i < 64; i++)
+            f->parts[i].size += GB / 100;
+        fly(f, 30);
+        for (broker_id id = 1; id <= 4; id++)
+            assert_true(flight_used(f, id) < f->brokers[id].capacity * 85 / 100);
+    }
+}
+
+static void a_disk_goes_from_the_high_mark_to_the_low_one(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 40, 2);
+    for (broker_id id = 1; id <= 4; id++)
+        f->brokers[id].capacity = 100 * GB;
+    f->brokers[4].foreign = 59 * GB;
+    fly(f, 10 * MINUTE);
+    assert_int_equal(f->rounds, 0);
+    f->brokers[4].foreign = 62 * GB;
+    fly(f, 180 * MINUTE);
+    assert_int_equal(flight_used(f, 4), 70 * GB);
+    assert_int_equal(copied(f), 12 * GB);
+}
+
+static void nothing_moves_when_all_disks_are_full(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 40, 2);
+    for (broker_id id = 1; id <= 4; id++)
+        f->brokers[id].foreign = 830 * GB;
+    cluster_gone(&f->k, 4);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "no_room", true), 4);
+}
+
+static void a_disk_is_relieved_within_its_broker_first(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 30, 2);
+    f->brokers[1].capacity = 100 * GB;
+    fly(f, 2 * MINUTE);
+    f->brokers[1].foreign = 62 * GB;
+    struct kp_report_load_request in = flight_report(f, 1);
+    in.dirs[in.dirs_count++] =
+        (dir_load){.id = uuid_number(7000), .disk = 1, .capacity = 100 * GB, .free = 100 * GB};
+    (void)flight_send(f, in);
+    flight_decide(f);
+    assert_false(controller_plan_active(f->k.img));
+    assert_int_equal(flight_send(f, in).transfers_count, 12);
+    in.dirs[0].releasing = 12 * GB;
+    (void)flight_send(f, in);
+    flight_decide(f);
+    assert_int_equal(f->last.transfers_count, 0);
+}
+
+static void replicas_that_share_a_rack_are_spread_unless_they_keep_cutoff_files(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 2, 1, 6, 2);
+    flight_add_broker(f, 3, 2);
+    f->parts[0].has_cutoff = true;
+    fly(f, 10 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 5);
+    assert_int_equal(f->parts[0].copies, 0);
+}
+
+static void hot_leaders_are_spread_once(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 16, 4);
+    for (struct image_walk w = {0}; image_walk_next(f->k.img, IMAGE_SET_LEADER, 1, &w);)
+        f->parts[w.index].traffic = 10000000;
+    fly(f, 10 * MINUTE - 20);
+    assert_int_equal(f->rounds, 0);
+    fly(f, 200 * MINUTE);
+    assert_int_equal(f->rounds, 1);
+    assert_int_equal(copied(f), 0);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(f->last.brokers[i].traffic, 10000000);
+}
+
+static void one_hot_partition_moves_nothing(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 16, 4);
+    for (int i = 0; i < 16; i++)
+        f->parts[i].traffic = i == 0 ? 50000000 : 100000;
+    fly(f, 60 * MINUTE);
+    assert_int_equal(f->rounds, 0);
+}
+
+static void leaders_return_within_a_minute_of_a_full_restart(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 42, 3);
+    for (broker_id id = 1; id <= 3; id++)
+        cluster_gone(&f->k, id);
+    flight_fail_over(f);
+    for (broker_id id = 3; id >= 1; id--)
+        flight_revive(f, id);
+    fly(f, 25);
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_LEADER, 3), 42);
+    fly(f, 10);
+    assert_within_one(f, IMAGE_SET_LEADER, 3);
+}
+
+static void new_topics_avoid_crowded_disks_and_follow_capacity(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_ADVISE, 4, 0, 1, 1);
+    f->brokers[3].capacity = 250 * GB;
+    f->brokers[4].foreign = 800 * GB;
+    fly(f, 10);
+    int64_t small = replicas_on(f, 3), crowded = replicas_on(f, 4);
+    assert_int_equal(cluster_create(&f->k, "new", 45, 1), KE_NONE);
+    assert_int_equal(replicas_on(f, 3) - small, 5);
+    assert_int_equal(replicas_on(f, 4), crowded);
+    assert_int_equal(cluster_create(&f->k, "wide", 2, 4), KE_NONE);
+}
+
+// ---- reports ----
+
+static int deletions(struct flight *f, leader_epoch epoch, int64_t written_ms)
+{
+    struct kp_report_load_request in = flight_report(f, 1);
+    struct kp_report_load_request_stray stray = {
+        .topic_id = topic_id(flight_topic(f)), .leader_epoch = epoch, .written_ms = written_ms};
+    in.strays = &stray;
+    in.strays_count = 1;
+    return flight_send(f, in).deletions_count;
+}
+
+static void an_old_copy_goes_only_when_its_partition_is_whole(void **state)
+{
+    struct flight *f = *state;
+    f->k.c.wall = 500;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    fly(f, 10);
+    assert_int_equal(deletions(f, 0, 500), 1);
+    assert_int_equal(deletions(f, 0, 499), 0);
+    f->parts[0].damaged = true;
+    assert_int_equal(deletions(f, 0, 500), 0);
+    f->parts[0].damaged = false;
+    cluster_gone(&f->k, 2);
+    assert_int_equal(deletions(f, 0, 500), 0);
+}
+
+static void an_old_copy_outlives_an_unclean_election(void **state)
+{
+    struct flight *f = *state;
+    struct unclean_election found;
+    f->k.opts.unclean_election = true;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    for (broker_id id = 1; id <= 3; id++)
+        cluster_gone(&f->k, id);
+    struct image *before = image_ref(f->k.img);
+    flight_revive(f, 1);
+    assert_int_equal(autopilot_find_unclean(before, f->k.img, &f->k.records, &found), 1);
+    image_unref(before);
+    autopilot_note_unclean(cluster_op(&f->k), &found, 1, &f->k.records);
+    cluster_commit(&f->k);
+    assert_int_equal(set_isr(&f->k, "t", ON(1)), KE_NONE);
+    flight_revive(f, 2);
+    flight_revive(f, 3);
+    fly(f, 20);
+    assert_int_equal(deletions(f, found.epoch - 1, 0), 0);
+    assert_int_equal(deletions(f, found.epoch, 0), 1);
+}
+
+static void a_report_out_of_range_is_refused(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
+    struct kp_report_load_request in = flight_report(f, 1);
+    in.replicas[0].dir = 1;
+    assert_int_equal(flight_send(f, in).error_code, KE_INVALID_REQUEST);
+    in.broker_epoch++;
+    assert_int_equal(flight_send(f, in).error_code, KE_STALE_BROKER_EPOCH);
+    assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_MODES), KE_INVALID_REQUEST);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        flight_test(a_dead_broker_is_replaced_after_the_timeout_at_the_throttle),
+        flight_test(a_new_controller_finishes_the_round_and_counts_from_zero),
+        flight_test(a_pause_of_the_controller_is_no_absence),
+        flight_test(a_single_replica_is_reported_and_left_alone),
+        flight_test(an_unregistered_broker_is_replaced_by_a_later_controller),
+        flight_test(the_replicas_of_a_failed_directory_are_replaced),
+        flight_test(pinned_and_damaged_partitions_stay),
+        flight_test(a_returning_broker_keeps_what_is_not_replaced_and_is_refilled),
+        flight_test(a_copy_that_does_not_gain_goes_to_another_broker),
+        flight_test(rolling_restarts_and_flapping_move_nothing),
+        flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
+        flight_test(healing_never_narrows_the_racks),
+        flight_test(over_a_third_of_the_brokers_hold_everything),
+        flight_test(without_a_mode_it_only_advises),
+        flight_test(an_older_node_closes_the_gate),
+        flight_test(an_operators_plan_wins_and_a_cancel_pauses),
+        flight_test(a_fourth_broker_is_filled_with_the_fewest_copies),
+        flight_test(a_small_disk_is_relieved_as_the_cluster_grows),
+        flight_test(a_disk_goes_from_the_high_mark_to_the_low_one),
+        flight_test(nothing_moves_when_all_disks_are_full),
+        flight_test(a_disk_is_relieved_within_its_broker_first),
+        flight_test(replicas_that_share_a_rack_are_spread_unless_they_keep_cutoff_files),
+        flight_test(hot_leaders_are_spread_once),
+        flight_test(one_hot_partition_moves_nothing),
+        flight_test(leaders_return_within_a_minute_of_a_full_restart),
+        flight_test(new_topics_avoid_crowded_disks_and_follow_capacity),
+        flight_test(an_old_copy_goes_only_when_its_partition_is_whole),
+        flight_test(an_old_copy_outlives_an_unclean_election),
+        flight_test(a_report_out_of_range_is_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
