@@ -10,7 +10,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/world/world_priv.h"
 
-#define CHECKERS_MAX 40
+#define CHECKERS_MAX 64
 
 // A node as it was after its last event.
 struct seen {

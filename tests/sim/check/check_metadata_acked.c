@@ -10,6 +10,8 @@
 #include "core/config/tier_config.h"
 #include "core/base/arena.h"
 #include "core/base/assert.h"
+#include "core/controller/autopilot_state.h"
+#include "core/controller/private_state.h"
 #include "core/metadata/image.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/metadata_record.h"
@@ -32,7 +34,7 @@ struct config_event {
     log_offset offset; // of the batch
     int8_t type;       // of the resource
     char name[64];     // of it
-    char key[64], value[64];
+    char key[64], value[192];
     bool removed;
 };
 struct broker_event {
@@ -220,12 +222,16 @@ static void config_changed(struct model *m, const struct reference_batch *b, con
     copy_text(e.name, r->resource_name);
     copy_text(e.key, r->name);
     if (!e.removed)
-        copy_text(e.value, r->value);
+        (void)snprintf(e.value, sizeof e.value, SLICE_FMT, SLICE_ARG(r->value));
     m->configs[m->configs_count++] = e;
     bool is_new = false; // set at the creation
     for (size_t i = m->topics_count; i-- > 0 && m->topics[i].created == b->last;)
         is_new = is_new || strcmp(m->topics[i].name, e.name) == 0;
-    if (!is_new && !is_automatic(m, &e) && !wished_config(m, &e))
+    // The goals stay when a plan ends.
+    const struct image_config *goals = private_state_section(b->after, "plan.goals");
+    bool by_autopilot = strstr(e.key, "replication.throttled") && goals->entries_count == 1 &&
+                        autopilot_is_own_goal(goals->entries->key);
+    if (!is_new && !by_autopilot && !is_automatic(m, &e) && !wished_config(m, &e))
         sim_fail(m->sim, DURABLE, "offset %lld %s config %s=%s of '%s', which nobody asked for",
                  (long long)b->last, e.removed ? "removes" : "sets", e.key, e.value, e.name);
 }
