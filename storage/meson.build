@@ -2,6 +2,7 @@
 # Each folder includes only the top and the folders listed before it.
 storage_sources = files(
   'file_cache.c',
+  'file_trust.c',
   'layout.c',
   'small_file.c',
   'vfs_memory.c',

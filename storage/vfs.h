@@ -13,6 +13,7 @@
 #include "core/base/err.h"
 #include "core/base/rope.h"
 #include "core/base/types.h"
+#include "storage/file_trust.h"
 
 enum vfs_open_flags {
     VFS_READ = 1,        // open for reading
@@ -39,8 +40,9 @@ struct vfs_stat {
 struct vfs;
 struct vfs_memory;
 struct vfs_file {
-    struct rope_file rope; // counted handle: refs, fd, read; first member, so that a file range can be sent
-    struct vfs *fs;        // whose file this is
+    struct rope_file rope;   // counted handle: refs, fd, read; first member, so that a file range can be sent
+    struct vfs *fs;          // whose file this is
+    struct file_trust trust; // zero at first
 };
 
 struct vfs_ops {

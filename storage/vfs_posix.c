@@ -287,8 +287,8 @@ static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
     return byte_is_cached(f->rope.fd, pos) && byte_is_cached(f->rope.fd, pos + len - 1);
 }
 
-// readahead(2) alone only starts the reading and is cut at the device's read-ahead size: so read it, into a
-// small buffer.
+// readahead(2) only starts the reading, and is cut at the device's read-ahead size. So it is called in steps,
+// and a read of each step's last byte waits for it.
 //
 // A large range comes from a reader that is catching up, so the disk also starts on the next ones while this
 // one is sent. The kernel's own read-ahead would do that from sendfile, where it can block a data loop.
@@ -299,18 +299,12 @@ static int posix_readahead(struct vfs_file *f, uint64_t pos, uint64_t len)
     uint64_t total = len + (ahead < AHEAD_MAX ? ahead : AHEAD_MAX);
     for (uint64_t at = 0; at < total; at += STEP)
         (void)readahead(f->rope.fd, (off_t)(pos + at), total - at < STEP ? (size_t)(total - at) : STEP);
-    char *buf = mem_alloc(STEP);
     int rc = 0;
-    while (len > 0 && rc == 0) {
-        size_t want = len < STEP ? (size_t)len : STEP;
-        size_t got = 0;
-        rc = posix_pread(f, buf, want, pos, &got);
-        if (got < want)
-            break;
-        pos += got;
-        len -= got;
+    for (uint64_t at = 0; at < len && rc == 0; at += STEP) {
+        char byte;
+        size_t got;
+        rc = posix_pread(f, &byte, 1, pos + (len - at < STEP ? len : at + STEP) - 1, &got);
     }
-    mem_free(buf);
     return rc;
 }
 

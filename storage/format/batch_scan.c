@@ -49,6 +49,8 @@ static int refill(struct batch_scan *s, size_t len)
     s->buf_len = kept;
     if (s->nowait && !s->file->fs->ops->cached(s->file, s->pos + kept, len - kept))
         return ERR_BUSY;
+    if (!s->nowait)
+        file_trust_before_read(s->file, s->pos + kept, s->pos + len);
     int rc = s->file->fs->ops->pread(s->file, buf + kept, len - kept, s->pos + kept, &got);
     s->buf_len += rc ? 0 : got;
     return rc;

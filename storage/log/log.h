@@ -194,6 +194,23 @@ int plog_roll(struct partition_log *log, time_ms now, struct errmsg *msg);
 int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg);
 
 // ---- read -------------------------------------------------------------------------------------------------
+// What a pool has just verified for one reader (log_read_ahead.h). For a few seconds that reader gets it
+// without any check, so it makes progress even where the system cannot tell what is cached. Zero: nothing.
+struct plog_verified {
+    log_offset from, to;   // the offsets
+    uint64_t generation;   // of the log
+    struct vfs_file *file; // counted, which keeps it open; may be NULL
+    uint64_t pos, end;     // the bytes of it
+    time_ms at;            // wall clock
+    int error;             // why nothing more could be verified; 0 none
+};
+#define PLOG_VERIFIED_MS 5000
+static inline bool plog_verified_is_fresh(const struct plog_verified *v, time_ms now)
+{
+    return v->file && v->at > now - PLOG_VERIFIED_MS && v->at < now + PLOG_VERIFIED_MS;
+}
+void plog_verified_release(struct plog_verified *v); // leaves it zero; no lock
+
 struct plog_read_args {
     log_offset offset;      // first wanted
     log_offset bound;       // exclusive: high watermark, last stable offset or end offset
@@ -201,6 +218,10 @@ struct plog_read_args {
     bool min_one;           // a first batch larger than max_bytes is given whole
     bool nowait;            // never wait for the disk: ERR_AGAIN instead
     struct plog_lack *lack; // set: never read an index (log_indexes.h)
+    // Set for a read that is sent to a client, with `nowait`. It returns only these bytes or trusted ones
+    // (file_trust.h), and opens no file. ERR_AGAIN without out->file asks for plog_read_ahead.
+    const struct plog_verified *verified;
+    time_ms now; // wall clock; with `verified`
 };
 struct plog_range {
     struct vfs_file *file;  // counted: give back with plog_range_release; NULL where there is nothing to read

@@ -168,7 +168,7 @@ static int gather(struct iovec *iov, const struct slice *batches, unsigned count
 }
 
 static int write_run(struct partition_log *log, struct segment *s, const struct slice *batches,
-                     unsigned count, struct errmsg *msg)
+                     unsigned count, time_ms now, struct errmsg *msg)
 {
     struct vfs_file *f;
     int rc = plog__open(log, s, &f, msg);
@@ -177,7 +177,12 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
-    if (rc) {
+    if (rc == 0) {
+        uint64_t end = s->size;
+        for (unsigned i = 0; i < count; i++)
+            end += batches[i].len;
+        file_trust_add(f, s->size, end, now);
+    } else {
         (void)err_set(msg, rc, "cannot write to segment %lld: %s", (long long)s->base, err_text(rc));
         int cut = f->fs->ops->truncate(f, s->size); // nothing of the run stays
         s->cut_unsynced = true;
@@ -263,7 +268,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
             s = plog__active(log);
         }
         unsigned n = may_roll ? run_length(log, s, batches, at, count, now) : count;
-        int rc = write_run(log, s, batches + at, n, msg);
+        int rc = write_run(log, s, batches + at, n, now, msg);
         if (rc)
             return rc;
         if (s->size == 0) // records without timestamps are as old as their segment

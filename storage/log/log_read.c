@@ -4,6 +4,8 @@
 // Start: a remembered position, else the index and the headers behind its entry. End: the end of the segment,
 // the position of the bound (found the same way) or the last batch end within max_bytes. No batch is ever cut
 // in two. Only headers are read, so a range is not known to be right until log_verify.h says so.
+//
+// A read for a client must find its whole way, from the first header that it looks at, in trusted bytes.
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
@@ -73,7 +75,7 @@ static int position_of(struct partition_log *log, unsigned i, struct vfs_file *f
 }
 
 // The last batch end at or before `limit`, not beyond `end`; *next the offset after it (-1: not known).
-// Begins at the last index entry before the limit.
+// Begins one index entry before the limit's, so that *next comes from a batch inside the range.
 static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file, uint64_t from,
                     uint64_t limit, uint64_t end, const struct plog_read_args *args, uint64_t *out,
                     log_offset *next, struct errmsg *msg)
@@ -83,6 +85,7 @@ static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file
     if (rc)
         return rc;
     uint64_t at = sparse_index_before(s->index, limit);
+    at = at > from ? sparse_index_before(s->index, at - 1) : at;
     struct batch_scan scan;
     uint8_t buf[BATCH_SCAN_BYTES];
     batch_scan_init(&scan, file, at > from ? at : from, end, buf, sizeof(buf));
@@ -92,10 +95,8 @@ static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file
     *next = -1;
     while ((rc = batch_scan_header(&scan, &b, &size)) == 0) {
         bool first = scan.pos == from;
-        if (scan.pos + size > limit && !(first && args->min_one)) {
-            *next = batch_base_offset(b); // not in it: the one to go on with
+        if (scan.pos + size > limit && !(first && args->min_one))
             break;
-        }
         *next = batch_next_offset(b);
         batch_scan_skip(&scan, size);
         if (scan.pos >= limit)
@@ -111,6 +112,19 @@ static int last_end(struct partition_log *log, unsigned i, struct vfs_file *file
     return rc;
 }
 
+// Where the search for an offset begins to read. The index is loaded unless the offset needs none.
+static uint64_t search_start(const struct partition_log *log, const struct segment *s, log_offset offset)
+{
+    uint64_t pos = 0;
+    if (offset <= s->base || plog__hint_find(log, offset, s->base, &pos) || !s->offsets_loaded)
+        return pos;
+    pos = sparse_index_position(s->index,
+                                (uint32_t)(offset - s->base > INT32_MAX ? INT32_MAX : offset - s->base));
+    for (unsigned k = 0; k < s->holes_count && s->holes[k].to <= offset; k++)
+        pos = s->holes[k].end > pos ? s->holes[k].end : pos;
+    return pos;
+}
+
 static int try_segment(struct partition_log *log, unsigned i, const struct plog_read_args *args,
                        struct plog_range *out, struct errmsg *msg)
 {
@@ -120,17 +134,21 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     const struct batch_hole *hole = plog__hole_from(s, args->offset);
     if (hole && hole->from <= args->offset)
         return plog__damage_error(log, s, hole, msg);
+    if (args->verified && !s->pin && !file_slot_is_open(&s->file))
+        return ERR_AGAIN;
     int rc = plog__open(log, s, &file, msg);
     if (rc)
         return rc;
     log_offset seg_end = plog__segment_end(log, i);
-    uint64_t pos = 0, end = s->size;
+    uint64_t pos = 0, end = s->size, start = args->verified ? search_start(log, s, args->offset) : 0;
     rc = position_of(log, i, file, args->offset, args, &pos, msg);
     out->next_offset = seg_end;
+    bool at_hole = false;
     if (rc == 0 && hole && hole->from <= args->bound) {
         end = hole->pos;
         out->next_offset = hole->from;
-        if (pos >= end && hole->from < args->bound) // only a gap lies between the reader and the hole
+        at_hole = pos >= end && hole->from < args->bound; // only a gap lies between the reader and the hole
+        if (at_hole)
             rc = plog__damage_error(log, s, hole, msg);
     } else if (rc == 0 && args->bound < seg_end) {
         rc = position_of(log, i, file, args->bound, args, &end, msg);
@@ -148,12 +166,22 @@ static int try_segment(struct partition_log *log, unsigned i, const struct plog_
     out->segment = s->base;
     out->len = end > pos ? (size_t)(end - pos) : 0;
     out->file = file;
+    if (args->verified && !at_hole && rc != ERR_AGAIN) {
+        if (rc != 0) // a header is missing or wrong; the reader on the pool finds out which
+            file_trust_drop(file, start, start + args->max_bytes + 1);
+        if (rc != 0 || !file_trust_holds(file, start, end > pos ? end : pos, args->now)) {
+            plog_range_release(out);
+            out->len = 0;
+            return ERR_AGAIN;
+        }
+    }
     if (rc == ERR_BUSY && args->nowait) { // what was looked at: bring in from here what a fetch would need
         out->len = s->size - pos < args->max_bytes + BATCH_SCAN_BYTES ? (size_t)(s->size - pos)
                                                                       : args->max_bytes + BATCH_SCAN_BYTES;
         return ERR_AGAIN;
     }
-    if (rc == 0 && args->nowait && out->len && !file->fs->ops->cached(file, out->pos, out->len))
+    if (rc == 0 && args->nowait && !args->verified && out->len &&
+        !file->fs->ops->cached(file, out->pos, out->len))
         return ERR_AGAIN;
     if (rc || out->len == 0)
         plog_range_release(out);
@@ -201,6 +229,16 @@ int plog_read(struct partition_log *log, const struct plog_read_args *args, stru
                        (long long)start, (long long)end, log->topic, (int)log->partition);
     if (args->offset >= args->bound || l->count == 0)
         return 0;
+    struct plog_read_args unchecked;
+    const struct plog_verified *v = args->verified;
+    if (v && plog_verified_is_fresh(v, args->now) && v->generation == l->generation &&
+        v->from <= args->offset && args->offset < v->to) {
+        unchecked = *args;
+        unchecked.bound = v->to < args->bound ? v->to : args->bound;
+        unchecked.nowait = false;
+        unchecked.verified = NULL;
+        args = &unchecked;
+    }
     for (unsigned i = plog__segment_index(log, args->offset); i < l->count; i++) {
         if (l->segments[i]->base >= args->bound)
             break;
@@ -262,6 +300,13 @@ void plog_range_release(struct plog_range *r)
     r->file = NULL;
 }
 
+void plog_verified_release(struct plog_verified *v)
+{
+    if (v->file)
+        vfs_file_unref(v->file);
+    *v = (struct plog_verified){0};
+}
+
 bool plog_range_cached(const struct plog_range *r)
 {
     return !r->file || r->file->fs->ops->cached(r->file, r->pos, r->len);
@@ -269,7 +314,10 @@ bool plog_range_cached(const struct plog_range *r)
 
 int plog_range_readahead(const struct plog_range *r)
 {
-    return r->file ? r->file->fs->ops->readahead(r->file, r->pos, r->len) : 0;
+    if (!r->file)
+        return 0;
+    file_trust_before_read(r->file, r->pos, r->pos + r->len);
+    return r->file->fs->ops->readahead(r->file, r->pos, r->len);
 }
 
 int plog_range_copy(const struct plog_range *r, void *buf)

@@ -36,6 +36,7 @@ storage_sources += files(
   'log_producers.c',
   'log_purge.c',
   'log_read.c',
+  'log_read_ahead.c',
   'log_reader.c',
   'log_recover.c',
   'log_replay.c',

@@ -4,7 +4,9 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/record/crc32c.h"
 #include "storage/format/batch_scan.h"
+#include "storage/remote/cache_file.h"
 
 #define MARK_INTERVAL_BYTES 8192U // one read of this size has every header between two marks
 
@@ -20,7 +22,8 @@ static int index_batches(struct cached_chunk *c, const struct span *span, struct
             batch_last_offset_delta(it.batch) >= span->end - base)
             return ERR_CORRUPT;
         if (pos == 0 || pos - c->marks[c->marks_count - 1].pos >= MARK_INTERVAL_BYTES)
-            c->marks[c->marks_count++] = (struct chunk_mark){base, pos};
+            c->marks[c->marks_count++] = (struct chunk_mark){base, pos, c->crc};
+        c->crc = crc32c_extend(c->crc, it.batch, it.size);
         c->end = batch_next_offset(it.batch);
     }
     if (it.rest.len > 0 || c->marks_count == 0)
@@ -106,30 +109,78 @@ static int find_boundary(const struct cached_chunk *c, log_offset offset, uint64
     return err == 0 ? 0 : ERR_IO; // such a batch was there when the chunk was verified
 }
 
-// Sets `out` to the bytes that a read may touch.
-static bool is_in_memory(const struct cached_chunk *c, const struct plog_read_args *args,
-                         struct plog_range *out)
+// Sets `out` to the bytes that a read may touch, from mark to mark.
+static void find_reach(const struct cached_chunk *c, const struct plog_read_args *args,
+                       struct plog_range *out)
 {
-    const struct chunk_mark *mark = mark_before(c, args->offset, c->len);
-    size_t rest = c->len - mark->pos;
-    size_t first = mark + 1 < c->marks + c->marks_count ? mark[1].pos - mark->pos : rest;
-    size_t reach = (args->max_bytes > first ? args->max_bytes : first) + 3 * (size_t)MARK_INTERVAL_BYTES;
+    const struct chunk_mark *mark = mark_before(c, args->offset, c->len), *end = c->marks + c->marks_count;
+    uint64_t latest =
+        mark + 1 < end ? mark[1].pos : c->len; // where the wanted batch ends, or begins after a gap
+    const struct chunk_mark *last = mark_before(c, INT64_MAX, latest + args->max_bytes) + 1;
     out->pos = mark->pos;
-    out->len = reach < rest ? reach : rest;
-    return c->file->fs->ops->cached(c->file, out->pos, out->len) != 0;
+    out->len = (last < end ? last->pos : c->len) - mark->pos;
+}
+
+struct chunk_crcs cached_chunk_crcs(const struct cached_chunk *c, const struct plog_range *range)
+{
+    uint64_t end = range->pos + range->len;
+    return (struct chunk_crcs){mark_before(c, INT64_MAX, range->pos)->crc,
+                               end < c->len ? mark_before(c, INT64_MAX, end)->crc : c->crc};
+}
+
+void cached_chunk_verify(const struct plog_range *range, struct chunk_crcs crcs, time_ms now,
+                         struct plog_verified *out)
+{
+    plog_verified_release(out);
+    vfs_file_ref(range->file);
+    *out = (struct plog_verified){
+        .file = range->file, .pos = range->pos, .end = range->pos + range->len, .at = now};
+    struct batch_scan scan;
+    batch_scan_init(&scan, range->file, out->pos, out->end, NULL, BATCH_SCAN_LONG_BYTES);
+    uint32_t crc = crcs.before;
+    const uint8_t *batch;
+    size_t size;
+    int err = plog_range_readahead(range);
+    while (err == 0 && (err = batch_scan_whole(&scan, &batch, &size)) == 0) {
+        crc = crc32c_extend(crc, batch, size);
+        batch_scan_skip(&scan, size);
+    }
+    batch_scan_fini(&scan);
+    if (err == ERR_NOTFOUND && crc == crcs.after)
+        file_trust_add(range->file, out->pos, out->end, now);
+    else
+        out->error = ERR_CORRUPT;
+}
+
+// Returns ERR_AGAIN if the bytes of `reach` must be verified first.
+static int check_trust(const struct cached_chunk *c, const struct plog_read_args *args,
+                       const struct plog_range *reach)
+{
+    const struct plog_verified *v = args->verified;
+    uint64_t end = reach->pos + reach->len;
+    if (!v || cache_file_memory(c->file))
+        return 0;
+    if (v->file == c->file && v->error != 0)
+        return v->error;
+    bool verified =
+        v->file == c->file && plog_verified_is_fresh(v, args->now) && v->pos <= reach->pos && end <= v->end;
+    return verified || file_trust_holds(c->file, reach->pos, end, args->now) ? 0 : ERR_AGAIN;
 }
 
 int cached_chunk_read(const struct cached_chunk *c, const struct plog_read_args *args, struct plog_range *out)
 {
     *out = (struct plog_range){.next_offset = args->offset, .segment = c->marks[0].base};
-    if (args->nowait && !is_in_memory(c, args, out)) {
+    find_reach(c, args, out);
+    int err = check_trust(c, args, out);
+    if (err == ERR_AGAIN) {
         out->file = c->file;
         vfs_file_ref(out->file);
         return ERR_AGAIN;
     }
     out->len = 0;
     struct boundary first, last;
-    int err = find_boundary(c, args->offset, c->len, &first);
+    if (err == 0)
+        err = find_boundary(c, args->offset, c->len, &first);
     if (err != 0 || first.next >= args->bound)
         return err;
     size_t room = args->min_one && first.size > args->max_bytes ? first.size : args->max_bytes;

@@ -141,7 +141,7 @@ struct broker_env {
     // From upkeep.
     struct scheduler *scheduler; // of background work, on the first data loop
     // Both only queue work, and are called with the partition's lock held.
-    void (*verify)(struct partition *p, log_offset from, log_offset bound, bool awaited);
+    void (*verify)(struct partition *p, log_offset from, log_offset bound);
     void (*realign)(struct partition *p);
 };
 

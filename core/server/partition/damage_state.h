@@ -17,9 +17,7 @@ struct repeated_read {
 
 struct damage_state {
     struct repeated_read reads[DAMAGE_READERS]; // to notice a reader that gets no further
-    // One more than each offset that partition_confirm_locked had checked, newest first; 0 none.
-    log_offset confirmed[DAMAGE_READERS];
-    mono_us quiet_until;   // suspicions are ignored until then
+    mono_us quiet_until;                        // suspicions are ignored until then
     struct repair *repair; // the repairer's entry; used on its loop only, without the lock
     unsigned ranges;       // damaged ranges that were reported
     leader_epoch epoch;    // in which the repairer last heard of them

@@ -15,7 +15,6 @@ server_sources += files(
   'partition_realign.c',
   'partition_search.c',
   'partition_tier.c',
-  'read_guard.c',
   'partition_usage.c',
   'remote_objects.c',
   'remote_read.c',

@@ -21,6 +21,7 @@
 #include "core/server/partition/write_behind.h"
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_purge.h"
+#include "storage/remote/cached_chunk.h"
 
 struct append_op;
 struct broker_env;
@@ -119,25 +120,24 @@ bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error
 // ---- fetch ----------------------------------------------------------------------------------------------
 
 struct partition_read_args {
-    log_offset offset;             // fetch offset
-    leader_epoch current_epoch;    // the asker's idea of the leader epoch; -1 no check
-    leader_epoch last_epoch;       // epoch of its last record; -1 no check
-    size_t max_bytes;              // most bytes
-    bool min_one;                  // a first batch above it is given whole
-    bool committed;                // isolation read_committed
-    bool any_replica;              // a follower may answer too (KIP-392)
-    bool wait;                     // the bytes were read ahead: only a missing index makes it `cold`
-    bool repair;                   // for a replica that repairs itself; it reads like a consumer
-    bool stock_replica;            // the asking follower is Apache Kafka, or Kraft before 0.2
-    broker_id replica;             // asking follower; -1 a consumer
-    broker_epoch replica_epoch;    // its broker epoch; -1 unknown
-    log_offset replica_log_start;  // its log start
-    struct partition_watch *watch; // armed for changes after this read; NULL none
-    uint8_t wakes_on;              // enum watch_event bits for `watch`
+    log_offset offset;                    // fetch offset
+    leader_epoch current_epoch;           // the asker's idea of the leader epoch; -1 no check
+    leader_epoch last_epoch;              // epoch of its last record; -1 no check
+    size_t max_bytes;                     // most bytes
+    bool min_one;                         // a first batch above it is given whole
+    bool committed;                       // isolation read_committed
+    bool any_replica;                     // a follower may answer too (KIP-392)
+    bool repair;                          // for a replica that repairs itself; it reads like a consumer
+    broker_id replica;                    // asking follower; -1 a consumer
+    broker_epoch replica_epoch;           // its broker epoch; -1 unknown
+    log_offset replica_log_start;         // its log start
+    const struct plog_verified *verified; // from partition_read_ahead; may be NULL or zero
+    struct partition_watch *watch;        // armed for changes after this read; NULL none
+    uint8_t wakes_on;                     // enum watch_event bits for `watch`
 };
 struct partition_read {
     int16_t error;             // enum kafka_error
-    bool cold;                 // an index or the bytes of `range` are not in memory: read ahead and ask again
+    bool cold;                 // an index is missing, or the bytes are not verified: read ahead and ask again
     int32_t throttled_ms;      // the records are held back for this long; 0 not
     bool downloading;          // the object store has the records, and a watch fires once they are here. With
                                // `throttled_ms`, ask again after that time. An `error` of the store may pass
@@ -153,6 +153,9 @@ struct partition_read {
     log_offset diverging_end;     // end offset of that epoch
     struct plog_range range;      // bytes; release it. len 0: nothing
     struct plog_lack lack;        // the index that makes it cold, if any
+    log_offset cold_offset;       // where the cold read of the log begins
+    bool from_store;              // it is `range` of a downloaded chunk that is cold
+    struct chunk_crcs crcs;       // of that range
     struct chunk *memory;         // followers only: `range` lies in it instead of a file; release it
     bool tells_purge;             // `purge` is set: a follower reads a compacted log
     struct log_purge purge;       // at the moment of the read
@@ -161,10 +164,10 @@ struct partition_read {
 };
 void partition_read(struct partition *p, const struct partition_read_args *args, time_ms now,
                     struct partition_read *out, struct wake_list *wl);
-// Brings into memory what a cold read with these arguments needs. Blocks: call it on a pool, with no lock
-// held.
-void partition_read_ahead(struct partition *p, log_offset offset, size_t max_bytes, bool committed,
-                          const struct partition_read *cold);
+// Reads and verifies what a cold read lacked, and reports damage. Replaces *verified, which the caller passes
+// to the next read and releases with plog_verified_release. Blocks: call it on a pool, with no lock held.
+void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed, time_ms now,
+                          const struct partition_read *cold, struct plog_verified *verified);
 // Loads the offset index for a read that is not made by a data loop. Blocks in the same way.
 void partition_preload_index(struct partition *p, log_offset offset);
 void partition_watch_remove(struct partition *p, struct partition_watch *w);

@@ -279,14 +279,6 @@ int partition_verify_read(struct partition *p, struct plog_check_args args, stru
 
 // ---- suspicions -----------------------------------------------------------------------------------------
 
-static void suspect(struct partition *p, log_offset from, log_offset bound, bool awaited)
-{
-    if (p->damage.suspected)
-        return;
-    p->damage.suspected = true;
-    p->env->verify(p, from, bound < p->state.log_end ? bound : p->state.log_end, awaited);
-}
-
 void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)
 {
     MUST_HOLD(&p->lock);
@@ -296,8 +288,10 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
     partition_note_damage_locked(p);
     if (partition_next_damage_locked(p, from, &known) && known.from <= from)
         return;
-    if (node_clock(p->env->node) >= p->damage.quiet_until)
-        suspect(p, from, bound, false);
+    if (p->damage.suspected || node_clock(p->env->node) < p->damage.quiet_until)
+        return;
+    p->damage.suspected = true;
+    p->env->verify(p, from, bound < p->state.log_end ? bound : p->state.log_end);
 }
 
 void partition_suspect(struct partition *p, log_offset from, log_offset bound)
@@ -305,16 +299,4 @@ void partition_suspect(struct partition *p, log_offset from, log_offset bound)
     mutex_lock(&p->lock);
     partition_suspect_locked(p, from, bound);
     mutex_unlock(&p->lock);
-}
-
-bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound)
-{
-    MUST_HOLD(&p->lock);
-    if (p->env == NULL)
-        return true;
-    for (int i = 0; i < DAMAGE_READERS; i++)
-        if (p->damage.confirmed[i] == from + 1)
-            return true;
-    suspect(p, from, bound, true);
-    return false;
 }

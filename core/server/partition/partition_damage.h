@@ -37,9 +37,6 @@ void partition_note_damage_locked(struct partition *p);
 // The same for a range that is missing through no fault: it is neither logged nor counted as found.
 void partition_request_repair_locked(struct partition *p);
 
-// Holds back a read until the offsets [from, bound) are verified. True: they are. Otherwise the partition's
-// watches are woken when the check ends.
-bool partition_confirm_locked(struct partition *p, log_offset from, log_offset bound);
 // Whether damage can be expected to go away: there are other replicas, and no attempt has failed yet.
 bool partition_expects_repair_locked(const struct partition *p);
 // The enum kafka_error for a read that met damage: retriable while a repair is expected, else

@@ -100,6 +100,12 @@ void partition_release_held_locked(struct partition *p, log_offset below, struct
 // Wakes everybody with an error: deleted, or the directory went offline.
 void partition_end_waits_locked(struct partition *p, int16_t error, struct wake_list *wl);
 
+static inline const struct plog_verified *partition_read_verified(const struct partition_read_args *args)
+{
+    static const struct plog_verified nothing;
+    return args->verified != NULL ? args->verified : &nothing;
+}
+
 // Counts appended bytes for write-behind.
 static inline void partition_appended_locked(struct partition *p, size_t bytes)
 {

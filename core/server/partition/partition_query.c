@@ -220,16 +220,6 @@ bool partition_ends_lost_range(struct partition *p, log_offset offset)
     return ends;
 }
 
-bool partition_trusts_gaps(struct partition *p, log_offset from, log_offset to, bool several)
-{
-    mutex_lock(&p->lock);
-    bool trusted = partition_check_locked(p, -1, true) == KE_NONE &&
-                   (from < partition_local_start_locked(p) || (several && plog_may_be_compacted(p->log)) ||
-                    partition_confirm_locked(p, from, to));
-    mutex_unlock(&p->lock);
-    return trusted;
-}
-
 int16_t partition_report_unreadable(struct partition *p, log_offset from, log_offset bound)
 {
     mutex_lock(&p->lock);

@@ -92,9 +92,6 @@ struct partition_health {
 int16_t partition_health(struct partition *p, struct partition_health *out);
 struct repair_source_state partition_source_state(struct partition *p);
 bool partition_ends_lost_range(struct partition *p, log_offset offset);
-// Whether a leader's gaps in [from, to) are known not to be damage. If not, the range is being verified.
-// `several`: it has more than one batch, which is proof enough in a compacted log.
-bool partition_trusts_gaps(struct partition *p, log_offset from, log_offset to, bool several);
 // A leader's batches in [from, bound) could not be parsed. Has them verified, and returns the reader's error.
 int16_t partition_report_unreadable(struct partition *p, log_offset from, log_offset bound);
 

@@ -4,12 +4,16 @@
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "core/server/partition/read_guard.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
+
+#define STUCK_MS 750
+#define STUCK_CONSUMER_READS 3
+#define STUCK_REPLICA_READS 2
+#define CONSUMER_SAMPLE_MS 3000 // how long one consumer's offset is watched
 
 static void refuse(struct partition_read *out, int16_t error)
 {
@@ -73,30 +77,61 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
     log_offset bound = out->range.next_offset > args->offset ? out->range.next_offset : args->offset + 1;
     plog_range_release(&out->range);
     out->range = (struct plog_range){0};
-    if (err == ERR_CORRUPT) {
+    if (err == ERR_CORRUPT || err == ERR_IO) {
         partition_suspect_locked(p, args->offset, bound);
         refuse(out, partition_damage_error_locked(p));
-    } else if (err != ERR_BUSY) {
+    } else {
         refuse(out, (int16_t)error_map(err));
     }
 }
 
-static int find_range(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
+// A reader that keeps asking for the same records may have found them damaged, although they never left
+// memory. Several consumers, or one that waits for fetch.min.bytes, also read an offset more than once.
+static bool is_stuck(struct partition *p, const struct partition_read_args *args, time_ms now)
+{
+    struct repeated_read *r = &p->damage.reads[0];
+    for (int32_t i = 0; args->replica >= 0 && i < p->state.others_count; i++) {
+        if (p->state.others[i].id == args->replica) {
+            r = &p->damage.reads[1 + i % (DAMAGE_READERS - 1)];
+        }
+    }
+    bool replica = args->replica >= 0 || args->repair;
+    uint32_t age_ms = (uint32_t)now - r->first_ms;
+    if (r->count == 0 || r->offset != args->offset) {
+        if (r->count == 0 || replica || age_ms > CONSUMER_SAMPLE_MS) {
+            *r = (struct repeated_read){.offset = args->offset, .first_ms = (uint32_t)now, .count = 1};
+        }
+        return false;
+    }
+    if (++r->count < (replica ? STUCK_REPLICA_READS : STUCK_CONSUMER_READS) || age_ms < STUCK_MS) {
+        return false;
+    }
+    r->count = 0;
+    return true;
+}
+
+static int find_range(struct partition *p, const struct partition_read_args *args, time_ms now,
+                      struct partition_read *out)
 {
     log_offset local_start = plog_start_offset(p->log); // a follower skips segments that were lost
-    struct plog_read_args r = {.offset = args->replica >= 0 && args->offset < local_start ? local_start
-                                                                                          : args->offset,
-                               .bound = read_guard_bound_locked(p, args, out->bound),
+    out->cold_offset = args->replica >= 0 && args->offset < local_start ? local_start : args->offset;
+    const struct plog_verified *v = partition_read_verified(args);
+    struct plog_read_args r = {.offset = out->cold_offset,
+                               .bound = out->bound,
                                .max_bytes = args->max_bytes,
                                .min_one = args->min_one,
-                               .nowait = !args->wait,
-                               .lack = &out->lack};
+                               .nowait = true,
+                               .lack = &out->lack,
+                               .verified = v,
+                               .now = now};
     int err = plog_read(p->log, &r, &out->range, NULL);
-    if (err == 0 && out->range.len == 0 && r.bound < out->bound) { // the rest of the epoch was compacted away
-        r.bound = out->bound;
-        err = plog_read(p->log, &r, &out->range, NULL);
+    if (v->from != r.offset || out->lack.kind != PLOG_LACKS_NOTHING) {
+        return err;
     }
-    return err;
+    if (err == 0 && out->range.len == 0 && args->min_one && v->to > v->from && v->to < out->bound) {
+        err = ERR_AGAIN; // only a gap was verified, which says nothing about the rest
+    }
+    return err == ERR_AGAIN && v->error != 0 ? v->error : err;
 }
 
 // A compacted log that was cut back can end in a gap. A follower learns the log end only from a batch, and
@@ -124,7 +159,7 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
     if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out))) {
         return;
     }
-    int err = find_range(p, args, out);
+    int err = find_range(p, args, now, out);
     if (err == ERR_AGAIN) {
         out->cold = true;
         return;
@@ -135,8 +170,8 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         read_log_end(p, now, out);
         return;
     }
-    if (err == 0 && out->range.len > 0) {
-        err = read_guard_check_locked(p, args, out, now);
+    if (err == 0 && out->range.len > 0 && is_stuck(p, args, now)) {
+        partition_suspect_locked(p, args->offset, out->range.next_offset);
     }
     if (err == 0 && args->committed && out->range.len > 0) {
         err = plog_cached_aborted_in(p->log, args->offset, out->range.next_offset, &out->lack, &out->aborted,
@@ -155,7 +190,7 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
 static void read_from_store(struct partition *p, struct partition_read_args args, time_ms now,
                             struct partition_read *out)
 {
-    if ((args.max_bytes == 0 && !args.min_one) || remote_read_locked(p, &args, out)) {
+    if ((args.max_bytes == 0 && !args.min_one) || remote_read_locked(p, &args, now, out)) {
         return;
     }
     args.offset = partition_local_start_locked(p);

@@ -1,53 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
-// Reads the indexes and bytes that a fetch found missing, on a pool and without the partition's lock.
+// Reads the indexes and verifies the bytes that a fetch lacks, on a pool and without the partition's lock.
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
+#include "storage/log/log_read_ahead.h"
 
 #define STEPS_MAX 64 // of one job, each an index or the bytes; the next job goes on from there
 
-// Returns ERR_AGAIN with `lack` or `range` set to what is missing.
-static int find_missing(struct partition *p, const struct plog_read_args *args, bool committed,
-                        struct plog_range *range)
+// Returns ERR_AGAIN if `lack` or else the bytes are missing.
+static int find_missing(struct partition *p, const struct plog_read_args *args, bool committed)
 {
     struct plog_aborted *aborted = NULL;
+    struct plog_range range = {0};
     unsigned count;
     mutex_lock(&p->lock);
     bool usable = partition_check_locked(p, -1, false) == KE_NONE && plog_is_loaded(p->log);
-    int err = usable ? plog_read(p->log, args, range, NULL) : ERR_OFFLINE;
-    if (err == 0 && committed && range->len > 0)
-        err = plog_cached_aborted_in(p->log, args->offset, range->next_offset, args->lack, &aborted, &count,
+    int err = usable ? plog_read(p->log, args, &range, NULL) : ERR_OFFLINE;
+    if (err == 0 && committed && range.len > 0)
+        err = plog_cached_aborted_in(p->log, args->offset, range.next_offset, args->lack, &aborted, &count,
                                      NULL);
     mutex_unlock(&p->lock);
+    plog_range_release(&range);
     mem_free(aborted);
     return err;
 }
 
-void partition_read_ahead(struct partition *p, log_offset offset, size_t max_bytes, bool committed,
-                          const struct partition_read *cold)
+// Damage is recorded and reported at once, and the second reading stops in front of it.
+static void verify(struct partition *p, const struct plog_read_args *args, struct plog_verified *out)
 {
-    (void)plog_range_readahead(&cold->range);
-    if (cold->range.file && !committed)
+    struct plog_owner owner = partition_log_owner(p);
+    int err = plog_read_ahead(&owner, args, out);
+    if (err == ERR_CORRUPT) {
+        struct plog_check_args check = {.from = out->to, .bound = INT64_MAX, .max_bytes = 1};
+        struct plog_check_result result;
+        (void)partition_verify(p, &check, &result, NULL);
+        err = plog_read_ahead(&owner, args, out);
+    }
+    out->error = err == ERR_AGAIN ? 0 : err;
+}
+
+void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed, time_ms now,
+                          const struct partition_read *cold, struct plog_verified *out)
+{
+    if (cold->from_store) {
+        cached_chunk_verify(&cold->range, cold->crcs, now, out);
         return;
+    }
     struct plog_owner owner = partition_log_owner(p);
     struct plog_lack lack = cold->lack;
-    struct plog_read_args args = {.offset = offset,
+    struct plog_read_args args = {.offset = cold->cold_offset,
                                   .bound = cold->bound,
                                   .max_bytes = max_bytes,
                                   .min_one = true,
-                                  .nowait = !cold->range.file,
-                                  .lack = &lack};
-    for (int step = 0, err = ERR_AGAIN; err == ERR_AGAIN && step < STEPS_MAX; step++) {
+                                  .nowait = true,
+                                  .lack = &lack,
+                                  .verified = out,
+                                  .now = now};
+    bool has_bytes = false;
+    for (int step = 0; step < STEPS_MAX; step++) {
         if (lack.kind != PLOG_LACKS_NOTHING && !plog_load_index(&owner, lack))
             return;
-        struct plog_range range = {0};
-        lack.kind = PLOG_LACKS_NOTHING;
-        err = find_missing(p, &args, committed, &range);
-        if (err == ERR_AGAIN && lack.kind == PLOG_LACKS_NOTHING) {
-            (void)plog_range_readahead(&range);
-            args.nowait = false; // some file systems never report pages as cached
+        if (lack.kind == PLOG_LACKS_NOTHING) {
+            if (has_bytes)
+                return;
+            verify(p, &args, out);
+            has_bytes = true;
         }
-        plog_range_release(&range);
+        lack.kind = PLOG_LACKS_NOTHING;
+        if ((has_bytes && !committed) || find_missing(p, &args, committed) != ERR_AGAIN)
+            return;
     }
 }
 

@@ -42,17 +42,21 @@ static void tell_waiting(struct partition_read *out, int32_t retry_ms, int16_t e
 }
 
 static void serve(struct remote_cache *cache, struct remote_query q, const struct remote_answer *found,
-                  const struct partition_read_args *args, struct partition_read *out)
+                  const struct partition_read_args *args, time_ms now, struct partition_read *out)
 {
     struct cached_chunk *chunk = found->chunk;
     struct plog_read_args read = {.offset = q.offset,
                                   .bound = out->bound,
                                   .max_bytes = args->max_bytes,
                                   .min_one = args->min_one,
-                                  .nowait = !args->wait};
+                                  .nowait = true,
+                                  .verified = partition_read_verified(args),
+                                  .now = now};
     const struct plog_range *range = &out->range;
     int err = cached_chunk_read(chunk, &read, &out->range);
-    out->cold = err == ERR_AGAIN;
+    out->cold = out->from_store = err == ERR_AGAIN;
+    if (out->cold)
+        out->crcs = cached_chunk_crcs(chunk, range);
     if (err != 0 && !out->cold) {
         remote_cache_discard(cache, chunk);
         tell_waiting(out, 1, KE_NONE);
@@ -69,7 +73,7 @@ static void serve(struct remote_cache *cache, struct remote_query q, const struc
         prefetch(cache, q, run_bytes, rest);
 }
 
-bool remote_read_locked(struct partition *p, const struct partition_read_args *args,
+bool remote_read_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
                         struct partition_read *out)
 {
     MUST_HOLD(&p->lock);
@@ -100,7 +104,7 @@ bool remote_read_locked(struct partition *p, const struct partition_read_args *a
             remote_cache_release(a.chunk);
             q.offset = a.end;
         } else {
-            serve(cache, q, &a, args, out);
+            serve(cache, q, &a, args, now, out);
             remote_cache_release(a.chunk);
             return true;
         }

@@ -7,7 +7,7 @@
 
 // The part of partition_read for a consumer below the local start. Never waits for the store. Returns false
 // if no batch lies between the offset and the local start, where the read must then go on.
-bool remote_read_locked(struct partition *p, const struct partition_read_args *args,
+bool remote_read_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
                         struct partition_read *out);
 
 #endif

@@ -77,6 +77,8 @@ static struct download_result download_chunk(struct remote_cache *c, struct cach
         result.err = cached_chunk_init(&e->chunk, span, bytes, &e->parent->table.aborted, why);
     if (result.err == 0 && !e->in_memory)
         result.dir = write_to_disk(c, bytes, &e->chunk.file);
+    if (result.err == 0 && result.dir >= 0)
+        file_trust_add(e->chunk.file, 0, bytes.len, node_wall(c->opts.node));
     if (result.err == 0 && result.dir < 0) {
         result.drop = !e->in_memory && !remote_cache__keep_in_memory(c, e);
         e->chunk.file = result.drop ? NULL : cache_file_in_memory(buffer, bytes.len);

@@ -17,7 +17,7 @@
 #define NUMBER_BYTES 24
 #define BATCH_BYTES_GOAL (1U << 20)     // only a single letter makes a larger batch
 #define READ_BYTES (256U << 10)         // of the source at a time, or one batch
-#define READS_MAX 64                    // for one batch of letters
+#define READS_MAX 128                   // for one batch of letters
 #define UNPACKED_BYTES_MAX (128U << 20) // of one source batch; no new one is begun after this many in all
 #define RECORD_BYTES_MIN (16U << 20)    // held to get past a record that is too large for a letter
 
@@ -27,6 +27,7 @@ struct walk {
     log_offset offset; // needs the next letter
     bool ended;        // the ranges are done, the batch is full, or the source cannot be read on
     uint64_t unpacked; // bytes of records that were looked at
+    struct plog_verified verified;
 };
 
 static struct slice decimal(char text[NUMBER_BYTES], int64_t value)
@@ -147,7 +148,7 @@ static void read_source(struct walk *w)
                                        .last_epoch = -1,
                                        .max_bytes = READ_BYTES,
                                        .min_one = true,
-                                       .wait = true,
+                                       .verified = &w->verified,
                                        .replica = -1,
                                        .replica_epoch = -1};
     struct partition_read found;
@@ -159,7 +160,7 @@ static void read_source(struct walk *w)
     else if (found.error != KE_NONE)
         fail(w, found.error);
     else if (found.cold)
-        partition_read_ahead(p, w->offset, READ_BYTES, false, &found);
+        partition_read_ahead(p, READ_BYTES, false, w->batch->now, &found, &w->verified);
     else if (found.range.len > 0)
         copy_range(w, &found.range);
     else
@@ -178,4 +179,5 @@ void letter_batch_build(struct letter_batch *b)
     b->error = partition_load(b->source);
     for (int reads = 0; b->error == KE_NONE && !w.ended && reads < READS_MAX; reads++)
         read_source(&w);
+    plog_verified_release(&w.verified);
 }

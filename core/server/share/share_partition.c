@@ -144,6 +144,7 @@ void share_partition__free(struct share_partition *sp)
     watch_set_fini(&sp->watches);
     partition_unref(sp->partition);
     share_reader_close(sp->reader);
+    plog_verified_release(&sp->verified);
     share_partition__free_job(sp->job);
     mem_free(sp->letters);
     mem_free(sp->written);

@@ -34,7 +34,7 @@ static void read_log(struct share_partition *sp, const struct share_visit *v, lo
                                        .max_bytes = bytes,
                                        .min_one = true,
                                        .committed = sp->committed,
-                                       .wait = sp->read_ahead,
+                                       .verified = &sp->verified,
                                        .replica = -1};
     partition_read(sp->partition, &args, v->wall, out, wl);
 }
@@ -60,11 +60,11 @@ static bool open_reader(struct share_partition *sp, struct share_visit *v, log_o
     size_t bytes = share_reader_read_bytes(sp->large_batches);
     share_partition__close_reader(sp);
     read_log(sp, v, offset, bytes, &read, wl);
-    sp->read_ahead = false;
+    plog_verified_release(&sp->verified);
     if (read.error != KE_NONE && read.error != KE_OFFSET_OUT_OF_RANGE)
         v->error = read.error;
     else if (read.error == KE_NONE && read.cold)
-        share_partition__read_ahead(sp, offset, bytes, &read);
+        share_partition__read_ahead(sp, bytes, &read);
     else if (read.range.len > 0 && read.epoch == sp->epoch) // the watch reports a new log start or epoch
         sp->reader = share_reader_open(sp->partition, offset, &read, &v->error);
     if (sp->reader)
@@ -110,6 +110,8 @@ static void acquire(struct share_partition *sp, struct share_visit *v, struct wa
     struct piece piece = {0};
     int reads = 0;
     v->claim.rules = &sp->rules;
+    if (sp->reader && !share_reader_is_trusted(sp->reader, v->wall))
+        share_partition__close_reader(sp);
     for (log_offset next = 0; next != WINDOW_NO_OFFSET; next = take_batch(sp, v, next, &piece)) {
         next = window_next(&sp->window, next, &sp->rules);
         if (next >= sp->readable_end)

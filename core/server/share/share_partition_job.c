@@ -9,10 +9,11 @@ struct share_job {
     struct node_job job;
     struct share_partition *owner;
     void (*finish)(struct share_job *j, struct wake_list *wl); // under the owner's lock
-    log_offset offset;                                         // to read from; in a search, the log's end
+    log_offset offset;                                         // in a search, the log's end
     size_t bytes;
     bool committed;
     struct partition_read cold;
+    struct plog_verified verified;
     struct partition_search search;
     bool search_ended; // else it waits for a download
 };
@@ -43,8 +44,10 @@ static void start(struct share_partition *sp, struct node_pool *pool, const stru
 
 void share_partition__free_job(struct share_job *job)
 {
-    if (job)
+    if (job) {
         plog_range_release(&job->cold.range);
+        plog_verified_release(&job->verified);
+    }
     mem_free(job);
 }
 
@@ -73,21 +76,22 @@ void share_partition__load_log(struct share_partition *sp)
 static void read_work(struct node_job *job)
 {
     struct share_job *j = LIST_ENTRY(job, struct share_job, job);
-    partition_read_ahead(j->owner->partition, j->offset, j->bytes, j->committed, &j->cold);
+    partition_read_ahead(j->owner->partition, j->bytes, j->committed,
+                         node_wall(j->owner->leader->broker->node), &j->cold, &j->verified);
 }
 
 static void was_read(struct share_job *j, struct wake_list *wl)
 {
-    j->owner->read_ahead = true;
+    plog_verified_release(&j->owner->verified);
+    j->owner->verified = j->verified;
+    j->verified.file = NULL;
 }
 
-void share_partition__read_ahead(struct share_partition *sp, log_offset offset, size_t bytes,
-                                 struct partition_read *cold)
+void share_partition__read_ahead(struct share_partition *sp, size_t bytes, struct partition_read *cold)
 {
     start(sp, sp->leader->broker->pool_read,
           &(struct share_job){.job.work = read_work,
                               .finish = was_read,
-                              .offset = offset,
                               .bytes = bytes,
                               .committed = sp->committed,
                               .cold = *cold});

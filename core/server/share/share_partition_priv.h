@@ -47,14 +47,14 @@ struct share_partition {
     leader_epoch epoch;   // -1 before READING
     log_offset log_start; // these three as of the last look
     log_offset high_watermark;
-    log_offset readable_end;     // the high watermark, or the last stable offset
-    bool knows_end;              // the high watermark has caught up with the previous leader's
-    bool large_batches;          // in the last reader
-    bool read_ahead;             // the next read follows a read ahead
-    mono_us dry_until;           // a read gave nothing, as during a download; 0 not
-    struct share_reader *reader; // NULL none
-    struct share_job *job;       // on a pool; NULL none
-    struct watch_set watches;    // with `watch`, wakes `waiter`; the partition's lock guards the three
+    log_offset readable_end;       // the high watermark, or the last stable offset
+    bool knows_end;                // the high watermark has caught up with the previous leader's
+    bool large_batches;            // in the last reader
+    struct plog_verified verified; // by a read ahead, for the next reader
+    mono_us dry_until;             // a read gave nothing, as during a download; 0 not
+    struct share_reader *reader;   // NULL none
+    struct share_job *job;         // on a pool; NULL none
+    struct watch_set watches;      // with `watch`, wakes `waiter`; the partition's lock guards the three
     struct partition_watch watch;
     struct waiter waiter;
 
@@ -122,7 +122,7 @@ void share_partition__init_home(struct share_partition *sp);
 // share_partition_job.c: work on a pool, one job at a time. They need the lock.
 void share_partition__load_log(struct share_partition *sp);
 void share_partition__search(struct share_partition *sp, time_ms timestamp);
-void share_partition__read_ahead(struct share_partition *sp, log_offset offset, size_t bytes,
+void share_partition__read_ahead(struct share_partition *sp, size_t bytes,
                                  struct partition_read *cold); // takes over its range
 void share_partition__start_at(struct share_partition *sp, log_offset offset);
 void share_partition__free_job(struct share_job *job); // NULL is allowed

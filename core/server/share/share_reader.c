@@ -1,18 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// Lists the batches of a range that partition_read has found in the page cache, and marks the aborted ones.
+// Lists the batches of a range that partition_read has found, and marks the aborted ones.
 #include "core/server/share/share_reader.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_query.h"
-#include "core/server/request/error_map.h"
-#include "storage/log/log_visit.h"
+#include "storage/remote/cache_file.h"
 
-#define COPIED_BYTES_MAX (64u << 10)    // one read of this costs about as much as eight of a header
-#define LARGE_BATCH_BYTES (8u << 10)    // from this average size on, only the headers are read
-#define LARGE_STRETCH_BYTES (1u << 20)  // of large batches
-#define HEADER_READS_MAX 128            // for one stretch
-#define SENDFILE_FROM_BYTES (16u << 10) // as in a Fetch response
+#define COPIED_BYTES_MAX (64u << 10)   // one read of this costs about as much as eight of a header
+#define LARGE_BATCH_BYTES (8u << 10)   // from this average size on, only the headers are read
+#define LARGE_STRETCH_BYTES (1u << 20) // of large batches
+#define HEADER_READS_MAX 128           // for one stretch
 #define BATCHES_AT_FIRST 8
 
 size_t share_reader_read_bytes(bool large_batches)
@@ -42,18 +40,14 @@ static bool is_aborted(struct partition_read *read, const uint8_t *header)
     return false;
 }
 
-// No checksum covers a base offset, and a wrong one would pass for a gap whose records are then archived.
-static bool is_plausible(const struct share_reader *r, const struct partition_read *read,
-                         const uint8_t *header, size_t bytes_left)
+// The bytes are verified, but memory can fail too, and a wrong offset would have records archived.
+static bool is_plausible(const struct share_reader *r, const uint8_t *header, size_t bytes_left)
 {
-    if (batch_magic(header) != BATCH_MAGIC ||
-        batch_length(header) < BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES || batch_size(header) > bytes_left ||
-        batch_last_offset_delta(header) < 0)
-        return false;
-    log_offset bound = r->range.next_offset > r->from ? r->range.next_offset : read->bound;
-    log_offset first = batch_base_offset(header);
-    return first >= (r->count > 0 ? r->to : 0) && first < bound && batch_last_offset(header) >= r->to &&
-           batch_last_offset(header) < bound;
+    return batch_length(header) >= BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES &&
+           batch_size(header) <= bytes_left && batch_last_offset_delta(header) >= 0 &&
+           batch_base_offset(header) >= (r->count > 0 ? r->to : 0) &&
+           batch_base_offset(header) < r->range.next_offset - batch_last_offset_delta(header) &&
+           batch_last_offset(header) >= r->to;
 }
 
 static struct share_reader *add_batch(struct share_reader *r, struct read_batch b)
@@ -79,7 +73,7 @@ static int list_batches(struct share_reader **reader, struct partition_read *rea
         if (err != 0)
             return err;
         const uint8_t *header = r->memory ? r->memory->data + pos : copy;
-        if (!is_plausible(r, read, header, r->range.len - pos))
+        if (!is_plausible(r, header, r->range.len - pos))
             return ERR_CORRUPT;
         r = *reader = add_batch(r, (struct read_batch){.first = batch_base_offset(header),
                                                        .last = batch_last_offset(header),
@@ -89,21 +83,6 @@ static int list_batches(struct share_reader **reader, struct partition_read *rea
         pos += (uint32_t)batch_size(header);
     }
     return 0;
-}
-
-static bool has_gap(const struct share_reader *r)
-{
-    for (uint32_t i = 0; i < r->count; i++)
-        if (r->batches[i].first > (i > 0 ? r->batches[i - 1].last + 1 : r->from))
-            return true;
-    return false;
-}
-
-// Archiving cannot be undone, so a gap is verified first unless compaction explains it and other batches
-// agree. Remote records have been checked against a CRC.
-static bool may_archive_gaps(struct partition *p, const struct share_reader *r)
-{
-    return partition_trusts_gaps(p, r->from, r->to, r->count > 1);
 }
 
 static int16_t report_damage(struct partition *p, const struct share_reader *r)
@@ -125,12 +104,9 @@ struct share_reader *share_reader_open(struct partition *p, log_offset offset, s
     }
     if (err == 0)
         err = list_batches(&r, read);
-    if (err == 0 && (!has_gap(r) || may_archive_gaps(p, r)))
+    if (err == 0)
         return r;
-    if (err == ERR_CORRUPT)
-        *error = report_damage(p, r);
-    else if (err != 0)
-        *error = (int16_t)error_map(err);
+    *error = report_damage(p, r);
     share_reader_close(r);
     return NULL;
 }
@@ -142,6 +118,12 @@ void share_reader_close(struct share_reader *r)
     plog_range_release(&r->range);
     chunk_unref(r->memory);
     mem_free(r);
+}
+
+bool share_reader_is_trusted(const struct share_reader *r, time_ms now)
+{
+    return r->memory || cache_file_memory(r->range.file) ||
+           file_trust_holds(r->range.file, r->range.pos, r->range.pos + r->range.len, now);
 }
 
 size_t share_reader_memory(const struct share_reader *r)
@@ -165,7 +147,7 @@ const struct read_batch *share_reader_find(const struct share_reader *r, log_off
 
 void share_reader_send(const struct share_reader *r, uint32_t pos, uint32_t len, struct rope *out)
 {
-    if (r->memory && len < SENDFILE_FROM_BYTES)
+    if (r->memory)
         rope_add_chunk(out, r->memory, pos, len);
     else
         rope_add_file(out, &r->range.file->rope, r->range.pos + pos, len);

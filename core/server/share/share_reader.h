@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The batch headers of a stretch of a log, read once for all the share fetches that take records from it.
 //
-// Committed records do not change while one broker leads, so a reader stays valid as long as its window.
+// Committed records do not change while one broker leads, so the list stays valid as long as its window.
 #ifndef KRAFT_SERVER_SHARE_READER_H
 #define KRAFT_SERVER_SHARE_READER_H
 
@@ -25,10 +25,12 @@ struct share_reader {
 size_t share_reader_read_bytes(bool large_batches);
 bool share_reader_has_large_batches(const struct share_reader *r);
 // Takes over what a read from `offset` has found, which must be something. NULL with *error if that is
-// damaged. NULL without an error while it is being verified; the partition's watches are woken after that.
+// damaged.
 struct share_reader *share_reader_open(struct partition *p, log_offset offset, struct partition_read *read,
                                        int16_t *error);
-void share_reader_close(struct share_reader *r);          // NULL is allowed
+void share_reader_close(struct share_reader *r); // NULL is allowed
+// Whether a reader from an earlier fetch may still send its bytes, which may have left memory since.
+bool share_reader_is_trusted(const struct share_reader *r, time_ms now);
 size_t share_reader_memory(const struct share_reader *r); // NULL is allowed
 
 static inline bool share_reader_covers(const struct share_reader *r, log_offset offset)

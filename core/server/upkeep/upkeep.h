@@ -40,6 +40,6 @@ void replica_retain(struct replica_manager *m, struct partition *p); // one rete
 void shrink_checks_init(struct upkeep *u); // after the verifier, whose pool it shares
 void shrink_checks_review(struct upkeep *u, const struct image *image); // once `image` is applied
 void verifier_init(struct task_class *checks, const struct broker_env *env);
-void verifier_add_locked(struct partition *p, log_offset from, log_offset bound, bool awaited);
+void verifier_add_locked(struct partition *p, log_offset from, log_offset bound);
 
 #endif

@@ -5,8 +5,7 @@
 // runs one step at a time with a pause after each, and a partition is left alone for a while after a check.
 //
 // A step reads 4 MiB, at 64 MiB/s at most, and the rest after a check lasts 1 to 60 seconds, depending on how
-// much it read. A check that a replica's fetch waits for covers only that response's first batch, and is
-// exempt from the rate if it passes.
+// much it read.
 #include "core/base/mem.h"
 #include "core/config/pools.h"
 #include "core/server/broker/broker.h"
@@ -28,7 +27,6 @@ struct suspicion {
     log_offset from, next, bound; // the range, and how far it is checked
     uint64_t bytes;               // read so far
     unsigned restarts;            // see RESTARTS_MAX
-    bool awaited;                 // a follower's read waits for the result
 };
 
 static void suspicion_free(struct task *t)
@@ -45,13 +43,7 @@ static void conclude(struct suspicion *s, int err)
     uint64_t quiet_us = QUIET_US_MIN + s->bytes / QUIET_BYTES_PER_US;
     mutex_lock(&p->lock);
     p->damage.suspected = false;
-    if (!s->awaited)
-        p->damage.quiet_until =
-            node_clock(p->env->node) + (quiet_us < QUIET_US_MAX ? quiet_us : QUIET_US_MAX);
-    if (err == 0 && s->awaited) { // a read stops in front of any damage that was found
-        memmove(p->damage.confirmed + 1, p->damage.confirmed, (DAMAGE_READERS - 1) * sizeof(log_offset));
-        p->damage.confirmed[0] = s->from + 1;
-    }
+    p->damage.quiet_until = node_clock(p->env->node) + (quiet_us < QUIET_US_MAX ? quiet_us : QUIET_US_MAX);
     if (err == 0)
         partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
@@ -66,26 +58,23 @@ static struct task_next check_step(struct task *t)
     int err = partition_verify(s->partition, &args, &result, NULL);
     s->bytes += result.bytes;
     bool more = err == 0 && result.next > s->next && result.next < s->bound;
-    // A pause after a short check that a reader waits for would slow down the copying of compacted logs.
-    bool passed = s->awaited && err == 0 && !more && !result.damaged;
     struct task_next next = {.outcome = TASK_DONE,
-                             .rest_ms = passed ? 0 : PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS};
+                             .rest_ms = PAUSE_MS_MIN + result.bytes / PACE_BYTES_PER_MS};
     if (more)
         s->next = result.next;
     if (more || (err == ERR_AGAIN && s->restarts++ < RESTARTS_MAX))
-        next.outcome = s->awaited && s->bytes == 0 ? TASK_AGAIN : TASK_LATER;
+        next.outcome = TASK_LATER;
     else
         conclude(s, err);
     return next;
 }
 
-void verifier_add_locked(struct partition *p, log_offset from, log_offset bound, bool awaited)
+void verifier_add_locked(struct partition *p, log_offset from, log_offset bound)
 {
     MUST_HOLD(&p->lock);
     struct suspicion *s = mem_alloc(sizeof *s);
-    *s = (struct suspicion){
-        .partition = partition_ref(p), .from = from, .next = from, .bound = bound, .awaited = awaited};
-    (awaited ? task_wake_first : task_wake)(&p->env->broker->upkeep->verifier, &s->task);
+    *s = (struct suspicion){.partition = partition_ref(p), .from = from, .next = from, .bound = bound};
+    task_wake(&p->env->broker->upkeep->verifier, &s->task);
 }
 
 void verifier_init(struct task_class *checks, const struct broker_env *env)

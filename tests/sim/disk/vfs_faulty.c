@@ -47,6 +47,7 @@ struct faulty_file {
     struct fdisk_node *node; // counted
     char *path;              // as opened
     unsigned generation;     // of the disk when it was opened
+    bool direct;             // its reads bypass the page cache
     bool locked;             // holds the node's lock
 };
 
@@ -194,6 +195,20 @@ static bool meets_lost_page(const struct fdisk_node *n, uint64_t pos, uint64_t l
     return false;
 }
 
+// Whether a page of the range was evicted. With `loads`, all are cached afterwards.
+static bool meets_evicted_page(struct fdisk_node *n, uint64_t pos, uint64_t len, bool loads)
+{
+    bool met = false;
+    for (unsigned i = n->evicted_count; i-- > 0;) {
+        if (n->evicted[i] >= pos + len || n->evicted[i] + FDISK_PAGE_BYTES <= pos)
+            continue;
+        met = true;
+        if (loads)
+            n->evicted[i] = n->evicted[--n->evicted_count];
+    }
+    return met;
+}
+
 static int faulty_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos, size_t *got)
 {
     struct faulty_file *h;
@@ -207,6 +222,7 @@ static int faulty_pread(struct vfs_file *f, void *buf, size_t len, uint64_t pos,
         if (n)
             memcpy(buf, h->node->now.data + pos, n);
         *got = n;
+        (void)meets_evicted_page(h->node, pos, n, !h->direct);
         rot_step(h->v, h, buf, n, pos);
     }
     return leave(h->v, rc);
@@ -262,6 +278,7 @@ static int faulty_open_locked(struct vfs_faulty *v, const char *path, int flags,
     else if (flags & VFS_TRUNCATE)
         fdisk_truncate(&v->disk, n, 0);
     *out = handle_new(v, n, path);
+    ((struct faulty_file *)*out)->direct = (flags & VFS_DIRECT) != 0;
     return 0;
 }
 
@@ -368,7 +385,7 @@ static int faulty_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
     struct faulty_file *h = (struct faulty_file *)f;
     mutex_lock(&h->v->lock);
     int answer = (h->v->cached || h->node->warm_epoch == h->v->cold_epoch) &&
-                 !meets_lost_page(h->node, pos, len, false);
+                 !meets_lost_page(h->node, pos, len, false) && !meets_evicted_page(h->node, pos, len, false);
     return leave(h->v, answer);
 }
 
@@ -378,8 +395,10 @@ static int faulty_readahead(struct vfs_file *f, uint64_t pos, uint64_t len)
     int rc = enter_file(f, VFS_CALL_READ, &h, NULL);
     if (rc == 0 && meets_lost_page(h->node, pos, len, false))
         rc = ERR_IO;
-    if (rc == 0)
+    if (rc == 0) {
         h->node->warm_epoch = h->v->cold_epoch;
+        (void)meets_evicted_page(h->node, pos, len, true);
+    }
     return leave(h->v, rc);
 }
 
@@ -720,6 +739,7 @@ int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uin
         return ERR_RANGE;
     uint8_t byte = n->now.data[pos] ^ xor_mask;
     fdisk_rot(n, pos, &byte, 1);
+    vfs_faulty_evict_block(v, path, pos);
     return 0;
 }
 
@@ -743,6 +763,13 @@ int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos)
     if (rc == 0 && n->lost_count < FDISK_LOST_MAX)
         n->lost[n->lost_count++] = pos;
     return rc;
+}
+
+void vfs_faulty_evict_block(struct vfs_faulty *v, const char *path, uint64_t pos)
+{
+    struct fdisk_node *n = fdisk_find(&v->disk, path, NULL, NULL);
+    if (n && n->evicted_count < FDISK_LOST_MAX)
+        n->evicted[n->evicted_count++] = pos - pos % FDISK_PAGE_BYTES;
 }
 
 void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes)

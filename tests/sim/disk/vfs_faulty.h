@@ -111,6 +111,8 @@ int vfs_faulty_overwrite(struct vfs_faulty *v, const char *path, uint64_t pos, s
 // Zeroes the file's block of 4096 bytes that holds `pos`. A read of it then fails with ERR_IO, and so does a
 // write of only a part of it, until it is written whole or cut off.
 int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos);
+// The block that holds `pos` has left the page cache, until it is read without VFS_DIRECT.
+void vfs_faulty_evict_block(struct vfs_faulty *v, const char *path, uint64_t pos);
 // Gives an existing file other contents, which may be a part of its own, or removes it (SLICE_NULL). Writes
 // everything back.
 void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes);

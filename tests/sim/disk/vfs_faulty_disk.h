@@ -10,7 +10,7 @@
 
 #define FDISK_SECTOR_BYTES 512u // the disk writes whole sectors: a torn write ends at one
 #define FDISK_PAGE_BYTES 4096u  // the kernel writes pages, each at a time of its own
-#define FDISK_LOST_MAX 8U       // unreadable pages of a file
+#define FDISK_LOST_MAX 8U       // unreadable pages of a file, and evicted ones
 
 struct fdisk_bytes {
     uint8_t *data; // mem_alloc
@@ -48,6 +48,8 @@ struct fdisk_node {
     uint64_t reserved;                         // file: bytes set aside by allocate
     uint64_t lost[FDISK_LOST_MAX];             // file: positions of the pages that cannot be read
     unsigned lost_count;                       // of them
+    uint64_t evicted[FDISK_LOST_MAX];          // file: positions of pages that are not cached
+    unsigned evicted_count;                    // of them
     struct fdisk_entries names, durable_names; // directory: entries
     unsigned lock_generation;                  // generation that holds the lock; 0 none
     unsigned warm_epoch;                       // cold epoch in which readahead brought it in

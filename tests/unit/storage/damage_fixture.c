@@ -161,7 +161,8 @@ void assert_whole(struct replica *r)
 
 int read_at(struct replica *r, log_offset offset, log_offset *next)
 {
-    struct plog_read_args args = {offset, plog_end_offset(r->locks.log), 1 << 20, true, false, NULL};
+    struct plog_read_args args = {
+        .offset = offset, .bound = plog_end_offset(r->locks.log), .max_bytes = 1 << 20, .min_one = true};
     struct plog_range range;
     int rc = plog_read(r->locks.log, &args, &range, NULL);
     *next = range.next_offset;

@@ -10,14 +10,14 @@
 //
 // Enough is min_bytes, or what the limits allow, or all that one segment has (an answer goes no further).
 //
-// Logs that are not loaded and bytes that are not in the page cache are read on pools, several partitions
-// at a time, so a cold reader never stalls the loop. That job runs exactly while READING (or ENDED after it).
+// Logs that are not loaded and bytes that are not trusted (storage/file_trust.h) are read on pools, several
+// partitions at a time, so a cold reader never stalls the loop. That job runs exactly while READING (or ENDED
+// after it).
 //
 // Remote records are downloaded without the fetch: it parks, and the end of a download wakes it like an
 // append.
 #include "core/base/assert.h"
 #include "core/config/server_config.h"
-#include "core/metadata/release.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
@@ -179,6 +179,7 @@ static void interrupt(struct request *rq)
 static bool park(struct fetch_op *op, const struct fetch_tally *t)
 {
     fetch_slots_release(op);
+    fetch_slots_forget_verified(op);
     bool overtime = now_of(op) >= op->deadline; // for a download; any record ends it
     if (!watch_set_park(&op->session->watches, &op->waiter, overtime ? 1 : op->min_bytes - t->counted)) {
         return false;
@@ -222,8 +223,8 @@ static void read_ahead(void *data, size_t slot)
     const struct fetch_item *item = op->slots[slot].item;
     int64_t max_bytes = item->max_bytes < op->max_bytes ? item->max_bytes : op->max_bytes;
     if (op->slots[slot].read.cold) {
-        partition_read_ahead(item->partition, item->offset, max_bytes > 0 ? (size_t)max_bytes : 0,
-                             op->committed, &op->slots[slot].read);
+        partition_read_ahead(item->partition, max_bytes > 0 ? (size_t)max_bytes : 0, op->committed,
+                             node_wall(op->broker->node), &op->slots[slot].read, &op->slots[slot].verified);
     }
 }
 
@@ -373,9 +374,6 @@ static void handle(struct request *rq)
     if (op->replica >= 0) {
         note_full_partitions(op);
     }
-    const struct image_broker *follower =
-        op->replica >= 0 ? image_broker(request_image(rq), op->replica) : NULL;
-    op->stock_replica = follower != NULL && !release_broker_can(follower, CAPABILITY_REPAIR);
     op->repair = op->replica < 0 && !op->denied &&
                  !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR)) &&
                  authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);

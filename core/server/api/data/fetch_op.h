@@ -11,10 +11,11 @@
 
 // A partition of this fetch.
 struct fetch_slot {
-    struct fetch_item *item;    // what is asked
-    bool current;               // `read` is filled and the partition has not changed since
-    broker_id preferred;        // replica that the consumer should read from instead; -1 none
-    struct partition_read read; // result of the last read
+    struct fetch_item *item;       // what is asked
+    bool current;                  // `read` is filled and the partition has not changed since
+    broker_id preferred;           // replica that the consumer should read from instead; -1 none
+    struct partition_read read;    // result of the last read
+    struct plog_verified verified; // by the last job; kept until the fetch waits or ends
 };
 
 // What one pass over the slots found.
@@ -23,7 +24,7 @@ struct fetch_tally {
     int64_t counted;      // progress towards min_bytes
     int32_t throttled_ms; // shortest delay that a replication throttle asks for; 0 none
     uint32_t unloaded;    // logs that have to be loaded first
-    uint32_t cold;        // partitions whose records are not in the page cache
+    uint32_t cold;        // partitions whose records must be read and verified first
     bool cold_first;      // and no records come before them
     bool downloading;     // a partition waits for the object store
     bool urgent;          // something must be reported without waiting
@@ -43,7 +44,6 @@ struct fetch_op {
     struct fetch_session *session;  // in use by us
     bool incremental;               // tell only what changed
     bool denied;                    // claims to be a follower without the right: every partition is refused
-    bool stock_replica;             // a follower that is Apache Kafka, or Kraft before 0.2
     bool repair;                    // a replica that repairs itself: a consumer with a follower's rights
     bool committed;                 // isolation read_committed
     bool any_replica;               // a consumer that may read from followers (version 11 on)
@@ -64,7 +64,7 @@ struct fetch_op {
     bool reading;                   // a pool loads or reads for it
     int encode_error;               // of fetch_reply
     bool loaded;                    // loading the logs was tried
-    bool waited;                    // cold bytes were read once: do not ask again whether they are there
+    bool waited;                    // cold bytes were read: answer with what there is
 };
 
 static inline bool fetch_slot_has_records(const struct fetch_slot *s)
@@ -81,6 +81,7 @@ static inline bool fetch_items_share_topic(const struct fetch_item *a, const str
 void fetch_slots_begin(struct fetch_op *op);              // takes the session's pending items
 struct fetch_tally fetch_slots_read(struct fetch_op *op); // adds what changed, reads what is not current
 void fetch_slots_release(struct fetch_op *op);            // gives up file ranges; required between two reads
+void fetch_slots_forget_verified(struct fetch_op *op);    // before it waits
 void fetch_slots_end(struct fetch_op *op, bool answered); // returns unfinished items to the session
 
 // fetch_reply.c: writes the answer (op->encode_error tells how that went); the caller ends the request.

@@ -174,9 +174,8 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .min_one = t->bytes == 0 && s->preferred < 0,
                                        .committed = op->committed,
                                        .any_replica = op->any_replica,
-                                       .wait = op->waited,
+                                       .verified = &s->verified,
                                        .repair = op->repair,
-                                       .stock_replica = op->stock_replica,
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,
                                        .replica_log_start = item->log_start,
@@ -233,8 +232,16 @@ void fetch_slots_release(struct fetch_op *op)
     }
 }
 
+void fetch_slots_forget_verified(struct fetch_op *op)
+{
+    for (int32_t i = 0; op->waited && i < op->slots_count; i++) {
+        plog_verified_release(&op->slots[i].verified);
+    }
+}
+
 void fetch_slots_end(struct fetch_op *op, bool answered)
 {
+    fetch_slots_forget_verified(op);
     struct list served; // they go last, so that a busy partition does not starve the others
     list_init(&served);
     for (int32_t i = 0; i < op->slots_count; i++) {

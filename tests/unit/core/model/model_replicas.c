@@ -163,7 +163,8 @@ static void look_at_reader(struct trial *t, const struct replica *n)
     struct partition_read read;
     partition_read(n->p, &c->asks, t->r.now, &read, &t->r.woken);
     plog_range_release(&read.range);
-    LM_CHECK(run, "no-fetch-waits-in-vain", woken || (read.error == KE_NONE && read.range.len == 0),
+    LM_CHECK(run, "no-fetch-waits-in-vain",
+             woken || (read.error == KE_NONE && !read.cold && read.range.len == 0),
              "a fetch at broker %d waits, but it is to be told of error %d and %zu bytes", n->id, read.error,
              read.range.len);
     if (woken || pick(20) == 0) {

@@ -247,7 +247,7 @@ void replica_fetch(struct replicas *r, struct replica *n)
     m.fetch.current_epoch = n->at.epoch;
     m.fetch.last_epoch = n->at.last_epoch;
     m.fetch.max_bytes = pick(r, r->bytes);
-    m.fetch.min_one = m.fetch.wait = true;
+    m.fetch.min_one = true;
     m.fetch.replica = n->id;
     m.fetch.replica_epoch = n->epoch;
     lm_note(r->run, "broker %d (%lld) fetches at %lld, behind epoch %d, from %d in epoch %d", n->id,
@@ -259,7 +259,16 @@ static void serve(struct replicas *r, struct replica *n, struct replica_message 
 {
     struct replica *by = &r->all[m->fetch.replica - 1];
     enum isr_change before = n->p->state.isr_change;
-    partition_read(n->p, &m->fetch, r->now, &m->read, &r->woken);
+    struct plog_verified verified = {0};
+    struct partition_read_args args = m->fetch;
+    args.verified = &verified;
+    partition_read(n->p, &args, r->now, &m->read, &r->woken);
+    while (m->read.cold) {
+        partition_read_ahead(n->p, args.max_bytes, false, r->now, &m->read, &verified);
+        plog_range_release(&m->read.range);
+        partition_read(n->p, &args, r->now, &m->read, &r->woken);
+    }
+    plog_verified_release(&verified);
     lm_outcome(r->run, " error %d, high watermark %lld", m->read.error, (long long)m->read.high_watermark);
     if (m->read.range.len > 0) {
         uint8_t *bytes = arena_alloc(&r->k.arena, m->read.range.len);

@@ -41,6 +41,15 @@ static unsigned proposals;
 static unsigned waits, errors;              // lines of the repairer
 static char patch_fields[LOG_FIELDS_BYTES]; // of its last line about a patch
 
+static void configure(struct record_list *l, const char *name, const char *value)
+{
+    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    c->resource_type = CONFIG_RESOURCE_TOPIC;
+    c->resource_name = SLICE_LIT(TOPIC);
+    c->name = slice_str(name);
+    c->value = slice_str(value);
+}
+
 static void add_topic(struct record_list *l)
 {
     static int32_t replicas[] = {1, OTHER};
@@ -54,6 +63,7 @@ static void add_topic(struct record_list *l)
     p->replicas_count = p->isr_count = 2;
     p->leader = 1;
     p->leader_epoch = p->partition_epoch = 0;
+    configure(l, "index.interval.bytes", "0"); // each batch is an extent
 }
 
 static void elect(struct record_list *l, broker_id leader)
@@ -73,15 +83,6 @@ static void lead_again(struct record_list *l)
 static void follow(struct record_list *l)
 {
     elect(l, OTHER);
-}
-
-static void configure(struct record_list *l, const char *name, const char *value)
-{
-    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
-    c->resource_type = CONFIG_RESOURCE_TOPIC;
-    c->resource_name = SLICE_LIT(TOPIC);
-    c->name = slice_str(name);
-    c->value = slice_str(value);
 }
 
 static void compact(struct record_list *l)
@@ -134,20 +135,18 @@ static void produce(void)
     assert_int_equal(client_produce(client, TOPIC, 0, 1, fixture_batch(&f, 1, -1, -1), NULL), KE_NONE);
 }
 
+static void segment_path(log_offset segment, char path[600])
+{
+    char dir[512];
+    plog_path(partition()->log, dir, sizeof dir);
+    (void)snprintf(path, 600, "%s/%020lld.log", dir, (long long)segment);
+}
+
 static void flip_in(log_offset segment, uint64_t pos, unsigned bit)
 {
-    char dir[512], path[600];
-    struct vfs *fs = f.broker.vfs;
-    struct vfs_file *file;
-    uint8_t value;
-    size_t got;
-    plog_path(partition()->log, dir, sizeof dir);
-    (void)snprintf(path, sizeof path, "%s/%020lld.log", dir, (long long)segment);
-    assert_int_equal(fs->ops->open(fs, path, VFS_READ | VFS_WRITE, &file, NULL), 0);
-    assert_int_equal(fs->ops->pread(file, &value, 1, pos, &got), 0);
-    value ^= (uint8_t)(1U << bit);
-    assert_int_equal(fs->ops->pwritev(file, &(struct iovec){&value, 1}, 1, pos), 0);
-    vfs_file_unref(file);
+    char path[600];
+    segment_path(segment, path);
+    assert_int_equal(vfs_faulty_corrupt(world_host_disk(f.host), path, pos, (uint8_t)(1U << bit)), 0);
 }
 
 static void flip(log_offset offset, size_t byte, unsigned bit)
@@ -261,7 +260,14 @@ static int teardown(void **state)
 
 static void a_reader_that_gets_no_further_has_the_range_verified(void **state)
 {
-    flip(2, IN_RECORDS, 0);
+    char path[600];
+    struct vfs *fs = f.broker.vfs;
+    struct vfs_file *file;
+    uint8_t wrong = good.data[2 * batch_bytes + IN_RECORDS] ^ 1; // in memory, where the bytes are trusted
+    segment_path(0, path);
+    assert_int_equal(fs->ops->open(fs, path, VFS_WRITE, &file, NULL), 0);
+    assert_int_equal(fs->ops->pwritev(file, &(struct iovec){&wrong, 1}, 1, 2 * batch_bytes + IN_RECORDS), 0);
+    vfs_file_unref(file);
     for (int i = 0; i < 10; i++) {
         (void)fetch(CONSUMER, 1);
         world_run(f.world, 500);
@@ -331,29 +337,51 @@ static void a_true_gap_is_sent_to_a_repairer(void **state)
     assert_int_equal(fetch_tagged(CONSUMER, BATCHES, true)->records.bytes.len, 2 * batch_bytes);
 }
 
-static void readers_behind_different_gaps_do_not_displace_each_other(void **state)
+static void a_consumer_gets_no_damaged_byte_and_the_damage_is_reported_at_once(void **state)
 {
-    static const log_offset gaps[] = {BATCHES, BATCHES + 2};
-    fixture_change(&f, follow);
-    for (log_offset base = BATCHES + 1; base <= BATCHES + 5; base += 2)
-        (void)copy_batch(base, 0);
-    for (int round = 0; round < 2; round++) {
-        for (size_t i = 0; i < sizeof gaps / sizeof *gaps; i++) {
-            mutex_lock(&partition()->lock);
-            bool confirmed = partition_confirm_locked(partition(), gaps[i], gaps[i] + 2);
-            mutex_unlock(&partition()->lock);
-            assert_int_equal(confirmed, round > 0);
-            world_run(f.world, 100);
-        }
-    }
+    flip(2, IN_RECORDS, 0);
+    fetched *r = fetch(CONSUMER, 0);
+    assert_true(r->records.bytes.len <= 2 * batch_bytes);
+    assert_memory_equal(r->records.bytes.data, good.data, r->records.bytes.len);
+    assert_int_equal(stats().found, 1);
+    assert_int_equal(fetch(CONSUMER, 2)->error_code, KE_KAFKA_STORAGE_ERROR);
 }
 
-static void a_response_to_a_follower_ends_with_the_epoch(void **state)
+static void a_bad_sector_under_the_first_header_is_damage(void **state)
 {
-    fixture_change(&f, lead_again);
-    produce();
-    assert_int_equal(fetch(OTHER, 0)->records.bytes.len, good.len);
-    assert_int_equal(fetch(OTHER, BATCHES)->records.bytes.len, batch_bytes);
+    char path[600];
+    segment_path(0, path);
+    assert_int_equal(vfs_faulty_lose_block(world_host_disk(f.host), path, 0), 0);
+    assert_int_equal(fetch(OTHER, 0)->error_code, KE_KAFKA_STORAGE_ERROR);
+    assert_int_equal(stats().found, 1);
+}
+
+static uint64_t reads_of_a_fetch(void)
+{
+    uint64_t before = vfs_faulty_calls(world_host_disk(f.host), VFS_CALL_READ);
+    assert_true(slice_equal(fetch(CONSUMER, 0)->records.bytes, good));
+    return vfs_faulty_calls(world_host_disk(f.host), VFS_CALL_READ) - before;
+}
+
+static void bytes_are_verified_only_once_their_trust_has_ended(void **state)
+{
+    assert_int_equal(reads_of_a_fetch(), 1); // the copy into the response
+    world_run(f.world, FILE_TRUST_MS);
+    assert_true(reads_of_a_fetch() > 1);
+    world_run(f.world, 100); // the third fetch of one offset has raised a suspicion
+    assert_int_equal(reads_of_a_fetch(), 1);
+}
+
+static void bytes_that_another_reader_brings_back_are_not_trusted(void **state)
+{
+    vfs_faulty_set_cached(world_host_disk(f.host), false);
+    struct plog_read_args args = {.bound = 1, .max_bytes = 1 << 20};
+    struct plog_range range;
+    assert_int_equal(plog_read(partition()->log, &args, &range, NULL), 0);
+    assert_int_equal(plog_range_readahead(&range), 0);
+    assert_true(plog_range_cached(&range));
+    plog_range_release(&range);
+    assert_true(reads_of_a_fetch() > 1);
 }
 
 static void a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged(void **state)
@@ -597,7 +625,7 @@ static void a_retry_waits_for_the_repair_of_the_batch_that_it_may_repeat(void **
     struct slice first = fixture_batch(&f, 1, 7, 0);
     assert_int_equal(client_produce(client, TOPIC, 0, 1, first, NULL), KE_NONE);
     produce();
-    flip(BATCHES, IN_RECORDS, 0);
+    damage(BATCHES);
     f.more_topics = add_topic;
     fixture_restart(&f, false);
     client = fixture_connect(&f, 0);
@@ -740,9 +768,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_gap_that_a_flipped_base_offset_opens_is_not_sent_to_a_replica,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_true_gap_is_sent_to_a_repairer, setup, teardown),
-        cmocka_unit_test_setup_teardown(readers_behind_different_gaps_do_not_displace_each_other, setup,
+        cmocka_unit_test_setup_teardown(a_consumer_gets_no_damaged_byte_and_the_damage_is_reported_at_once,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_bad_sector_under_the_first_header_is_damage, setup, teardown),
+        cmocka_unit_test_setup_teardown(bytes_are_verified_only_once_their_trust_has_ended, setup, teardown),
+        cmocka_unit_test_setup_teardown(bytes_that_another_reader_brings_back_are_not_trusted, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(a_response_to_a_follower_ends_with_the_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damaged, setup, teardown),
         cmocka_unit_test_setup_teardown(a_search_by_time_that_fails_has_the_log_verified, setup, teardown),

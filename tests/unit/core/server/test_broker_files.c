@@ -495,6 +495,9 @@ static void a_closed_segment_is_reopened_on_a_pool(void **state)
     send_batches(1, 1);
     expect_batches(1, 1);
     assert_slow_calls_were_harmless();
+    close_segments();
+    assert_true(client_fetch_of(client, "t", 0, 0)->records.bytes.len > 0);
+    assert_true(slow_calls.all > 0 && slow_calls.on_loop == 0);
     watching_reopens = false;
 }
 

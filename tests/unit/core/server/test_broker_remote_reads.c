@@ -20,6 +20,7 @@
 #include "core/server/remote/remote_cache_priv.h"
 #include "storage/remote/catalog.h"
 #include "storage/remote/directory_store.h"
+#include "storage/remote/cache_file.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 
@@ -484,6 +485,40 @@ static void a_cached_chunk_that_left_the_page_cache_is_read_on_a_pool(void **sta
     assert_int_equal(advance(p, 1), 2);
 }
 
+static const struct vfs_ops *sound_ops;
+static struct vfs_file *bad_file; // the first chunk that is read; counted
+
+static int misread(struct vfs_file *file, void *buf, size_t len, uint64_t pos, size_t *got)
+{
+    int err = sound_ops->pread(file, buf, len, pos, got);
+    if (file == bad_file || (bad_file == NULL && strstr(vfs_faulty_path(file), CACHE_FILE_NAME))) {
+        if (bad_file == NULL)
+            vfs_file_ref(bad_file = file);
+        if (err == 0 && pos <= 1000 && pos + *got > 1000)
+            ((uint8_t *)buf)[1000 - pos] ^= 1;
+    }
+    return err;
+}
+
+static void a_chunk_that_the_disk_has_damaged_is_downloaded_again(void **state)
+{
+    fill(0, 1, 5 * KIB);
+    struct client *c = serve();
+    struct slice good = fetch_one(c, 0, 1000)->records.bytes;
+    assert_true(good.len > 1000);
+    struct vfs *fs = vfs_faulty_fs(world_host_disk(f.host));
+    sound_ops = fs->ops;
+    struct vfs_ops ops = *sound_ops;
+    ops.pread = misread;
+    fs->ops = &ops;
+    vfs_faulty_set_cached(world_host_disk(f.host), false);
+    struct slice again = fetch_one(c, 0, 1000)->records.bytes;
+    fs->ops = sound_ops;
+    assert_non_null(bad_file);
+    vfs_file_unref(bad_file);
+    assert_true(slice_equal(again, good));
+}
+
 // ---- offsets
 
 static void the_places_of_a_tiered_log_are_listed(void **state)
@@ -591,6 +626,7 @@ int main(void)
         TEST(downloads_keep_to_the_fetch_rate),
         TEST(the_cache_leaves_a_filling_disk_and_reads_go_on),
         TEST(a_cached_chunk_that_left_the_page_cache_is_read_on_a_pool),
+        TEST(a_chunk_that_the_disk_has_damaged_is_downloaded_again),
         TEST(the_places_of_a_tiered_log_are_listed),
         TEST(an_empty_tier_keeps_its_offset),
         TEST(searches_by_time_agree_with_a_scan_from_any_log_start),

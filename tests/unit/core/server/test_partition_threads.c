@@ -112,6 +112,7 @@ static void *read_all(void *data)
 {
     struct stress *s = data;
     log_offset at = 0;
+    struct plog_verified verified = {0};
     for (;;) {
         bool last = atomic_load(&s->appenders) == 0;
         struct partition_read_args args = {.offset = at,
@@ -119,7 +120,7 @@ static void *read_all(void *data)
                                            .last_epoch = -1,
                                            .max_bytes = 10000,
                                            .min_one = true,
-                                           .wait = true,
+                                           .verified = &verified,
                                            .replica = -1};
         struct partition_read r;
         struct wake_list wl = {.count = 0};
@@ -132,11 +133,12 @@ static void *read_all(void *data)
             abort();
         }
         if (r.cold) {
-            partition_read_ahead(s->p, at, args.max_bytes, false, &r);
+            partition_read_ahead(s->p, args.max_bytes, false, NOW, &r, &verified);
         } else if (r.range.len > 0) {
             at = check_range(&r, at, &s->read);
         } else if (last) {
             plog_range_release(&r.range);
+            plog_verified_release(&verified);
             return NULL;
         }
         plog_range_release(&r.range);

@@ -408,14 +408,12 @@ static void a_log_that_was_stopped_cleanly_is_loaded_first(void **unused)
 
 static void set_base_offset(uint64_t position, log_offset offset)
 {
-    struct vfs *fs = world_host_fs(f.host);
-    struct vfs_file *file;
+    const char *path = "/data/queue-0/00000000000000000000.log";
     uint8_t base[8];
     bytes_store_be64(base, (uint64_t)offset);
-    assert_int_equal(fs->ops->open(fs, "/data/queue-0/00000000000000000000.log", VFS_WRITE, &file, NULL), 0);
-    struct iovec bytes = {base, sizeof base};
-    assert_int_equal(fs->ops->pwritev(file, &bytes, 1, position), 0);
-    vfs_file_unref(file);
+    assert_int_equal(
+        vfs_faulty_overwrite(world_host_disk(f.host), path, position, slice_of(base, sizeof base)), 0);
+    vfs_faulty_evict_block(world_host_disk(f.host), path, position);
 }
 
 static void a_damaged_base_offset_is_not_taken_for_a_gap(void **unused)

@@ -137,9 +137,9 @@ static void a_damaged_segment_is_never_uploaded(void **state)
     assert_non_null(strstr(tier_figures().error, "damaged"));
     tier_check_exact();
 
-    tier_delete_records(3);
+    tier_delete_records(4); // the end of the damaged extent
     tier_run(TIER_SETTLE_MS);
-    assert_true(tier_head().start == 3 && tier_head().end == 6);
+    assert_true(tier_head().start == 4 && tier_head().end == 6);
     tier_check_exact();
 }
 
