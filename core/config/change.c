@@ -140,7 +140,14 @@ static int check_group(const struct config_chain *chain, struct errmsg *msg)
             msg, ERR_INVALID,
             "errors.deadletterqueue.topic.name must not start with '__', which marks internal topics");
     }
+    struct slice assignor = pairs_get(chain->resource.data, SLICE_LIT("streams.assignor.name"));
+    if (!slice_is_null(assignor) && !slice_equal_str(config_trim(assignor), "sticky")) {
+        return err_set(msg, ERR_INVALID, "streams.assignor.name must be sticky, the only task assignor");
+    }
     int rc = check_heartbeat_interval(chain, "share.session.timeout.ms", "share.heartbeat.interval.ms", msg);
+    rc = rc ? rc
+            : check_heartbeat_interval(chain, "streams.session.timeout.ms", "streams.heartbeat.interval.ms",
+                                       msg);
     return rc ? rc
               : check_heartbeat_interval(chain, "consumer.session.timeout.ms",
                                          "consumer.heartbeat.interval.ms", msg);

@@ -3,8 +3,8 @@
 #include "core/config/check.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
-#include "core/group/embedded.h"
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 #include "core/security/authorize.h"
 
 enum { MEMBER_TYPE_CLASSIC = 0, MEMBER_TYPE_CONSUMER = 1 };
@@ -15,10 +15,13 @@ const char *group_state_name(struct group *g)
         return "Empty";
     if (g->share)
         return "Stable";
-    if (g->consumer && g->consumer->epoch > g->consumer->target_epoch)
+    if (g->streams && g->streams->validated_epoch != g->streams->topology->value.epoch)
+        return "NotReady";
+    struct consumer_group *c = group_reconciled(g);
+    if (c && c->epoch > c->target_epoch)
         return "Assigning";
-    if (g->consumer)
-        return consumer_is_stable(g->consumer) ? "Stable" : "Reconciling";
+    if (c)
+        return consumer_is_stable(c) ? "Stable" : "Reconciling";
     if (g->classic->state == CLASSIC_PREPARING)
         return "PreparingRebalance";
     return g->classic->state == CLASSIC_COMPLETING ? "CompletingRebalance" : "Stable";
@@ -26,7 +29,7 @@ const char *group_state_name(struct group *g)
 
 const char *group_type_name(const struct group *g)
 {
-    return g->share ? "share" : g->consumer ? "consumer" : "classic";
+    return g->share ? "share" : group_reconciled(g) ? group_reconciled(g)->kind->name : "classic";
 }
 
 static bool passes(const struct slice *filter, int32_t count, const char *value)
@@ -59,15 +62,15 @@ void group_list(struct shard *s, struct shard_call *call, const struct kp_list_g
         to->group_type = slice_str(type);
         if (g->share)
             to->protocol_type = SHARE_PROTOCOL_TYPE;
-        else if (g->consumer)
-            to->protocol_type = CONSUMER_PROTOCOL_TYPE;
+        else if (group_reconciled(g))
+            to->protocol_type = slice_str(type);
         else if (g->classic)
             to->protocol_type = arena_dup_slice(call->arena, g->classic->protocol_type);
     }
 }
 
 // Kafka's tools print this message, and scripts look for it.
-static int16_t not_found(struct shard_call *call, struct slice id, const char *problem)
+int16_t group_not_found(struct shard_call *call, struct slice id, const char *problem)
 {
     return shard_refuse(call, KE_GROUP_ID_NOT_FOUND,
                         arena_printf(call->arena, "Group " SLICE_FMT " %s.", SLICE_ARG(id), problem));
@@ -77,8 +80,8 @@ int16_t group_describe_classic(struct shard *s, struct shard_call *call,
                                struct kp_describe_groups_response_described_group *out)
 {
     struct group *g = group_find(s, out->group_id);
-    if (!g || g->consumer || g->share)
-        return not_found(call, out->group_id, g ? "is not a classic group" : "not found");
+    if (!g || group_reconciled(g) || g->share)
+        return group_not_found(call, out->group_id, g ? "is not a classic group" : "not found");
     out->group_state = slice_str(group_state_name(g));
     struct classic_group *c = g->classic;
     if (!c)
@@ -160,7 +163,7 @@ int16_t group_describe_consumer(struct shard *s, struct shard_call *call,
 {
     struct group *g = group_find(s, out->group_id);
     if (!g || !g->consumer)
-        return not_found(call, out->group_id, g ? "is not a consumer group" : "not found");
+        return group_not_found(call, out->group_id, g ? "is not a consumer group" : "not found");
     struct consumer_group *c = g->consumer;
     out->group_state = slice_str(group_state_name(g));
     out->group_epoch = c->epoch;

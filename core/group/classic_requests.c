@@ -16,7 +16,7 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
     if (error != KE_NONE)
         return error;
     struct group *g = group_find(s, in->group_id);
-    if (g && g->share)
+    if (g && (g->share || (g->streams && !group_is_empty(g))))
         return KE_INCONSISTENT_GROUP_PROTOCOL;
     if (g && g->consumer && !group_is_empty(g)) {
         out->member_id = SLICE_LIT("");
@@ -25,9 +25,9 @@ int16_t group_join(struct shard *s, struct shard_call *call, const struct kp_joi
     if (!g || !g->classic) {
         if (in->member_id.len > 0)
             return KE_UNKNOWN_MEMBER_ID;
-        bool is_new = !g || g->consumer;
+        bool is_new = !g || group_reconciled(g);
         g = group_find_or_add(s, in->group_id);
-        if (g->consumer)
+        if (group_reconciled(g))
             group_delete_membership(g);
         classic_create(g);
         if (is_new)
@@ -194,8 +194,8 @@ int16_t group_leave(struct shard *s, struct shard_call *call, const struct kp_le
         out->members[i].error_code = KE_UNKNOWN_MEMBER_ID;
     }
     struct group *g = group_find(s, in->group_id);
-    if (g && g->consumer)
-        leave_consumer(g->consumer, out);
+    if (g && group_reconciled(g))
+        leave_consumer(group_reconciled(g), out);
     else if (g && g->classic)
         leave_classic(g->classic, out);
     return KE_NONE;

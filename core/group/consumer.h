@@ -4,6 +4,8 @@
 // Three epochs follow each other. The group epoch rises when members, subscriptions or topics change. The
 // target epoch catches up when the assignor has run. A member's epoch catches up once it has revoked what
 // its target no longer has. A partition goes to its new owner only after the previous one has released it.
+//
+// A streams group (streams.h) is another kind of such a group, with tasks in the place of partitions.
 #ifndef KRAFT_GROUP_CONSUMER_H
 #define KRAFT_GROUP_CONSUMER_H
 
@@ -55,10 +57,37 @@ struct resolved_regex {
     bool too_complex;       // the matcher gave up; not stored
 };
 
+#define CLAIMS_MAX 2
+
+// What consumer groups and streams groups do differently. They share membership, epochs and reconciliation.
+struct group_kind {
+    const char *name;
+    size_t member_bytes; // of a struct that starts with a consumer_member
+    enum group_record member_record, target_record, assignment_record;
+    void (*write_member)(struct consumer_member *m);
+    void (*write_target)(struct consumer_member *m);
+    void (*write_assignment)(struct consumer_member *m);
+    void (*write_target_epoch)(struct consumer_group *c);
+    void (*update_epoch)(struct consumer_group *c, bool changed);
+    void (*account)(struct consumer_member *m);
+    void (*free_details)(struct consumer_member *m);
+    int32_t (*size_max)(const struct consumer_group *c);
+    int32_t (*session_timeout_ms)(const struct consumer_member *m);
+    // The keys in `owners` that a member holds while it has `p`. Returns their number.
+    int (*claims)(const struct consumer_member *m, const struct assigned_partition *p,
+                  uint64_t keys[CLAIMS_MAX]);
+    // Optional: whether the member still wants this topic, which its target may not reflect yet.
+    bool (*subscribes)(const struct consumer_member *m, struct uuid topic);
+    // Optional: amends the member's next assignment. It runs again after partitions were added to that.
+    void (*amend)(const struct consumer_member *m, struct member_assignment *next);
+};
+extern const struct group_kind consumer_kind;
+
 struct consumer_group {
+    const struct group_kind *kind;
     struct group *group;         // its owner
     struct roster roster;        // of struct consumer_member
-    struct hmap owners;          // partition key -> the member that has it assigned or is revoking it
+    struct hmap owners;          // claim -> the member that has it assigned or is revoking it
     struct hmap regexes;         // text -> struct resolved_regex
     struct regex_job *resolving; // the running resolution, or NULL
     int32_t epoch, target_epoch;
@@ -97,6 +126,8 @@ static inline bool consumer_is_classic(const struct consumer_member *m)
 // consumer_group.c: membership and timeouts.
 struct consumer_group *consumer_create(struct group *g);
 void consumer_free(struct consumer_group *c); // NULL is allowed
+void consumer_init(struct consumer_group *c, struct group *g, const struct group_kind *kind);
+void consumer_fini(struct consumer_group *c);
 void consumer_activate(struct consumer_group *c);
 struct consumer_member *consumer_new_member(struct consumer_group *c); // the caller adds it to the roster
 struct consumer_member *consumer_find_or_add(struct consumer_group *c, struct slice id);
@@ -111,6 +142,22 @@ void consumer_renew_session(struct consumer_member *m);
 void consumer_start_rebalance_timer(struct consumer_member *m);
 bool consumer_is_stable(struct consumer_group *c);
 
+// consumer_membership.c: the parts of a heartbeat that are the same for every kind of group.
+// Who sends a heartbeat. A joining member's `id` may be empty, and is then made here.
+struct member_identity {
+    struct slice id, instance_id;
+    int32_t epoch;
+};
+const char *consumer_check_identity(struct slice group_id, struct member_identity who, struct slice rack);
+int16_t consumer_admit(struct consumer_group *c, struct shard_call *call, struct member_identity who,
+                       struct consumer_member **out);
+int16_t consumer_identify(struct consumer_group *c, struct shard_call *call, struct member_identity who,
+                          struct consumer_member **out);
+// `owned` is what the client reports, NULL if it did not. Error: FENCED_MEMBER_EPOCH.
+int16_t consumer_check_epoch(const struct consumer_member *m, struct shard_call *call, int32_t epoch,
+                             const struct partition_set *owned);
+void consumer_leave(struct consumer_member *m, int32_t epoch); // may free the member and its group
+
 // consumer_topics.c
 // Replaces the topics of a member or an expression. Returns whether they changed.
 bool consumer_set_topics(struct consumer_group *c, struct name_set *set, const struct slice *names,
@@ -122,11 +169,15 @@ void consumer_forget_topics(struct consumer_group *c);
 void consumer_subscribed_topics(struct consumer_group *c, struct hmap *names);
 void consumer_update_epoch(struct consumer_group *c, bool changed); // bumps it if `changed`, or if topics did
 const struct assignor *consumer_assignor(struct consumer_group *c);
+bool consumer_assigned_within(const struct consumer_group *c, int32_t interval_ms);
+// Takes over one set for each member, in the order of the roster, and stores those that changed.
+void consumer_install_targets(struct consumer_group *c, const struct partition_set *targets);
 void consumer_update_target(struct consumer_group *c);
 
 // consumer_reconcile.c: moving a member toward its target.
 void consumer_claim_partitions(struct consumer_member *m);
 void consumer_release_partitions(struct consumer_member *m);
+bool consumer_is_taken(const struct consumer_member *m, const struct assigned_partition *p); // by another
 bool consumer_awaits_release(const struct consumer_member *m);
 // `owned` is what the client reports, NULL if it did not. Returns whether the assigned partitions changed.
 bool consumer_reconcile(struct consumer_member *m, bool resubscribed, const struct partition_set *owned);

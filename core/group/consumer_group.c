@@ -5,10 +5,10 @@
 
 #define FIRST_EPOCH 1 // of a new group and its empty target; 0 means "joining" to a member
 
-struct consumer_group *consumer_create(struct group *g)
+void consumer_init(struct consumer_group *c, struct group *g, const struct group_kind *kind)
 {
-    struct consumer_group *c = mem_alloc(sizeof *c);
-    *c = (struct consumer_group){.group = g,
+    *c = (struct consumer_group){.kind = kind,
+                                 .group = g,
                                  .epoch = FIRST_EPOCH,
                                  .target_epoch = FIRST_EPOCH,
                                  .topics_version = -1,
@@ -17,14 +17,10 @@ struct consumer_group *consumer_create(struct group *g)
     hmap_init_for_peers(&c->owners, HMAP_U64);
     hmap_init_for_peers(&c->regexes, HMAP_SLICE);
     hmap_init(&c->subscribers, HMAP_UUID);
-    g->consumer = c;
-    return c;
 }
 
-void consumer_free(struct consumer_group *c)
+void consumer_fini(struct consumer_group *c)
 {
-    if (!c)
-        return;
     consumer_forget_topics(c);
     LIST_FOR_EACH_SAFE(it, &c->roster.members)
     {
@@ -36,6 +32,20 @@ void consumer_free(struct consumer_group *c)
     roster_fini(&c->roster);
     hmap_fini(&c->owners);
     hmap_fini(&c->regexes);
+}
+
+struct consumer_group *consumer_create(struct group *g)
+{
+    g->consumer = mem_alloc(sizeof *g->consumer);
+    consumer_init(g->consumer, g, &consumer_kind);
+    return g->consumer;
+}
+
+void consumer_free(struct consumer_group *c)
+{
+    if (!c)
+        return;
+    consumer_fini(c);
     c->group->consumer = NULL;
     mem_free(c);
 }
@@ -48,7 +58,7 @@ void consumer_activate(struct consumer_group *c)
     LIST_FOR_EACH(it, &c->roster.members)
     {
         struct consumer_member *m = consumer_member_at(it);
-        consumer_member_account(m);
+        c->kind->account(m);
         consumer_claim_partitions(m);
         consumer_renew_session(m);
         if (m->current.state == MEMBER_UNREVOKED && m->current.epoch != EPOCH_STATIC_LEAVE)
@@ -58,7 +68,7 @@ void consumer_activate(struct consumer_group *c)
 
 struct consumer_member *consumer_new_member(struct consumer_group *c)
 {
-    struct consumer_member *m = mem_zalloc(sizeof *m);
+    struct consumer_member *m = mem_zalloc(c->kind->member_bytes);
     m->group = c;
     m->regex = SLICE_LIT("");
     m->base.rebalance_timeout_ms = -1;
@@ -90,9 +100,8 @@ void consumer_free_member(struct consumer_member *m)
     shard_timer_stop(s, &m->rebalance);
     roster_remove(&m->group->roster, &m->base, s);
     text_free(&m->rack);
-    text_free(&m->assignor);
     text_free(&m->regex);
-    consumer_set_topics(m->group, &m->topics, NULL, 0);
+    m->group->kind->free_details(m);
     group_charge(m->group->group, -m->base.bytes);
     partition_set_free(&m->current.assigned);
     partition_set_free(&m->current.revoking);
@@ -102,8 +111,8 @@ void consumer_free_member(struct consumer_member *m)
 
 bool consumer_has_room(const struct consumer_group *c, struct slice id, struct slice instance_id)
 {
-    return roster_count(&c->roster) < group_settings_of(c->group)->consumer_size_max ||
-           roster_find(&c->roster, id) || roster_find_static(&c->roster, instance_id);
+    return roster_count(&c->roster) < c->kind->size_max(c) || roster_find(&c->roster, id) ||
+           roster_find_static(&c->roster, instance_id);
 }
 
 void consumer_replace_static(struct consumer_member *m, struct slice new_id)
@@ -112,9 +121,9 @@ void consumer_replace_static(struct consumer_member *m, struct slice new_id)
     shard_timer_stop(m->group->group->shard, &m->rebalance);
     roster_rename(&m->group->roster, &m->base, new_id);
     m->current.epoch = m->current.previous_epoch = EPOCH_JOIN;
-    consumer_write_member(m);
-    consumer_write_target(m);
-    consumer_write_assignment(m);
+    m->group->kind->write_member(m);
+    m->group->kind->write_target(m);
+    m->group->kind->write_assignment(m);
 }
 
 void consumer_remove_member(struct consumer_member *m, const char *reason)
@@ -133,12 +142,12 @@ void consumer_members_removed(struct consumer_group *c)
         migration_downgrade(c, true);
         return;
     }
-    consumer_update_epoch(c, true);
+    c->kind->update_epoch(c, true);
     if (roster_count(&c->roster) ==
         0) { // nothing to assign, and the next member need not wait for the interval
         c->target_epoch = c->epoch;
         c->target_time = 0;
-        consumer_write_target_epoch(c);
+        c->kind->write_target_epoch(c);
     }
 }
 
@@ -161,10 +170,8 @@ static void rebalance_expired(struct shard *s, struct shard_timer *t)
 
 void consumer_renew_session(struct consumer_member *m)
 {
-    struct group *g = m->group->group;
-    int32_t timeout_ms =
-        consumer_is_classic(m) ? m->base.session_timeout_ms : group_consumer_settings(g).session_timeout_ms;
-    shard_timer_start(g->shard, &m->base.session, timeout_ms, session_expired);
+    shard_timer_start(m->group->group->shard, &m->base.session, m->group->kind->session_timeout_ms(m),
+                      session_expired);
 }
 
 void consumer_start_rebalance_timer(struct consumer_member *m)
@@ -182,3 +189,58 @@ bool consumer_is_stable(struct consumer_group *c)
     }
     return c->epoch == c->target_epoch;
 }
+
+// ---- what is particular to consumers
+
+static void free_details(struct consumer_member *m)
+{
+    text_free(&m->assignor);
+    consumer_set_topics(m->group, &m->topics, NULL, 0);
+}
+
+static int32_t size_max(const struct consumer_group *c)
+{
+    return group_settings_of(c->group)->consumer_size_max;
+}
+
+static int32_t session_timeout_ms(const struct consumer_member *m)
+{
+    return consumer_is_classic(m) ? m->base.session_timeout_ms
+                                  : group_consumer_settings(m->group->group).session_timeout_ms;
+}
+
+// Topic ids are random, so keys of different topics do not meet.
+static int claims(const struct consumer_member *m, const struct assigned_partition *p,
+                  uint64_t keys[CLAIMS_MAX])
+{
+    keys[0] = uuid_hash(p->topic) + (uint32_t)p->index;
+    return 1;
+}
+
+static bool subscribes(const struct consumer_member *m, struct uuid topic)
+{
+    const struct image_topic *t = image_topic(m->group->group->shard->image, topic);
+    if (!t)
+        return false;
+    const struct resolved_regex *r = consumer_find_regex(m->group, m->regex);
+    return name_set_has(&m->topics, topic_name(t)) || (r && name_set_has(&r->topics, topic_name(t)));
+}
+
+const struct group_kind consumer_kind = {
+    .name = "consumer",
+    .member_bytes = sizeof(struct consumer_member),
+    .member_record = RECORD_MEMBER,
+    .target_record = RECORD_TARGET,
+    .assignment_record = RECORD_ASSIGNMENT,
+    .write_member = consumer_write_member,
+    .write_target = consumer_write_target,
+    .write_assignment = consumer_write_assignment,
+    .write_target_epoch = consumer_write_target_epoch,
+    .update_epoch = consumer_update_epoch,
+    .account = consumer_member_account,
+    .free_details = free_details,
+    .size_max = size_max,
+    .session_timeout_ms = session_timeout_ms,
+    .claims = claims,
+    .subscribes = subscribes,
+};

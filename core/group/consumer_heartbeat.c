@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 // ConsumerGroupHeartbeat: joining, leaving and staying in a group under the consumer protocol.
-#include "core/config/check.h"
 #include "core/group/footprint.h"
 #include "core/group/pattern.h"
 #include "core/security/authorize.h"
@@ -12,9 +11,9 @@ typedef struct kp_consumer_group_heartbeat_response heartbeat_response;
 
 // ---- checks; all of them come before the first change
 
-static bool is_blank(struct slice text)
+static struct member_identity identity_of(const heartbeat_request *in)
 {
-    return !slice_is_null(text) && config_trim(text).len == 0;
+    return (struct member_identity){in->member_id, in->instance_id, in->member_epoch};
 }
 
 static bool states_subscription(const heartbeat_request *in)
@@ -24,18 +23,12 @@ static bool states_subscription(const heartbeat_request *in)
 
 static const char *find_problem(const heartbeat_request *in, int16_t version)
 {
-    if (is_blank(in->member_id) && (version >= CLIENT_MADE_IDS_FROM || in->member_epoch != EPOCH_JOIN))
-        return "The member id must not be empty.";
-    if (is_blank(in->group_id))
-        return "The group id must not be empty.";
-    if (is_blank(in->instance_id) || is_blank(in->rack_id))
-        return "The instance id and the rack must be null or not empty.";
-    if (in->member_epoch < EPOCH_STATIC_LEAVE)
-        return "The member epoch must be -2 or more.";
-    if (in->member_epoch == EPOCH_STATIC_LEAVE && slice_is_null(in->instance_id))
-        return "Leaving with epoch -2 needs an instance id.";
-    if (in->member_epoch != EPOCH_JOIN)
-        return NULL;
+    struct member_identity who = identity_of(in);
+    if (version < CLIENT_MADE_IDS_FROM && who.epoch == EPOCH_JOIN)
+        who.id = SLICE_NULL;
+    const char *problem = consumer_check_identity(in->group_id, who, in->rack_id);
+    if (problem || in->member_epoch != EPOCH_JOIN)
+        return problem;
     if (in->rebalance_timeout_ms < 0)
         return "A joining member must state its rebalance timeout.";
     if (in->topic_partitions_count != 0)
@@ -90,59 +83,7 @@ static int16_t check_regex(const struct consumer_group *c, struct shard_call *ca
     return KE_NONE;
 }
 
-static int16_t identify(struct consumer_group *c, struct shard_call *call, const heartbeat_request *in,
-                        struct consumer_member **out)
-{
-    if (!c)
-        return shard_refuse(call, KE_GROUP_ID_NOT_FOUND, "There is no consumer group with this id.");
-    struct member *m;
-    int16_t error = roster_identify(&c->roster, in->member_id, in->instance_id, &m);
-    *out = consumer_member_of(m);
-    if (error == KE_UNKNOWN_MEMBER_ID)
-        call->message = "The member is not in the group; it must join again.";
-    if (error == KE_FENCED_INSTANCE_ID)
-        call->message = "Another member has taken over this group.instance.id.";
-    return error;
-}
-
-// The previous epoch means a lost answer, provided that the member owns nothing it should not.
-static int16_t check_epoch(const struct consumer_member *m, struct shard_call *call, int32_t epoch,
-                           const struct partition_set *owned)
-{
-    const struct member_assignment *a = &m->current;
-    if (epoch == a->epoch)
-        return KE_NONE;
-    if (epoch < a->epoch && epoch == a->previous_epoch && owned &&
-        partition_set_count_common(owned, &a->assigned) == owned->count)
-        return KE_NONE;
-    return shard_refuse(
-        call, KE_FENCED_MEMBER_EPOCH,
-        arena_printf(call->arena,
-                     "The member is at epoch %d, not %d; it must give up its partitions and join again.",
-                     a->epoch, epoch));
-}
-
 // ---- joining and leaving
-
-static int16_t admit(struct consumer_group *c, struct shard_call *call, const heartbeat_request *in,
-                     struct consumer_member **out)
-{
-    struct slice id = in->member_id.len > 0 ? in->member_id : consumer_make_member_id(c, call->arena);
-    if (!consumer_has_room(c, id, in->instance_id))
-        return shard_refuse(call, KE_GROUP_MAX_SIZE_REACHED,
-                            arena_printf(call->arena, "The group is full: group.consumer.max.size is %d.",
-                                         group_settings_of(c->group)->consumer_size_max));
-    struct consumer_member *holder = consumer_member_of(roster_find_static(&c->roster, in->instance_id));
-    struct consumer_member *namesake = consumer_member_of(roster_find(&c->roster, id));
-    bool released = holder && (holder->current.epoch == EPOCH_STATIC_LEAVE || consumer_is_classic(holder));
-    if (holder && holder != namesake && (namesake || !released))
-        return shard_refuse(call, KE_UNRELEASED_INSTANCE_ID,
-                            "Another member uses this group.instance.id; it must leave or time out first.");
-    if (released)
-        consumer_replace_static(holder, id);
-    *out = consumer_find_or_add(c, id);
-    return KE_NONE;
-}
 
 static int16_t join(struct shard *s, struct shard_call *call, const heartbeat_request *in,
                     struct consumer_member **out)
@@ -151,9 +92,11 @@ static int16_t join(struct shard *s, struct shard_call *call, const heartbeat_re
     if (!g) {
         g = group_find_or_add(s, in->group_id);
         consumer_create(g);
-    } else if (g->share) {
+    } else if (g->share || g->streams) {
         return shard_refuse(call, KE_GROUP_ID_NOT_FOUND,
-                            "This id belongs to a share group; choose another group.id.");
+                            arena_printf(call->arena,
+                                         "This id belongs to a %s group; choose another group.id.",
+                                         group_type_name(g)));
     } else if (!g->consumer && group_is_empty(g)) {
         group_delete_membership(g);
         consumer_create(g);
@@ -162,35 +105,17 @@ static int16_t join(struct shard *s, struct shard_call *call, const heartbeat_re
         if (error != KE_NONE)
             return error;
     }
-    return admit(g->consumer, call, in, out);
-}
-
-// A static member keeps its partitions for its successor until the session expires.
-static void suspend(struct consumer_member *m)
-{
-    consumer_release_partitions(m);
-    partition_set_free(&m->current.revoking);
-    consumer_claim_partitions(m);
-    m->current.epoch = EPOCH_STATIC_LEAVE;
-    for (int32_t i = 0; i < m->current.assigned.count; i++)
-        m->current.assigned.items[i].epoch = EPOCH_JOIN;
-    shard_timer_stop(m->group->group->shard, &m->rebalance);
-    consumer_write_assignment(m);
+    return consumer_admit(g->consumer, call, identity_of(in), out);
 }
 
 static int16_t leave(struct consumer_group *c, struct shard_call *call, const heartbeat_request *in,
                      heartbeat_response *out)
 {
     struct consumer_member *m = NULL;
-    int16_t error = identify(c, call, in, &m);
+    int16_t error = consumer_identify(c, call, identity_of(in), &m);
     if (error != KE_NONE)
         return error;
-    if (in->member_epoch == EPOCH_STATIC_LEAVE) {
-        suspend(m);
-    } else {
-        consumer_remove_member(m, "left");
-        consumer_members_removed(c);
-    }
+    consumer_leave(m, in->member_epoch);
     out->member_id = in->member_id;
     out->member_epoch = in->member_epoch;
     return KE_NONE;
@@ -242,7 +167,7 @@ show_assignment(const struct partition_set *set, struct arena *arena)
 static int16_t stay(struct consumer_member *m, struct shard_call *call, const heartbeat_request *in,
                     const struct partition_set *owned, heartbeat_response *out)
 {
-    if (in->member_epoch != EPOCH_JOIN && check_epoch(m, call, in->member_epoch, owned) != KE_NONE)
+    if (in->member_epoch != EPOCH_JOIN && consumer_check_epoch(m, call, in->member_epoch, owned) != KE_NONE)
         return KE_FENCED_MEMBER_EPOCH;
     bool reassigned = consumer_advance(m, update_member(m, call, in), owned);
     consumer_renew_session(m);
@@ -269,7 +194,8 @@ int16_t group_consumer_heartbeat(struct shard *s, struct shard_call *call, const
     if (error == KE_NONE)
         error = footprint_check_heartbeat(s, call, in);
     if (error == KE_NONE)
-        error = (int16_t)(in->member_epoch == EPOCH_JOIN ? join(s, call, in, &m) : identify(c, call, in, &m));
+        error = (int16_t)(in->member_epoch == EPOCH_JOIN ? join(s, call, in, &m)
+                                                         : consumer_identify(c, call, identity_of(in), &m));
     if (error != KE_NONE)
         return error;
     struct partition_set owned = {0};

@@ -4,29 +4,32 @@
 
 // ---- ownership
 
-// Topic ids are random, so keys of different topics do not meet.
-static uint64_t owner_key(const struct assigned_partition *p)
+bool consumer_is_taken(const struct consumer_member *m, const struct assigned_partition *p)
 {
-    return uuid_hash(p->topic) + (uint32_t)p->index;
-}
-
-static bool owned_by_another(const struct consumer_member *m, const struct assigned_partition *p)
-{
-    const struct consumer_member *owner = hmap_get_u64(&m->group->owners, owner_key(p));
-    return owner && owner != m;
+    uint64_t keys[CLAIMS_MAX];
+    for (int k = m->group->kind->claims(m, p, keys); k-- > 0;) {
+        const struct consumer_member *owner = hmap_get_u64(&m->group->owners, keys[k]);
+        if (owner && owner != m)
+            return true;
+    }
+    return false;
 }
 
 static void claim(struct consumer_member *m, const struct partition_set *set)
 {
+    uint64_t keys[CLAIMS_MAX];
     for (int32_t i = 0; i < set->count; i++)
-        hmap_put_u64(&m->group->owners, owner_key(&set->items[i]), m);
+        for (int k = m->group->kind->claims(m, &set->items[i], keys); k-- > 0;)
+            hmap_put_u64(&m->group->owners, keys[k], m);
 }
 
 static void release(struct consumer_member *m, const struct partition_set *set)
 {
+    uint64_t keys[CLAIMS_MAX];
     for (int32_t i = 0; i < set->count; i++)
-        if (!owned_by_another(m, &set->items[i]))
-            hmap_remove_u64(&m->group->owners, owner_key(&set->items[i]));
+        for (int k = m->group->kind->claims(m, &set->items[i], keys); k-- > 0;)
+            if (hmap_get_u64(&m->group->owners, keys[k]) == m)
+                hmap_remove_u64(&m->group->owners, keys[k]);
 }
 
 void consumer_claim_partitions(struct consumer_member *m)
@@ -44,7 +47,7 @@ void consumer_release_partitions(struct consumer_member *m)
 bool consumer_awaits_release(const struct consumer_member *m)
 {
     for (int32_t i = 0; i < m->target.count; i++)
-        if (owned_by_another(m, &m->target.items[i]))
+        if (consumer_is_taken(m, &m->target.items[i]))
             return true;
     return false;
 }
@@ -54,11 +57,13 @@ bool consumer_awaits_release(const struct consumer_member *m)
 // The target may be older than the subscription, so both are consulted.
 static bool subscribes(const struct consumer_member *m, struct uuid topic)
 {
-    const struct image_topic *t = image_topic(m->group->group->shard->image, topic);
-    if (!t)
-        return false;
-    const struct resolved_regex *r = consumer_find_regex(m->group, m->regex);
-    return name_set_has(&m->topics, topic_name(t)) || (r && name_set_has(&r->topics, topic_name(t)));
+    return !m->group->kind->subscribes || m->group->kind->subscribes(m, topic);
+}
+
+static void amend(const struct consumer_member *m, struct member_assignment *next)
+{
+    if (m->group->kind->amend)
+        m->group->kind->amend(m, next);
 }
 
 // A client that reports nothing is assumed to own what it had.
@@ -87,7 +92,7 @@ static void enter_target_epoch(const struct consumer_member *m, struct member_as
         if (partition_set_find(&m->current.assigned, p.topic, p.index) || !subscribes(m, p.topic))
             continue;
         p.epoch = next->epoch;
-        if (owned_by_another(m, &p))
+        if (consumer_is_taken(m, &p))
             next->state = MEMBER_UNRELEASED;
         else
             partition_set_add(&next->assigned, p);
@@ -110,7 +115,7 @@ static bool install(struct consumer_member *m, const struct member_assignment *n
     consumer_claim_partitions(m);
     if (!changed)
         return false;
-    consumer_write_assignment(m);
+    m->group->kind->write_assignment(m);
     if (now->state == MEMBER_UNREVOKED)
         consumer_start_rebalance_timer(m);
     else
@@ -134,9 +139,11 @@ bool consumer_reconcile(struct consumer_member *m, bool resubscribed, const stru
         return install(m, &next);
     }
     split(m, &m->target, &next);
+    amend(m, &next);
     if (!still_owns(owned, &next.revoking)) {
         partition_set_free(&next.revoking);
         enter_target_epoch(m, &next);
+        amend(m, &next);
     }
     return install(m, &next);
 }

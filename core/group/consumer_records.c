@@ -219,9 +219,10 @@ static void replay_assignment(struct consumer_member *m, const assignment_value 
 
 void consumer_write_member_tombstones(struct consumer_member *m)
 {
-    put(m->group, RECORD_ASSIGNMENT, m->base.id, NULL);
-    put(m->group, RECORD_TARGET, m->base.id, NULL);
-    put(m->group, RECORD_MEMBER, m->base.id, NULL);
+    const struct group_kind *kind = m->group->kind;
+    put(m->group, kind->assignment_record, m->base.id, NULL);
+    put(m->group, kind->target_record, m->base.id, NULL);
+    put(m->group, kind->member_record, m->base.id, NULL);
 }
 
 void consumer_write_tombstones(struct consumer_group *c)

@@ -169,8 +169,23 @@ static struct assignor_group describe_group(struct consumer_group *c)
 
 // ---- the assignor's output
 
-// Only targets that changed are written.
-static void install_targets(struct consumer_group *c, const struct assignor_group *spec)
+void consumer_install_targets(struct consumer_group *c, const struct partition_set *targets)
+{
+    LIST_FOR_EACH(it, &c->roster.members)
+    {
+        struct consumer_member *m = consumer_member_at(it);
+        bool changed = !m->has_target || !partition_set_equal(&m->target, targets);
+        partition_set_free(&m->target);
+        m->target = *targets++;
+        if (changed)
+            c->kind->write_target(m);
+    }
+    c->target_epoch = c->epoch;
+    c->target_time = c->group->shard->wall;
+    c->kind->write_target_epoch(c);
+}
+
+static struct partition_set *targets_of(struct consumer_group *c, const struct assignor_group *spec)
 {
     struct partition_set *target = ARENA_ARRAY(&c->group->shard->scratch, target, spec->members_count);
     for (int32_t i = 0; i < spec->topics_count; i++) {
@@ -178,15 +193,7 @@ static void install_targets(struct consumer_group *c, const struct assignor_grou
         for (int32_t p = 0; p < t->partitions_count; p++)
             partition_set_add(&target[t->owners[p]], (struct assigned_partition){.topic = t->id, .index = p});
     }
-    LIST_FOR_EACH(it, &c->roster.members)
-    {
-        struct consumer_member *m = consumer_member_at(it);
-        bool changed = !m->has_target || !partition_set_equal(&m->target, target);
-        partition_set_free(&m->target);
-        m->target = *target++;
-        if (changed)
-            consumer_write_target(m);
-    }
+    return target;
 }
 
 // One short subscription can stand for very many partitions.
@@ -204,13 +211,18 @@ static int64_t target_growth(struct consumer_group *c, const struct assignor_gro
     return partitions * FOOTPRINT_PARTITION_BYTES;
 }
 
+bool consumer_assigned_within(const struct consumer_group *c, int32_t interval_ms)
+{
+    time_ms wall = c->group->shard->wall;
+    return c->target_time <= wall && c->target_time > wall - interval_ms;
+}
+
 void consumer_update_target(struct consumer_group *c)
 {
     struct shard *s = c->group->shard;
     if (c->target_epoch >= c->epoch)
         return;
-    if (c->target_time <= s->wall &&
-        c->target_time > s->wall - group_consumer_settings(c->group).assignment_interval_ms)
+    if (consumer_assigned_within(c, group_consumer_settings(c->group).assignment_interval_ms))
         return; // changes within the interval share one run of the assignor
     const struct assignor *assignor = consumer_assignor(c);
     struct assignor_group spec = describe_group(c);
@@ -219,10 +231,7 @@ void consumer_update_target(struct consumer_group *c)
         return;
     }
     assignor->assign(&spec, &s->scratch);
-    install_targets(c, &spec);
-    c->target_epoch = c->epoch;
-    c->target_time = s->wall;
-    consumer_write_target_epoch(c);
+    consumer_install_targets(c, targets_of(c, &spec));
     log_info(s->log, "group", "target assignment computed",
              "group=" SLICE_FMT " epoch=%d members=%d topics=%d assignor=%s", SLICE_ARG(c->group->id),
              c->epoch, spec.members_count, spec.topics_count, assignor->name);

@@ -3,6 +3,7 @@
 #include "core/group/footprint.h"
 
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 
 #define MEMBER_BYTES 768             // without its strings
 #define HELD_BYTES_FREE (16LL << 10) // a held request may be this much larger than what it needs to say
@@ -54,13 +55,34 @@ void classic_member_account(struct classic_member *m)
     account(m->group->group, &m->base, m->assignment.len);
 }
 
-void consumer_member_account(struct consumer_member *m)
+static size_t count_partitions(const struct consumer_member *m)
 {
     int32_t owned = m->current.assigned.count + m->current.revoking.count;
-    int32_t partitions = owned > m->target.count ? owned : m->target.count;
+    return (size_t)(owned > m->target.count ? owned : m->target.count);
+}
+
+void consumer_member_account(struct consumer_member *m)
+{
     account(m->group->group, &m->base,
             m->rack.len + m->assignor.len + m->regex.len + m->topics.bytes +
-                (size_t)partitions * FOOTPRINT_PARTITION_BYTES);
+                count_partitions(m) * FOOTPRINT_PARTITION_BYTES);
+}
+
+static size_t tags_bytes(const struct streams_member *m)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < m->tags_count; i++)
+        bytes += FOOTPRINT_ENTRY_BYTES + m->tags[i].key.len + m->tags[i].value.len;
+    return bytes;
+}
+
+void streams_member_account(struct consumer_member *m)
+{
+    const struct streams_member *sm = (const struct streams_member *)m;
+    account(m->group->group, &m->base,
+            sizeof *sm - sizeof *m + m->rack.len + sm->process.len + sm->host.len + tags_bytes(sm) +
+                (size_t)(sm->offsets.count + sm->end_offsets.count) * sizeof(struct task_offset) +
+                count_partitions(m) * FOOTPRINT_TASK_BYTES);
 }
 
 void consumer_regex_account(struct consumer_group *c, struct resolved_regex *r)
@@ -198,4 +220,31 @@ int16_t footprint_check_share_heartbeat(struct shard *s, struct shard_call *call
     if (in->member_epoch == EPOCH_JOIN) // it may be held
         bytes += held_excess(call, (int64_t)name_set_bytes(in->subscribed_topic_names, count));
     return footprint_check_growth(s, group_find(s, in->group_id), call, in->group_id, bytes);
+}
+
+static int64_t offsets_growth(const struct task_offsets *now, int32_t count)
+{
+    return count < 0 ? 0 : ((int64_t)count - now->count) * (int64_t)sizeof(struct task_offset);
+}
+
+int64_t footprint_streams_growth(const struct shard_call *call,
+                                 const struct kp_streams_group_heartbeat_request *in,
+                                 const struct streams_member *known)
+{
+    static const struct streams_member nobody;
+    const struct streams_member *m = known ? known : &nobody;
+    int64_t bytes = known ? 0 : MEMBER_BYTES + (int64_t)in->member_id.len;
+    bytes += text_growth(m->base.base.client_id, call->client_id) +
+             text_growth(m->base.base.instance_id, in->instance_id) + text_growth(m->base.rack, in->rack_id) +
+             text_growth(m->process, in->process_id) +
+             text_growth(m->host, in->user_endpoint ? in->user_endpoint->host : SLICE_NULL);
+    if (in->client_tags_count >= 0)
+        bytes -= (int64_t)tags_bytes(m);
+    for (int32_t i = 0; i < in->client_tags_count; i++)
+        bytes += FOOTPRINT_ENTRY_BYTES + (int64_t)(in->client_tags[i].key.len + in->client_tags[i].value.len);
+    int64_t offsets = offsets_growth(&m->offsets, in->task_offsets_count) +
+                      offsets_growth(&m->end_offsets, in->task_end_offsets_count);
+    // A member reports the tasks that it was given, whose charge has room for that.
+    int64_t reported = (int64_t)in->task_offsets_count + in->task_end_offsets_count;
+    return reported <= 2 * (int64_t)count_partitions(&m->base) ? bytes : bytes + offsets;
 }

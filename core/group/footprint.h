@@ -16,9 +16,12 @@
 #define FOOTPRINT_OFFSET_BYTES 96
 #define FOOTPRINT_PARTITION_BYTES 160       // of a consumer group: in a target, an assignment and the owners
 #define FOOTPRINT_SHARE_PARTITION_BYTES 192 // of a share group: its state, in a target and an assignment
+#define FOOTPRINT_TASK_BYTES 256            // of a streams group: like a partition, with a second claim
 
 struct kp_share_group_heartbeat_request;
+struct kp_streams_group_heartbeat_request;
 struct share_group_member;
+struct streams_member;
 
 void group_charge(struct group *g, int64_t bytes); // negative to give back
 // Whether the budget allows this group to grow, or a new one if `g` is NULL.
@@ -28,6 +31,7 @@ bool group_may_grow(struct shard *s, const struct group *g, struct slice id, int
 void classic_member_account(struct classic_member *m);
 void consumer_member_account(struct consumer_member *m);
 void consumer_regex_account(struct consumer_group *c, struct resolved_regex *r);
+void streams_member_account(struct consumer_member *m);
 void share_member_account(struct share_group_member *m);
 void share_state_account(struct share_group *c);
 
@@ -43,5 +47,9 @@ int16_t footprint_check_heartbeat(struct shard *s, struct shard_call *call,
 int16_t footprint_check_share_heartbeat(struct shard *s, struct shard_call *call,
                                         const struct kp_share_group_heartbeat_request *in,
                                         const struct share_group_member *known); // NULL: a new member
+// By how much the request makes its member grow. `known` is NULL for a new one.
+int64_t footprint_streams_growth(const struct shard_call *call,
+                                 const struct kp_streams_group_heartbeat_request *in,
+                                 const struct streams_member *known);
 
 #endif

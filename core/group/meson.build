@@ -10,6 +10,7 @@ group_sources = files(
   'consumer_classic.c',
   'consumer_group.c',
   'consumer_heartbeat.c',
+  'consumer_membership.c',
   'consumer_reconcile.c',
   'consumer_records.c',
   'consumer_regex.c',
@@ -35,7 +36,14 @@ group_sources = files(
   'share_state.c',
   'share_target.c',
   'state.c',
+  'streams_assignor.c',
+  'streams_describe.c',
+  'streams_group.c',
+  'streams_heartbeat.c',
+  'streams_records.c',
+  'streams_target.c',
   'summary.c',
+  'topology.c',
 )
 group_deps = [shard_dep, share_dep, config_dep, metadata_dep, security_dep, pcre2_dep]
 group_lib = static_library('group', group_sources, include_directories: root_inc, dependencies: group_deps)

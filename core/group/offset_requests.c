@@ -5,6 +5,7 @@
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
+#include "core/group/streams.h"
 #include "core/security/authorize.h"
 
 #define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol
@@ -119,7 +120,11 @@ static int16_t check_consumer_committer(struct consumer_group *g, const struct s
     if (epoch > m->current.epoch)
         return stale_epoch_error(m);
     for (size_t i = 0; epoch < m->current.epoch && i < c->count; i++) {
-        struct uuid topic = topic_id(c->accepted[i].topic);
+        const struct image_topic *t = c->accepted[i].topic;
+        const struct streams_group *streams = g->group->streams;
+        struct uuid topic = streams
+                                ? task_key(topology_reader_of(streams->topology, topic_name(t)), TASK_ACTIVE)
+                                : topic_id(t);
         partition_id index = c->accepted[i].partition->partition_index;
         const struct assigned_partition *p = partition_set_find(&m->current.assigned, topic, index);
         if (!p)
@@ -142,8 +147,8 @@ static int16_t check_committer(struct group *g, const struct shard_call *call, c
     if (!g)
         return c->transactional || call->version >= MEMBER_EPOCH_FROM ? KE_GROUP_ID_NOT_FOUND
                                                                       : KE_ILLEGAL_GENERATION;
-    if (g->consumer)
-        return check_consumer_committer(g->consumer, call, c);
+    if (group_reconciled(g))
+        return check_consumer_committer(group_reconciled(g), call, c);
     if (g->classic)
         return check_classic_committer(g->classic, c);
     return KE_UNKNOWN_MEMBER_ID;
@@ -287,9 +292,9 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
     uint64_t position = g ? g->offsets_position : group_shard_of(s)->deletion_position;
     if (position > call->position)
         call->position = position;
-    if (g && g->consumer && (in->member_id.len > 0 || in->member_epoch >= 0)) {
+    if (g && group_reconciled(g) && (in->member_id.len > 0 || in->member_epoch >= 0)) {
         const struct consumer_member *m =
-            consumer_member_of(roster_find(&g->consumer->roster, in->member_id));
+            consumer_member_of(roster_find(&group_reconciled(g)->roster, in->member_id));
         if (!m)
             return KE_UNKNOWN_MEMBER_ID;
         if (in->member_epoch != m->current.epoch)

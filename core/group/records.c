@@ -7,6 +7,7 @@
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 #include "core/protocol/gen/consumer_group_current_member_assignment_key.h"
 #include "core/protocol/gen/consumer_group_member_metadata_key.h"
 #include "core/protocol/gen/consumer_group_metadata_key.h"
@@ -29,6 +30,18 @@
 #include "core/protocol/gen/share_group_target_assignment_member_value.h"
 #include "core/protocol/gen/share_group_target_assignment_metadata_key.h"
 #include "core/protocol/gen/share_group_target_assignment_metadata_value.h"
+#include "core/protocol/gen/streams_group_current_member_assignment_key.h"
+#include "core/protocol/gen/streams_group_current_member_assignment_value.h"
+#include "core/protocol/gen/streams_group_member_metadata_key.h"
+#include "core/protocol/gen/streams_group_member_metadata_value.h"
+#include "core/protocol/gen/streams_group_metadata_key.h"
+#include "core/protocol/gen/streams_group_metadata_value.h"
+#include "core/protocol/gen/streams_group_target_assignment_member_key.h"
+#include "core/protocol/gen/streams_group_target_assignment_member_value.h"
+#include "core/protocol/gen/streams_group_target_assignment_metadata_key.h"
+#include "core/protocol/gen/streams_group_target_assignment_metadata_value.h"
+#include "core/protocol/gen/streams_group_topology_key.h"
+#include "core/protocol/gen/streams_group_topology_value.h"
 
 // Keys have three shapes: (group), (group, name) and (group, topic, partition). Types of one shape share a
 // layout.
@@ -72,6 +85,18 @@ static const struct record_format {
                             &kp_share_group_state_partition_metadata_value_type},
     [RECORD_REGEX] = {KEY_NAMED, &kp_consumer_group_regular_expression_key_type,
                       &kp_consumer_group_regular_expression_value_type},
+    [RECORD_STREAMS_EPOCH] = {KEY_GROUP, &kp_streams_group_metadata_key_type,
+                              &kp_streams_group_metadata_value_type},
+    [RECORD_STREAMS_MEMBER] = {KEY_NAMED, &kp_streams_group_member_metadata_key_type,
+                               &kp_streams_group_member_metadata_value_type},
+    [RECORD_STREAMS_TARGET_EPOCH] = {KEY_GROUP, &kp_streams_group_target_assignment_metadata_key_type,
+                                     &kp_streams_group_target_assignment_metadata_value_type},
+    [RECORD_STREAMS_TARGET] = {KEY_NAMED, &kp_streams_group_target_assignment_member_key_type,
+                               &kp_streams_group_target_assignment_member_value_type},
+    [RECORD_STREAMS_ASSIGNMENT] = {KEY_NAMED, &kp_streams_group_current_member_assignment_key_type,
+                                   &kp_streams_group_current_member_assignment_value_type},
+    [RECORD_STREAMS_TOPOLOGY] = {KEY_GROUP, &kp_streams_group_topology_key_type,
+                                 &kp_streams_group_topology_value_type},
 };
 
 void group_write(struct group *g, struct record_key key, const void *value, int16_t version)
@@ -96,7 +121,7 @@ static void note_context(struct group *g, enum group_record type, const struct r
     struct group_shard *gs = group_shard_of(g->shard);
     if (type == RECORD_GROUP_EPOCH && slice_is_null(record->value))
         gs->downgrade_offset = record->offset + 1;
-    else if (type == RECORD_GROUP_EPOCH)
+    else if (type == RECORD_GROUP_EPOCH || (type == RECORD_STREAMS_EPOCH && g->streams))
         g->changed_at = record->timestamp;
     else if (type == RECORD_CLASSIC_GROUP && g->classic)
         g->classic->downgraded = record->offset > 0 && record->offset == gs->downgrade_offset;
@@ -109,7 +134,7 @@ int group_replay_pending(struct shard *s, int64_t producer_id, const struct reco
     if (type < 0)
         return ERR_CORRUPT;
     if ((size_t)type >= sizeof formats / sizeof *formats || !formats[type].value)
-        return 0; // streams groups and future types
+        return 0; // obsolete and future types
     const struct record_format *format = &formats[type];
     struct journal_record decoded = {.key_type = format->key, .value_type = format->value};
     if (!journal_decode(record, &s->scratch, &decoded, msg))
@@ -126,10 +151,12 @@ int group_replay_pending(struct shard *s, int64_t producer_id, const struct reco
         classic_replay(g, value);
     else if (type >= RECORD_SHARE_MEMBER && type <= RECORD_SHARE_STATE)
         share_group_replay(g, (enum group_record)type, name, value);
+    else if (type >= RECORD_STREAMS_EPOCH)
+        streams_replay(g, (enum group_record)type, name, value);
     else
         consumer_replay(g, (enum group_record)type, name, value);
     note_context(g, (enum group_record)type, record);
-    if (!g->classic && !g->consumer && !g->share && !offsets_exist(g))
+    if (!g->classic && !group_reconciled(g) && !g->share && !offsets_exist(g))
         group_free(g);
     return 0;
 }

@@ -7,19 +7,38 @@
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/group/names.h"
-#include "core/metadata/image.h"
+#include "core/metadata/release.h"
 
 #define MINUTE_MS 60000
 
-struct broker_resource {
+struct resource {
     const struct image *image;
-    struct slice name; // node id, or empty for the cluster's defaults
+    int8_t type;
+    struct slice name; // a group, a node id, or empty for the cluster's defaults
 };
 
 static struct slice dynamic_value(const void *data, struct slice key)
 {
-    const struct broker_resource *r = data;
-    return image_config_value(r->image, CONFIG_RESOURCE_BROKER, r->name, key);
+    const struct resource *r = data;
+    return image_config_value(r->image, r->type, r->name, key);
+}
+
+// What a config chain points to.
+struct layers {
+    char id[16];
+    struct resource group, broker, cluster;
+};
+
+static struct config_chain chain_of(const struct shard *s, struct slice group_id, struct layers *l)
+{
+    (void)snprintf(l->id, sizeof l->id, "%d", s->broker);
+    l->group = (struct resource){s->image, CONFIG_RESOURCE_GROUP, group_id};
+    l->broker = (struct resource){s->image, CONFIG_RESOURCE_BROKER, slice_str(l->id)};
+    l->cluster = (struct resource){s->image, CONFIG_RESOURCE_BROKER, SLICE_LIT("")};
+    return (struct config_chain){.resource = {slice_is_null(group_id) ? NULL : dynamic_value, &l->group},
+                                 .broker = {dynamic_value, &l->broker},
+                                 .cluster = {dynamic_value, &l->cluster},
+                                 .file = s->config};
 }
 
 static int32_t number(const struct config_chain *chain, const char *key)
@@ -40,12 +59,8 @@ static void read_assignors(struct slice list, struct group_settings *out)
 
 void group_settings_read(const struct shard *s, struct group_settings *out)
 {
-    char id[16];
-    (void)snprintf(id, sizeof id, "%d", s->broker);
-    struct broker_resource broker = {s->image, slice_str(id)};
-    struct broker_resource cluster = {s->image, SLICE_LIT("")};
-    struct config_chain c = {
-        .broker = {dynamic_value, &broker}, .cluster = {dynamic_value, &cluster}, .file = s->config};
+    struct layers layers;
+    struct config_chain c = chain_of(s, SLICE_NULL, &layers);
     struct slice policy = config_resolve_text(&c, CONFIG_KIND_BROKER, "group.consumer.migration.policy");
     bool both_ways = text_equal_fold(policy, "bidirectional");
     *out = (struct group_settings){
@@ -112,12 +127,72 @@ int32_t group_settings_assignor(const struct group_settings *settings, struct sl
     return -1;
 }
 
-bool group_consumer_protocol_enabled(const struct image *image, const struct config_values *config)
+// A group's own value is clamped to the broker's bounds, which may have changed since. `min` may be NULL.
+static int32_t bounded(const struct config_chain *c, const char *key, const char *min, const char *max)
+{
+    int32_t n = (int32_t)config_resolve_long(c, CONFIG_KIND_GROUP, key);
+    override(&n, dynamic_value(c->resource.data, slice_str(key)), min ? number(c, min) : 0,
+             max ? number(c, max) : INT32_MAX);
+    return n;
+}
+
+void streams_settings_read(const struct shard *s, struct slice group_id, struct streams_settings *out)
+{
+    struct layers layers;
+    struct config_chain c = chain_of(s, group_id, &layers);
+    out->size_max = number(&c, "group.streams.max.size");
+    out->session_timeout_ms =
+        bounded(&c, "streams.session.timeout.ms", "group.streams.min.session.timeout.ms",
+                "group.streams.max.session.timeout.ms");
+    out->heartbeat_interval_ms =
+        bounded(&c, "streams.heartbeat.interval.ms", "group.streams.min.heartbeat.interval.ms",
+                "group.streams.max.heartbeat.interval.ms");
+    out->assignment_interval_ms =
+        bounded(&c, "streams.assignment.interval.ms", "group.streams.min.assignment.interval.ms",
+                "group.streams.max.assignment.interval.ms");
+    out->standby_replicas =
+        bounded(&c, "streams.num.standby.replicas", NULL, "group.streams.max.standby.replicas");
+    out->task_offset_interval_ms =
+        bounded(&c, "streams.task.offset.interval.ms", "group.streams.min.task.offset.interval.ms", NULL);
+    out->acceptable_recovery_lag =
+        config_resolve_long(&c, CONFIG_KIND_GROUP, "streams.acceptable.recovery.lag");
+    text_set(&out->required_tags,
+             config_resolve_text(&c, CONFIG_KIND_GROUP, "streams.rack.aware.assignment.tags"));
+
+    const struct config_key *delay =
+        config_find(CONFIG_KIND_GROUP, SLICE_LIT("streams.initial.rebalance.delay.ms"));
+    struct config_answer answer;
+    config_resolve(&c, delay, slice_str(delay->name), &answer);
+    out->initial_delay_ms = bounded(&c, delay->name, NULL, NULL);
+    out->initial_delay_is_set = answer.source != CONFIG_SOURCE_DEFAULT;
+}
+
+static bool protocol_is_listed(const struct config_values *config, const char *protocol)
 {
     struct slice list =
         config ? config_values_get(config, "group.coordinator.rebalance.protocols") : SLICE_NULL;
     bool listed = slice_is_null(list);
     for (struct slice name; !listed && config_list_next(&list, &name);)
-        listed = text_equal_fold(name, "consumer");
-    return listed && image_feature_level(image, SLICE_LIT("group.version")) >= 1;
+        listed = text_equal_fold(name, protocol);
+    return listed;
+}
+
+bool group_consumer_protocol_enabled(const struct image *image, const struct config_values *config)
+{
+    return protocol_is_listed(config, "consumer") &&
+           image_feature_level(image, SLICE_LIT("group.version")) >= 1;
+}
+
+bool group_streams_enabled(const struct image *image, const struct config_values *config, struct errmsg *why)
+{
+    const char *remedy = NULL;
+    if (!release_cluster_can(image, CAPABILITY_STREAMS_GROUPS, why))
+        return false;
+    if (image_feature_level(image, SLICE_LIT("streams.version")) < 1)
+        remedy = "Turn them on with: kraft-admin features set --feature streams.version=1";
+    else if (!protocol_is_listed(config, "streams"))
+        remedy = "Add streams to group.coordinator.rebalance.protocols.";
+    if (remedy)
+        (void)err_set(why, ERR_UNSUPPORTED, "Streams groups are turned off. %s", remedy);
+    return !remedy;
 }

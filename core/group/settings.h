@@ -34,6 +34,19 @@ struct group_settings {
     int64_t retention_check_ms; // offsets.retention.check.interval.ms
 };
 
+// The settings of one streams group: its own `streams.*` configs, or else the broker's.
+struct streams_settings {
+    int32_t size_max; // group.streams.max.size
+    int32_t session_timeout_ms, heartbeat_interval_ms, assignment_interval_ms;
+    int32_t initial_delay_ms;
+    bool initial_delay_is_set; // by an operator
+    int32_t standby_replicas;
+    int32_t task_offset_interval_ms;
+    int64_t acceptable_recovery_lag;
+    struct slice required_tags; // streams.rack.aware.assignment.tags; owned
+};
+
+void streams_settings_read(const struct shard *s, struct slice group_id, struct streams_settings *out);
 void group_settings_read(const struct shard *s, struct group_settings *out);
 struct consumer_settings group_settings_for(const struct group_settings *settings, const struct image *image,
                                             struct slice group_id);
@@ -41,5 +54,7 @@ struct consumer_settings group_settings_for(const struct group_settings *setting
 int32_t group_settings_assignor(const struct group_settings *settings, struct slice name);
 // Whether group.version and group.coordinator.rebalance.protocols allow the consumer protocol.
 bool group_consumer_protocol_enabled(const struct image *image, const struct config_values *config);
+// The same for streams groups, which also need the upgrade gate. If not, `why` says what to do.
+bool group_streams_enabled(const struct image *image, const struct config_values *config, struct errmsg *why);
 
 #endif

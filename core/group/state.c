@@ -8,6 +8,7 @@
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 #include "core/metadata/delta.h"
 #include "core/metadata/topic_name.h"
 
@@ -36,6 +37,7 @@ void group_free(struct group *g)
 {
     classic_free(g->classic);
     consumer_free(g->consumer);
+    streams_free(g->streams);
     share_group_free(g->share);
     offsets_free(g);
     group_charge(g, -(FOOTPRINT_GROUP_BYTES + (int64_t)g->id.len));
@@ -45,10 +47,15 @@ void group_free(struct group *g)
     mem_free(g);
 }
 
+struct consumer_group *group_reconciled(const struct group *g)
+{
+    return g->streams ? &g->streams->base : g->consumer;
+}
+
 bool group_is_empty(const struct group *g)
 {
-    if (g->consumer)
-        return roster_count(&g->consumer->roster) == 0;
+    if (group_reconciled(g))
+        return roster_count(&group_reconciled(g)->roster) == 0;
     if (g->share)
         return roster_count(&g->share->roster) == 0;
     return !g->classic || g->classic->state == CLASSIC_EMPTY;
@@ -58,12 +65,15 @@ void group_delete_membership(struct group *g)
 {
     if (g->share)
         share_group_write_tombstones(g->share);
+    else if (g->streams)
+        streams_write_tombstones(g->streams);
     else if (g->consumer)
         consumer_write_tombstones(g->consumer);
     else
         group_write(g, (struct record_key){.type = RECORD_CLASSIC_GROUP}, NULL, 0);
     classic_free(g->classic);
     consumer_free(g->consumer);
+    streams_free(g->streams);
     share_group_free(g->share);
 }
 
@@ -79,9 +89,12 @@ bool group_subscribed_topics(struct group *g, struct hmap *names)
 {
     if (group_is_empty(g))
         return true;
-    if (!g->consumer)
+    if (g->streams)
+        topology_read_topics(g->streams->topology, names);
+    else if (g->consumer)
+        consumer_subscribed_topics(g->consumer, names);
+    else
         return classic_subscribed_topics(g->classic, names);
-    consumer_subscribed_topics(g->consumer, names);
     return true;
 }
 
@@ -140,12 +153,26 @@ static void drop_shadowed_share_group(struct group *g)
     share_group_free(g->share);
 }
 
+// Earlier releases skip the records of streams groups too.
+static void drop_streams_group(struct group *g)
+{
+    log_warn(g->shard->log, "group", "streams group dropped", "group=" SLICE_FMT " reason=%s",
+             SLICE_ARG(g->id),
+             g->streams->topology ? "another group has taken its id" : "it has no topology");
+    streams_write_tombstones(g->streams);
+    streams_free(g->streams);
+}
+
 static void activate_group(struct group *g)
 {
+    if (g->streams && (g->classic || g->consumer || g->share || !g->streams->topology))
+        drop_streams_group(g);
     if (g->share && (g->classic || g->consumer || offsets_exist(g)))
         drop_shadowed_share_group(g);
     if (g->share) {
         share_group_activate(g->share);
+    } else if (g->streams) {
+        streams_activate(g->streams);
     } else if (g->consumer) {
         classic_free(g->classic);
         consumer_activate(g->consumer);

@@ -25,13 +25,14 @@ struct group_shard {
         downgrade_offset; // while loading: the offset after the last consumer group's tombstone; 0 none
 };
 
-// At most one of `classic`, `consumer` and `share` is set. With none, the group only stores offsets and is
-// shown as an empty classic group. A share group has no offsets here.
+// At most one of `classic`, `consumer`, `streams` and `share` is set. With none, the group only stores
+// offsets and is shown as an empty classic group. A share group has no offsets here.
 struct group {
     struct shard *shard;             // its owner
     struct slice id;                 // owned
     struct classic_group *classic;   // membership under the classic protocol
     struct consumer_group *consumer; // membership under the consumer protocol
+    struct streams_group *streams;   // membership of a streams group
     struct share_group *share;       // membership of a share group
     struct hmap offsets;             // topic name -> struct topic_offsets
     struct list pending;             // struct pending_offsets, one per open transaction
@@ -59,9 +60,12 @@ static inline struct consumer_settings group_consumer_settings(const struct grou
 struct group *group_find(struct shard *s, struct slice id);
 struct group *group_find_or_add(struct shard *s, struct slice id);
 void group_free(struct group *g);
+// Refuses with GROUP_ID_NOT_FOUND and the message "Group ID PROBLEM."
+int16_t group_not_found(struct shard_call *call, struct slice id, const char *problem);
 const char *group_state_name(struct group *g);
 const char *group_type_name(const struct group *g);
-bool group_is_empty(const struct group *g); // has no members
+struct consumer_group *group_reconciled(const struct group *g); // its consumer or streams group, or NULL
+bool group_is_empty(const struct group *g);                     // has no members
 // Writes the tombstones of the group's membership and frees it. The offsets stay.
 void group_delete_membership(struct group *g);
 // Deletes the group with its offsets.
@@ -88,6 +92,12 @@ enum group_record {
     RECORD_SHARE_ASSIGNMENT = 14,
     RECORD_SHARE_STATE = 15, // which partitions have state in the share coordinator
     RECORD_REGEX = 16,
+    RECORD_STREAMS_EPOCH = 17,
+    RECORD_STREAMS_MEMBER = 19,
+    RECORD_STREAMS_TARGET_EPOCH = 20,
+    RECORD_STREAMS_TARGET = 21,
+    RECORD_STREAMS_ASSIGNMENT = 22,
+    RECORD_STREAMS_TOPOLOGY = 23,
 };
 
 // The parts of a record's key after the group id.

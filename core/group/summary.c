@@ -8,9 +8,10 @@
 #include "core/group/embedded.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 #include "core/shard/printable.h"
 
-#define KINDS_MAX 16 // pairs of a state and a protocol
+#define KINDS_MAX 24 // pairs of a state and a protocol
 
 typedef struct kp_describe_broker_stats_response_group group_row;
 typedef struct kp_describe_broker_stats_response_member member_row;
@@ -44,6 +45,15 @@ static void list_assignment(const struct partition_set *assigned, struct group_s
         add_assigned(s, row, runs[i].topic, runs[i].indexes, runs[i].count);
 }
 
+static void list_active_tasks(const struct streams_member *m, struct group_summary *s, member_row *row)
+{
+    if (s->assignment_bytes + sizeof(partition_id) > GROUP_SUMMARY_ASSIGNMENT_BYTES)
+        return;
+    struct partition_set partitions = streams_partitions(m, TASK_ACTIVE);
+    list_assignment(&partitions, s, row);
+    partition_set_free(&partitions);
+}
+
 // During a rebalance, the stored assignment is that of the previous generation.
 static void list_classic_assignment(const struct classic_member *m, struct group_summary *s, member_row *row)
 {
@@ -65,9 +75,9 @@ static void list_classic_assignment(const struct classic_member *m, struct group
 
 static void list_members(struct group *g, struct group_summary *s, group_row *row)
 {
-    struct roster *roster = g->share      ? &g->share->roster
-                            : g->consumer ? &g->consumer->roster
-                                          : &g->classic->roster;
+    struct roster *roster = g->share              ? &g->share->roster
+                            : group_reconciled(g) ? &group_reconciled(g)->roster
+                                                  : &g->classic->roster;
     row->size = roster_count(roster);
     if (row->size > s->members_left)
         return;
@@ -82,6 +92,8 @@ static void list_members(struct group *g, struct group_summary *s, group_row *ro
                            .client_host = printable(s->arena, m->client_host)};
         if (g->share)
             list_assignment(&share_group_member_at(it)->assigned, s, to);
+        else if (g->streams)
+            list_active_tasks(streams_member_at(it), s, to);
         else if (g->consumer)
             list_assignment(&consumer_member_of(m)->current.assigned, s, to);
         else
@@ -170,7 +182,7 @@ void group_summarize(struct shard *s, struct group_summary *summary)
         reserve(summary, 1);
         group_row *row = &summary->out->groups[summary->out->groups_count++];
         *row = (group_row){.name = printable(summary->arena, g->id), .state = state, .protocol = protocol};
-        if (g->consumer || g->classic || g->share)
+        if (group_reconciled(g) || g->classic || g->share)
             list_members(g, summary, row);
         list_offsets(g, summary, row);
     }

@@ -46,6 +46,7 @@ enum capability {
     CAPABILITY_TIERING,        // logs whose oldest records are in the object store; stock nodes lack it too
     CAPABILITY_SHRINK_CHECK, // replicas that stay verify their logs before others go; stock nodes lack it too
     CAPABILITY_AUTOPILOT,    // load reports, and moves that nobody has asked for; stock nodes lack it too
+    CAPABILITY_STREAMS_GROUPS, // streams.version, which earlier releases advertise without serving it
     CAPABILITY_COUNT
 };
 

@@ -107,6 +107,7 @@ void metrics_groups(struct exposition *e)
     exposition_sample(e, LABEL(e, "protocol", "classic"), count_groups(own, "classic"));
     exposition_sample(e, LABEL(e, "protocol", "consumer"), count_groups(own, "consumer"));
     exposition_sample(e, LABEL(e, "protocol", "share"), count_groups(own, "share"));
+    exposition_sample(e, LABEL(e, "protocol", "streams"), count_groups(own, "streams"));
     write_members(e, own, false);
     write_members(e, own, true);
     for (size_t i = 0; i < COUNT_OF(families); i++)

@@ -203,7 +203,7 @@ static const struct args_option list_options[] = {
     {"group", "ID", "a group, or a pattern such as 'bill*'; repeatable (default: all)"},
     NAMES_REGEX_OPTION,
     {"state", "STATE", "only groups in this state, such as Stable or Empty"},
-    {"type", "classic|consumer|share", "only groups of this protocol"},
+    {"type", "classic|consumer|share|streams", "only groups of this protocol"},
     {"lag", NULL, "wait for the lag of every group (default: what is known within two seconds)"},
     {0},
 };
@@ -264,7 +264,7 @@ static const struct args_option remove_members_options[] = {
 const struct admin_verb groups_verbs[] = {
     {{.name = "groups list",
       .positional = "[GROUP]...",
-      .purpose = "list consumer groups and share groups with their lag",
+      .purpose = "list consumer, share and streams groups with their lag",
       .options = list_options,
       .example = "kraft-admin groups list"},
      run_list},

@@ -40,4 +40,10 @@ int share_group_remove_members(struct group_client *g, json_t *members, json_t *
 // Adds the records in flight to an array of rows. They stay unknown where the leader does not tell.
 int share_group_add_windows(struct group_client *g, const json_t *group, json_t *rows);
 
+// ---- groups_streams.c
+int streams_group_describe(struct group_client *g, json_t **response); // NULL if the broker lacks the API
+// Gives each member's "assignment" the "topicPartitions" that its active tasks read.
+int streams_group_add_partitions(struct group_client *g, json_t *described);
+void streams_member_add_tasks(json_t *member, const json_t *described);
+
 #endif

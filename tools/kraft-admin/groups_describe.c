@@ -36,9 +36,9 @@ static void add_assignment(json_t *member, const json_t *topics, const char *nam
     strbuf_fini(&text);
 }
 
-static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
+static json_t *group_of(struct group_client *g, const json_t *d, const char *type)
 {
-    const char *type = classic ? "classic" : g->share ? "share" : "consumer";
+    bool classic = strcmp(type, "classic") == 0;
     const char *protocol_type = classic ? field_text(d, "protocolType") : type;
     json_t *members = group_hold(g, json_object()), *m;
     for (size_t i = 0; (m = field_at(d, "members", i)); i++) {
@@ -52,6 +52,8 @@ static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
                                                   json_object_get(m, "memberAssignment")),
                                      "assignedPartitions");
         add_assignment(member, topics, classic ? "topic" : "topicName");
+        if (strcmp(type, "streams") == 0)
+            streams_member_add_tasks(member, m);
         json_object_set_new(members, field_text(m, "memberId"), member);
     }
     return group_hold(g,
@@ -62,17 +64,36 @@ static json_t *group_of(struct group_client *g, const json_t *d, bool classic)
                                 "members", group_sorted(g, members, "member_id")));
 }
 
-// While share groups are turned off, only ListGroups shows them.
-static bool is_listed_as_share(struct group_client *g)
+// While share groups or streams groups are turned off, only ListGroups shows them.
+static bool is_listed_as(struct group_client *g, const char *type)
 {
     json_t *r, *listed;
     if (group_call_node(g, g->coordinator, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION,
-                        json_pack("{s:[s]}", "typesFilter", "share"), &r) != 0)
+                        json_pack("{s:[s]}", "typesFilter", type), &r) != 0)
         return false;
     for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
         if (strcmp(field_text(listed, "groupId"), g->id) == 0)
             return true;
     return false;
+}
+
+static bool is_missing(json_t *response)
+{
+    return !response || group_error(response) == KE_GROUP_ID_NOT_FOUND ||
+           group_error(response) == KE_UNSUPPORTED_VERSION;
+}
+
+static int lookup_streams_group(struct group_client *g, json_t **out)
+{
+    json_t *r;
+    int status = streams_group_describe(g, &r);
+    if (status ||
+        (is_missing(r) && !(group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as(g, "streams"))))
+        return status;
+    if ((status = group_check(g, r)) || (status = streams_group_add_partitions(g, field_at(r, "groups", 0))))
+        return status;
+    *out = group_of(g, field_at(r, "groups", 0), "streams");
+    return ADMIN_OK;
 }
 
 int group_lookup(struct group_client *g, json_t **out)
@@ -86,14 +107,14 @@ int group_lookup(struct group_client *g, json_t **out)
     if (status == ADMIN_OK && !classic)
         status =
             group_call(g, KP_API_CONSUMER_GROUP_DESCRIBE, 0, json_pack("{s:[s]}", "groupIds", g->id), &r);
-    bool missing = group_error(r) == KE_GROUP_ID_NOT_FOUND || group_error(r) == KE_UNSUPPORTED_VERSION;
+    bool missing = is_missing(r);
     if (status == ADMIN_OK && missing)
         status = share_group_describe(g, &r);
-    if (status == ADMIN_OK && missing && group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as_share(g))
+    if (status == ADMIN_OK && missing && group_error(r) == KE_UNSUPPORTED_VERSION && is_listed_as(g, "share"))
         return group_check(g, r);
     if (status || (missing && !g->share))
-        return status;
-    *out = group_of(g, field_at(r, "groups", 0), classic);
+        return status ? status : lookup_streams_group(g, out);
+    *out = group_of(g, field_at(r, "groups", 0), classic ? "classic" : g->share ? "share" : "consumer");
     return group_check(g, r);
 }
 
@@ -135,6 +156,14 @@ static const struct view members_view = {.line = HEADLINE,
                                                      {"CLIENT", "{client_id|-}"},
                                                      {"HOST", "{host}"},
                                                      {"ASSIGNMENT", "{assignment_text|-}"}}};
+static const struct view threads_view = {.line = HEADLINE,
+                                         .rows = "members",
+                                         .columns = {{"MEMBER", "{member_id}"},
+                                                     {"INSTANCE", "{instance_id|-}"},
+                                                     {"PROCESS", "{process_id|-}"},
+                                                     {"HOST", "{host}"},
+                                                     {"ACTIVE", "{active_tasks_text|-}"},
+                                                     {"STANDBY", "{standby_tasks_text|-}"}}};
 
 // The configs need a right of their own, so they are null for a caller who lacks it.
 static int add_share_details(struct group_client *g, json_t *group, json_t *rows)
@@ -191,10 +220,9 @@ static void print_group(struct admin *a, json_t *group)
         .rows = "uncommitted",
         .columns = {{"TOPIC", "{topic}"}, {"PARTITION", "{partition}"}, {"RECORDS", "{records|-}"}}};
     bool share = strcmp(field_text(group, "type"), "share") == 0;
-    view_print(args_flag(&a->args, "members") ? &members_view
-               : share                        ? &share_view
-                                              : &offsets_view,
-               group, stdout);
+    const struct view *members =
+        strcmp(field_text(group, "type"), "streams") == 0 ? &threads_view : &members_view;
+    view_print(args_flag(&a->args, "members") ? members : share ? &share_view : &offsets_view, group, stdout);
     if (field_at(group, "uncommitted", 0))
         view_print(&uncommitted, group, stdout);
     explain_stalls(a, json_object_get(group, "partitions"));

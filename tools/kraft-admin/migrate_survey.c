@@ -67,9 +67,6 @@ static const struct finding_kind share_group = {FINDING_BLOCKER, "share-group",
                                                 "On Kafka 4.1 or later, raise share.version to 1. On 4.0, "
                                                 "whose share state no later release can read, delete "
                                                 "the groups and the topic __share_group_state."};
-static const struct finding_kind streams_group = {
-    FINDING_BLOCKER, "streams-group",
-    "Restart the applications with group.protocol=classic, so that the groups become classic ones."};
 
 struct survey {
     struct admin *a;
@@ -253,8 +250,6 @@ static void check_groups(struct survey *s, struct kclient_conn *conn, const char
         const char *name = text_of(s, r.groups[i].group_id);
         if (text_equal_fold(r.groups[i].group_type, "share") && s->c->share_version < 1)
             findings_add(s->f, &share_group, name, "There are share groups, but share.version is 0");
-        else if (text_equal_fold(r.groups[i].group_type, "streams"))
-            findings_add(s->f, &streams_group, name, "Kraft does not serve streams groups");
     }
 }
 

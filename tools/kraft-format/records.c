@@ -254,7 +254,7 @@ static void add_default_levels(const struct format_options *o, int16_t metadata_
                                struct record_list *out)
 {
     static const char *const default_features[] = {"eligible.leader.replicas.version", "group.version",
-                                                   "share.version", "transaction.version"};
+                                                   "share.version", "streams.version", "transaction.version"};
     bool pinned = o->release_version || wanted_level(o, "metadata.version") >= 0;
     for (size_t i = 0; i < sizeof default_features / sizeof *default_features; i++) {
         struct slice name = slice_str(default_features[i]);

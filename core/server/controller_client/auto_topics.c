@@ -92,6 +92,34 @@ static void fill_topic(struct kp_create_topics_request_creatable_topic *t, const
     internal_topic_configure(t, &config->values, image, arena);
 }
 
+static void send_creation(struct forwarder *fw, struct request *rq, const struct kp_create_topics_request *q,
+                          bool as_broker,
+                          void (*done)(struct request *rq, int16_t error, struct slice answer, void *data),
+                          void *data)
+{
+    struct kp_request_header h;
+    kp_request_header_init(&h);
+    h.request_api_key = KP_API_CREATE_TOPICS;
+    h.request_api_version = CREATE_VERSION;
+    h.correlation_id = rq->correlation_id;
+    h.client_id = rq->client_id;
+    struct rope bytes;
+    rope_init(&bytes);
+    int err = as_broker ? 0 : kp_header_write_request(&bytes, &h);
+    if (err == 0)
+        err = kp_create_topics_request_encode(q, &bytes, CREATE_VERSION);
+    uint8_t *flat = mem_alloc(bytes.len + 1);
+    if (err == 0)
+        err = rope_flatten(&bytes, flat);
+    size_t len = err == 0 ? bytes.len : 0; // an empty one is refused by the controller
+    if (as_broker)
+        forward_as_broker(fw, rq->loop->loop, rq, &own_creation, slice_of(flat, len), done, data);
+    else
+        forward_bytes(fw, rq, slice_of(flat, len), done, data);
+    rope_clear(&bytes);
+    mem_free(flat);
+}
+
 void auto_topics_create(struct forwarder *fw, const struct server_config *config, struct request *rq,
                         const struct slice *names, unsigned count,
                         void (*done)(struct request *rq, const int16_t *errors, unsigned count))
@@ -117,27 +145,42 @@ void auto_topics_create(struct forwarder *fw, const struct server_config *config
         at += names[i].len;
         fill_topic(&q.topics[q.topics_count++], config, request_image(rq), c->names[i], &arena);
     }
-    struct kp_request_header h;
-    kp_request_header_init(&h);
-    h.request_api_key = KP_API_CREATE_TOPICS;
-    h.request_api_version = CREATE_VERSION;
-    h.correlation_id = rq->correlation_id;
-    h.client_id = rq->client_id;
-    struct rope bytes;
-    rope_init(&bytes);
-    int err = c->as_broker ? 0 : kp_header_write_request(&bytes, &h);
-    if (err == 0)
-        err = kp_create_topics_request_encode(&q, &bytes, CREATE_VERSION);
-    uint8_t *flat = arena_alloc(&arena, bytes.len + 1);
-    if (err == 0)
-        err = rope_flatten(&bytes, flat);
-    size_t len = err == 0 ? bytes.len : 0; // an empty one is refused by the controller
-    if (c->as_broker)
-        forward_as_broker(fw, rq->loop->loop, rq, &own_creation, slice_of(flat, len), creation_done, c);
-    else
-        forward_bytes(fw, rq, slice_of(flat, len), creation_done, c);
-    rope_clear(&bytes);
+    send_creation(fw, rq, &q, c->as_broker, creation_done, c);
     arena_fini(&arena);
+}
+
+struct described_creation {
+    void (*done)(struct request *rq, const char *failure);
+};
+
+static void described_creation_done(struct request *rq, int16_t error, struct slice answer, void *data)
+{
+    struct arena arena;
+    arena_init(&arena);
+    struct slice body;
+    const struct kp_create_topics_response *a = NULL;
+    if (error == KE_NONE && outbound_response_body(answer, KP_API_CREATE_TOPICS, CREATE_VERSION, &body) == 0)
+        a = outbound_decode(body, KP_API_CREATE_TOPICS, CREATE_VERSION, &arena);
+    const char *failure = a ? NULL : kafka_error_name(error != KE_NONE ? error : KE_UNKNOWN_SERVER_ERROR);
+    for (int32_t i = 0; !failure && i < a->topics_count; i++) {
+        const struct kp_create_topics_response_creatable_topic_result *t = &a->topics[i];
+        if (t->error_code != KE_NONE && t->error_code != KE_TOPIC_ALREADY_EXISTS)
+            failure = arena_printf(&arena, SLICE_FMT ": %s: " SLICE_FMT, SLICE_ARG(t->name),
+                                   kafka_error_name(t->error_code), SLICE_ARG(t->error_message));
+    }
+    ((struct described_creation *)data)->done(rq, failure);
+    arena_fini(&arena);
+    mem_free(data);
+}
+
+void auto_topics_create_for(struct forwarder *fw, struct request *rq,
+                            struct kp_create_topics_request_creatable_topic *topics, int32_t count,
+                            void (*done)(struct request *rq, const char *failure))
+{
+    struct kp_create_topics_request q = {
+        .topics = topics, .topics_count = count, .timeout_ms = CREATE_TIMEOUT_MS};
+    struct described_creation asker = {done};
+    send_creation(fw, rq, &q, false, described_creation_done, mem_dup(&asker, sizeof asker));
 }
 
 struct own_topic {

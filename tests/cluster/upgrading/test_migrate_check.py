@@ -128,7 +128,7 @@ def test_everything_in_the_way_is_named_at_once(imitate):
     assert found(report, 'blocker') == {
         'kafka-release': ['node 4', 'node 5', 'node 1'], 'feature-level': [], 'voter-behind': ['node 2'], 'sasl-mechanism': ['node 4'],
         'invalid-config': ['node 4'], 'security-plugin': ['node 4'], 'policy-plugin': ['node 1'],
-        'tiered-topic': ['t'], 'short-isr': ['t-1'], 'offline-partition': ['t-2'], 'share-group': ['jobs?[2J'], 'streams-group': ['app'],
+        'tiered-topic': ['t'], 'short-isr': ['t-1'], 'offline-partition': ['t-2'], 'share-group': ['jobs?[2J'],
         'offline-log-dir': ['node 4', 'node 5'], 'future-replica': ['t-0'], 'reassignment': ['t-1']}
     assert set(found(report, 'warning')) == {'old-clients', 'even-voters', 'metrics-plugin', 'tiered-storage', 'old-message-format', 'changed-default',
                                              'topic-config', 'removed-key', 'one-replica', 'no-spare-replica'}

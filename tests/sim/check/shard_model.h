@@ -34,4 +34,10 @@ int shard_twin_check(struct shard_twin *t, struct shard *live, struct errmsg *wh
 // For `describe`: " NAME=VALUE", with unprintable bytes escaped.
 void shard_model_add_text(struct strbuf *out, const char *name, struct slice value);
 
+// The part of `group_model` that is about streams groups.
+struct consumer_member;
+struct streams_group;
+void shard_model_describe_streams(const struct streams_group *c, struct strbuf *out);
+const char *shard_model_check_threads(const struct consumer_member *a, const struct consumer_member *b);
+
 #endif

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// The stored state and the invariants of consumer groups and share groups.
+// The stored state and the invariants of consumer, streams and share groups.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
+#include "core/group/streams.h"
 #include "tests/sim/check/shard_model.h"
 
 // ---- stored state
@@ -80,6 +81,18 @@ static void add_partitions(struct strbuf *out, const char *name, const struct pa
         strbuf_printf(out, "%x/%d@%d,", (unsigned)uuid_hash(p->topic), p->index, epochs ? p->epoch : 0);
 }
 
+// A standby task has no stored epoch.
+static void add_owned(struct strbuf *out, const char *name, const struct consumer_member *m,
+                      const struct partition_set *set)
+{
+    struct partition_set stored = partition_set_copy(set);
+    for (int32_t i = 0; m->group->kind != &consumer_kind && i < stored.count; i++)
+        if (task_role_of(stored.items[i].topic) == TASK_STANDBY)
+            stored.items[i].epoch = 0;
+    add_partitions(out, name, &stored, true);
+    partition_set_free(&stored);
+}
+
 static void describe_consumer_member(const struct consumer_member *m, struct strbuf *out)
 {
     const struct group *g = m->group->group;
@@ -96,8 +109,8 @@ static void describe_consumer_member(const struct consumer_member *m, struct str
     begin_line(out, g, "assignment_of", m->base.id);
     strbuf_printf(out, " state=%d epoch=%d previous=%d", m->current.state, m->current.epoch,
                   m->current.previous_epoch);
-    add_partitions(out, "assigned", &m->current.assigned, true);
-    add_partitions(out, "revoking", &m->current.revoking, true);
+    add_owned(out, "assigned", m, &m->current.assigned);
+    add_owned(out, "revoking", m, &m->current.revoking);
     if (m->has_target)
         add_partitions(out, "target", &m->target, false);
     strbuf_add_char(out, '\n');
@@ -105,7 +118,7 @@ static void describe_consumer_member(const struct consumer_member *m, struct str
 
 static void describe_consumer(struct consumer_group *c, struct strbuf *out)
 {
-    begin_line(out, c->group, "consumer", SLICE_LIT(""));
+    begin_line(out, c->group, c->kind->name, SLICE_LIT(""));
     strbuf_printf(out, " epoch=%d hash=%llx target_epoch=%d target_time=%lld\n", c->epoch,
                   (unsigned long long)c->topics_hash, c->target_epoch, (long long)c->target_time);
     LIST_FOR_EACH(it, &c->roster.members)
@@ -166,6 +179,10 @@ static void describe(struct shard *s, struct shard *live, struct strbuf *out)
             describe_classic(g->classic, out);
         if (g->consumer)
             describe_consumer(g->consumer, out);
+        if (g->streams) {
+            describe_consumer(&g->streams->base, out);
+            shard_model_describe_streams(g->streams, out);
+        }
         if (g->share)
             describe_share(g->share, out);
     }
@@ -201,13 +218,28 @@ static const char *check_classic(struct classic_group *c, const struct group *re
 
 static bool is_registered_owner(const struct consumer_member *m, const struct partition_set *set)
 {
-    struct consumer_member probe = {.group = m->group};
-    for (int32_t i = 0; i < set->count; i++) {
-        probe.target = (struct partition_set){.items = &set->items[i], .count = 1};
-        if (!consumer_awaits_release(&probe))
-            return false;
-    }
+    uint64_t keys[CLAIMS_MAX];
+    for (int32_t i = 0; i < set->count; i++)
+        for (int k = m->group->kind->claims(m, &set->items[i], keys); k-- > 0;)
+            if (hmap_get_u64(&m->group->owners, keys[k]) != m)
+                return false;
     return true;
+}
+
+// An active task has a second claim. The standby that replaces one being revoked shares its first.
+static size_t count_claims(const struct consumer_member *m)
+{
+    const struct partition_set *sets[] = {&m->current.assigned, &m->current.revoking};
+    size_t count = (size_t)(sets[0]->count + sets[1]->count);
+    for (int s = 0; m->group->kind != &consumer_kind && s < 2; s++) {
+        for (int32_t i = 0; i < sets[s]->count; i++) {
+            const struct assigned_partition *p = &sets[s]->items[i];
+            count +=
+                task_role_of(p->topic) == TASK_ACTIVE &&
+                !partition_set_find(sets[0], task_key(task_subtopology(p->topic), TASK_STANDBY), p->index);
+        }
+    }
+    return count;
 }
 
 static const char *check_pair(const struct consumer_member *a, const struct consumer_member *b)
@@ -248,10 +280,10 @@ static const char *check_consumer(struct consumer_group *c)
     LIST_FOR_EACH(it, &c->roster.members)
     {
         const struct consumer_member *m = consumer_member_at(it);
-        owned += (size_t)(m->current.assigned.count + m->current.revoking.count);
+        owned += count_claims(m);
         broken = broken ? broken : check_consumer_member(m);
         for (struct list_node *n = it->next; !broken && n != &c->roster.members.head; n = n->next)
-            broken = check_pair(m, consumer_member_at(n));
+            broken = (c->group->streams ? shard_model_check_threads : check_pair)(m, consumer_member_at(n));
     }
     return broken || owned == hmap_count(&c->owners) ? broken
                                                      : "a partition that nobody owns counts as taken";
@@ -300,12 +332,12 @@ static const char *broken_invariant(struct shard *live, struct shard *replayed)
         struct group *g = slot->value;
         if (g->share)
             broken = check_share(g->share);
-        else if (g->classic && g->consumer)
-            broken = "a group has both protocols";
+        else if ((g->classic != NULL) + (g->consumer != NULL) + (g->streams != NULL) > 1)
+            broken = "a group has two protocols";
         else if (g->classic)
             broken = check_classic(g->classic, group_find(replayed, g->id));
-        else if (g->consumer)
-            broken = check_consumer(g->consumer);
+        else if (group_reconciled(g))
+            broken = check_consumer(group_reconciled(g));
     }
     return broken;
 }

@@ -43,6 +43,9 @@ static void add_groups(struct strbuf *b, const struct plan *p)
     add_number(b, "group.consumer.session.timeout.ms", SIM_GROUP_SESSION_MS);
     add_number(b, "group.consumer.min.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
     add_number(b, "group.consumer.heartbeat.interval.ms", SIM_GROUP_HEARTBEAT_MS);
+    add_number(b, "group.streams.min.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.streams.session.timeout.ms", SIM_GROUP_SESSION_MS);
+    add_number(b, "group.streams.num.standby.replicas", 1);
     add_number(b, "min.insync.replicas", p->min_isr);
     strbuf_add_str(b,
                    "group.initial.rebalance.delay.ms=200\noffsets.topic.num.partitions=1\nlog.roll.ms=3000\n"
@@ -167,6 +170,7 @@ static void format_disk(void *data)
                             .dynamic = n->sim->plan->dynamic,
                             .elr = n->sim->plan->elr,
                             .consumer_protocol = plan_is_replicated(n->sim->plan),
+                            .streams = plan_has_streams_group(n->sim->plan),
                             .transaction_version = (int16_t)n->sim->plan->transaction_version,
                             .share_group = plan_has_share_group(n->sim->plan) ? SIM_SHARE_GROUP : NULL,
                             .share_configs = share_configs,

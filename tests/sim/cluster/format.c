@@ -12,7 +12,7 @@
 #include "storage/format/meta_properties.h"
 
 #define RECORD_BYTES 96
-#define RECORDS_MAX 14
+#define RECORDS_MAX 15
 
 const char *format_dir_path(unsigned i)
 {
@@ -78,10 +78,12 @@ int format_node_dirs(struct vfs *fs, const struct node_format *f, struct errmsg 
     if (f->share_group)
         features[count++] = feature_record("share.version", 2, bytes[3]);
     for (size_t i = 0; f->share_group && f->share_configs[2 * i]; i++) {
-        MUST(4 + i < RECORDS_MAX - 2);
+        MUST(4 + i < RECORDS_MAX - 3);
         features[count++] =
             config_record(CONFIG_RESOURCE_GROUP, f->share_group, &f->share_configs[2 * i], bytes[4 + i]);
     }
+    if (f->streams)
+        features[count++] = feature_record("streams.version", 1, bytes[RECORDS_MAX - 3]);
     const char *const autopilot[] = {"mode", f->autopilot, "since", "0"};
     for (size_t i = 0; f->autopilot && i < 2; i++)
         features[count++] = config_record(PRIVATE_STATE_RESOURCE, AUTOPILOT_SECTION, &autopilot[2 * i],

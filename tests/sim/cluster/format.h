@@ -20,6 +20,7 @@ struct node_format {
     bool controller;                   // the first one gets a metadata log
     bool dynamic;                      // kind of the quorum
     bool elr, consumer_protocol;       // eligible.leader.replicas.version and group.version are 1
+    bool streams;                      // streams.version is 1
     int16_t transaction_version;       // feature level
     const char *share_group;           // NULL: share groups stay off
     const char *const *share_configs;  // of that group: keys and values, then NULL

@@ -125,6 +125,7 @@ static const struct client_type *type_of(enum plan_client_kind kind)
         return &ghost_type;
     case PLAN_CLASSIC_MEMBER:
     case PLAN_CONSUMER_MEMBER:
+    case PLAN_STREAMS_MEMBER:
         return &member_type;
     case PLAN_TXN_PRODUCER:
     case PLAN_TXN_PRODUCER_V1:

@@ -233,7 +233,9 @@ static void *make(struct client *c)
     struct member *m = calloc(1, sizeof *m);
     MUST(m != NULL);
     m->client = c;
-    m->protocol = c->plan.kind == PLAN_CLASSIC_MEMBER ? &classic_protocol : &consumer_protocol;
+    m->protocol = c->plan.kind == PLAN_CLASSIC_MEMBER   ? &classic_protocol
+                  : c->plan.kind == PLAN_STREAMS_MEMBER ? &streams_protocol
+                                                        : &consumer_protocol;
     m->coordinator = -1;
     return m;
 }

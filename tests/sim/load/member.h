@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Members of the one consumer group of a run: what both group protocols share.
+// Members of the one consumer group of a run: what all group protocols share.
 //
 // A member has one request under way at a time. Between heartbeats it commits offsets for partitions that it
 // owns and reads the group's offsets back. Now and then it leaves, or stalls past its session and then
@@ -20,7 +20,7 @@ struct member_protocol {
     void (*heartbeat)(struct member *m); // or whatever it takes to join first
     void (*leave)(struct member *m);
 };
-extern const struct member_protocol classic_protocol, consumer_protocol;
+extern const struct member_protocol classic_protocol, consumer_protocol, streams_protocol;
 
 struct member {
     struct client *client;                   // whose
@@ -32,6 +32,7 @@ struct member {
     bool joined;                             // it has an assignment of that epoch
     struct uuid topic_id;                    // consumer protocol: as assigned
     uint32_t owned;                          // bits by partition
+    uint32_t standby;                        // streams protocol: its standby tasks
     mono_us owned_us[PLAN_GROUP_PARTITIONS]; // since when
     uint64_t heartbeat_ms;                   // when the next one is due
     uint64_t stalled_ms;                     // it does nothing until then

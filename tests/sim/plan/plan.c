@@ -78,6 +78,14 @@ bool plan_has_group(const struct plan *p)
     for (uint32_t i = 0; i < p->clients_count; i++)
         if (p->clients[i].kind == PLAN_CLASSIC_MEMBER || p->clients[i].kind == PLAN_CONSUMER_MEMBER)
             return true;
+    return plan_has_streams_group(p);
+}
+
+bool plan_has_streams_group(const struct plan *p)
+{
+    for (uint32_t i = 0; i < p->clients_count; i++)
+        if (p->clients[i].kind == PLAN_STREAMS_MEMBER)
+            return true;
     return false;
 }
 

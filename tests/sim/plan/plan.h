@@ -139,6 +139,7 @@ enum plan_client_kind {
     PLAN_TXN_CONSUMER,
     PLAN_SHARE_DISPATCHER, // the share group works through the transactional topic
     PLAN_SHARE_WORKER,
+    PLAN_STREAMS_MEMBER, // never beside members of the other protocols
 };
 struct plan_client {
     enum plan_client_kind kind;
@@ -214,6 +215,7 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
+bool plan_has_streams_group(const struct plan *p);
 bool plan_has_transactions(const struct plan *p);
 bool plan_has_share_group(const struct plan *p);
 uint32_t plan_brokers(const struct plan *p); // combined nodes included

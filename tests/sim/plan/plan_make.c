@@ -119,12 +119,14 @@ static void draw_replication(struct plan *p, struct plan_random *r)
     p->clients[0].acks = -1;
 }
 
-// Members of one protocol, of the other, or of both.
+// Classic members, members of the consumer protocol, both, or the threads of a streams application.
 static void draw_group(struct plan *p, struct plan_random *r)
 {
     uint32_t classic_percent = 50 * (uint32_t)plan_between(r, 0, 2);
+    enum plan_client_kind other =
+        classic_percent == 0 && p->seed % 2 ? PLAN_STREAMS_MEMBER : PLAN_CONSUMER_MEMBER;
     for (uint64_t left = plan_between(r, 2, 4); left > 0; left--) {
-        draw_client(p, r, plan_chance(r, classic_percent) ? PLAN_CLASSIC_MEMBER : PLAN_CONSUMER_MEMBER);
+        draw_client(p, r, plan_chance(r, classic_percent) ? PLAN_CLASSIC_MEMBER : other);
         p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, 20, 200);
     }
 }

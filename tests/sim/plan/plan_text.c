@@ -83,7 +83,8 @@ static const char *const client_words[] = {[PLAN_PRODUCER] = "producer",
                                            [PLAN_TXN_PRODUCER_V1] = "txn-producer-v1",
                                            [PLAN_TXN_CONSUMER] = "txn-consumer",
                                            [PLAN_SHARE_DISPATCHER] = "share-dispatcher",
-                                           [PLAN_SHARE_WORKER] = "share-worker"};
+                                           [PLAN_SHARE_WORKER] = "share-worker",
+                                           [PLAN_STREAMS_MEMBER] = "streams-member"};
 
 static const char *const role_words[] = {[-PLAN_NODE_ACTIVE] = "active",
                                          [-PLAN_NODE_MOVE_SOURCE] = "move-source",

@@ -117,9 +117,9 @@ static void only_empty_groups_are_deleted(void **state)
 static void unknown_record_types_are_skipped_and_malformed_records_refused(void **state)
 {
     struct fixture *f = *state;
-    struct record streams_group = {.key = SLICE_LIT("\0\21\0\1g"), .value = SLICE_LIT("\0\0?")};
+    struct record future = {.key = SLICE_LIT("\0\177\0\1g"), .value = SLICE_LIT("\0\0?")};
     struct record truncated = {.key = SLICE_LIT("\0\2\0\1g"), .value = SLICE_LIT("\0\3\0")};
-    assert_int_equal(group_shard_type.replay(f->shard, &streams_group, NULL), 0);
+    assert_int_equal(group_shard_type.replay(f->shard, &future, NULL), 0);
     assert_int_equal(group_shard_type.replay(f->shard, &truncated, NULL), ERR_CORRUPT);
     assert_int_equal(group_shard_type.replay(f->shard, &(struct record){0}, NULL), ERR_CORRUPT);
     assert_string_equal(listed_as(f), "absent");

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Streams groups in real processes: internal topics, rights, the tools, monitoring and the upgrade gate."""
+import consumers
+import group_wire
+import guarded
+import kraft
+import monitoring
+import pytest
+import quorum
+import replicated
+import wire
+from releases import THIRD_RELEASE, release_tools, restart_as
+from streams_member import MISSING_INTERNAL, MISSING_SOURCE, StreamsMember, word_count
+
+TOPIC_DENIED = 29
+TASKS = {'0_0', '0_1', '1_0', '1_1'}
+
+
+def test_an_application_from_its_first_heartbeat_to_its_deletion(cluster):
+    node = monitoring.single(cluster)
+    group_wire.coordinator([node], 'app')
+    member = StreamsMember(node.port, 'app')
+    member.until('the missing source', lambda: 'lines' in member.statuses.get(MISSING_SOURCE, ''))
+    assert consumers.describe(node.address, 'app')['state'] == 'NotReady'
+    with wire.Client(node.port) as client:
+        client.create_topics(['lines'], partitions=2)
+    member.until('all tasks', lambda: member.names() == TASKS)
+    assert 'compact' in kraft.admin(node.address, 'topics', 'describe', 'app-changelog').stdout
+
+    group = consumers.describe(node.address, 'app')
+    assert (group['type'], group['state'], group['assignor']) == ('streams', 'Stable', 'sticky')
+    assert set(group['members'][0]['active_tasks']) == TASKS
+    assert {(p['topic'], p['partition'], p['member_id']) for p in group['partitions']} == {
+        (topic, index, 'thread') for topic in ('lines', 'app-repartition') for index in (0, 1)}
+    assert '0_0 0_1 1_0 1_1' in kraft.admin(node.address, 'groups', 'describe', 'app', '--members').stdout
+    assert 'app' in kraft.admin(node.address, 'groups', 'list', '--type', 'streams').stdout
+    monitoring.until('the group in the console', lambda: [(row['group'], row['protocol'], row['state']) for row in monitoring.rows(node, 'groups')]
+                     == [('app', 'streams', 'Stable')])
+    assert monitoring.Metrics(node).values('kafka_server_group_coordinator_metrics_group_count', protocol='streams') == [1]
+
+    assert 'sticky' in kraft.admin(node.address, 'groups', 'alter', 'app', '--config', 'streams.assignor.name=mine', check=False).stderr
+
+    group_wire.coordinator([node], 'greedy')
+    greedy = StreamsMember(node.port, 'greedy', topology=word_count('greedy', replicas=3))
+    greedy.until("the controller's refusal", lambda: 'INVALID_REPLICATION_FACTOR' in greedy.statuses.get(MISSING_INTERNAL, ''))
+
+    kraft.admin(node.address, 'features', 'set', '--feature', 'streams.version=0', '--downgrade')
+    kraft.wait_for('the closed gate', lambda: member.heartbeat()['errorCode'] == group_wire.UNSUPPORTED_VERSION)
+    assert 'streams.version=1' in kraft.admin(node.address, 'groups', 'describe', 'app', check=False).stderr
+    kraft.admin(node.address, 'features', 'set', '--feature', 'streams.version=1')
+    kraft.wait_for('the open gate', lambda: member.heartbeat()['errorCode'] == 0)
+
+    assert 'removed member thread' in kraft.admin(node.address, 'groups', 'remove-members', 'app', '--all').stdout
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'app', '--topic', 'lines', '--to-earliest')
+    assert consumers.committed(node.address, 'app') == [0, 0]
+    kraft.admin(node.address, 'groups', 'delete', 'app', '--yes')
+    assert consumers.describe(node.address, 'app') is None
+
+
+def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):
+    node = guarded.Node(cluster, ['alice'])
+    node.create_topic('lines')
+    group_wire.coordinator([node.server], 'app')
+    node.allow('alice', 'read', '--group', 'app')
+    member = StreamsMember(node.ports['broker'], 'app', user='alice')
+    assert member.heartbeat()['errorCode'] == TOPIC_DENIED
+    node.allow('alice', 'describe', '--topic', '*')
+    member.until('the missing right', lambda: 'right to create app-repartition' in member.statuses.get(MISSING_INTERNAL, ''))
+    assert 'app-' not in kraft.admin(node.server.address, 'topics', 'list').stdout
+    for topic in 'app-repartition', 'app-changelog':
+        node.allow('alice', 'create', '--topic', topic)
+    member.until('all tasks', lambda: member.names() == {'0_0', '1_0'})
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(600)
+def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
+    previous = release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    with monkeypatch.context() as patch:
+        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
+        (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
+    kraft.start_all(cluster.nodes)
+    kraft.wait_for('both brokers', lambda: len(kraft.live_brokers(first.port)) == 2)
+    replicated.Brokers([first, last]).create_topic('lines', [[11, 12], [12, 11]])
+    kraft.admin(first.address, 'features', 'set', '--feature', 'streams.version=1')
+    for node in controller, first:
+        restart_as(node, kraft.tool('kraft-server'))
+    answer = StreamsMember(first.port, 'app').heartbeat()
+    assert answer['errorCode'] == group_wire.UNSUPPORTED_VERSION
+    assert 'Broker 12 runs an older Kraft release, which cannot serve streams groups' in answer['errorMessage']
+
+    restart_as(last, kraft.tool('kraft-server'))
+
+    def assigned():  # the coordinator may still move back to the restarted broker
+        with StreamsMember(group_wire.coordinator([first, last], 'app').port, 'app') as member:
+            member.heartbeat()
+            return member.names() == TASKS
+    kraft.wait_for('all tasks', assigned, 60, 0.05)
