@@ -217,13 +217,9 @@ static void read_named_schema(struct decoder *d, enum decoder_part part, struct 
     int err = acquire_schema(d, out, &msg);
     if (err == 0) {
         a->format = formats[out->schema->type];
-        if (!attempt(d, part, a))
-            (void)err_set(&msg, ERR_INVALID, "the data cannot be read with it: %s", a->problem);
-        else if (a->format == FORMAT_PROTOBUF && !out->schema->file)
-            (void)err_set(&msg, ERR_UNSUPPORTED,
-                          "fields have only numbers, because the registry ignores format=serialized");
-        else
+        if (attempt(d, part, a))
             return;
+        (void)err_set(&msg, ERR_INVALID, "the data cannot be read with it: %s", a->problem);
     }
     char id[SCHEMA_ID_TEXT_BYTES];
     (void)schema_id_format(out->schema_id, id);

@@ -10,6 +10,7 @@ decode_lib = static_library('decode', files(
     'internal_topics.c',
     'protobuf_read.c',
     'protobuf_schema.c',
+    'protobuf_text.c',
     'registry.c',
     'schema.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: decode_deps)

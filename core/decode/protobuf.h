@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Protobuf descriptors and the wire format.
+// Protobuf schemas and the wire format.
 //
 // Fields have their names from the .proto file. Those without presence show their default, so that a filter
 // can ask for 0 or false. Enums become names, maps objects and bytes base64. A field that no descriptor
@@ -42,7 +42,7 @@ struct proto_field {
     uint32_t position; // in the descriptor
     uint32_t oneof;    // its index plus 1; 0: none
     enum proto_kind kind;
-    bool repeated, has_presence;
+    bool repeated, has_presence, is_map;
     struct slice type_name;
     const struct proto_type *type; // of a message or an enum; NULL if no file defines it
 };
@@ -50,7 +50,7 @@ struct proto_field {
 // A message, an enum, or a file with its messages.
 struct proto_type {
     struct slice name; // with its package
-    bool is_enum, is_map_entry;
+    bool is_enum;
     size_t fields_count, messages_count;
     struct proto_field *fields;  // sorted by number
     struct proto_type *messages; // nested ones, in the order of the descriptor
@@ -66,11 +66,13 @@ struct proto_item {
 bool proto_next(struct tree_builder *b, struct slice *in,
                 struct proto_item *out); // false: the end, or a problem
 
+// The FileDescriptorProto of a .proto file, in b's arena. Names of types stay as they are written.
+struct slice proto_translate(struct tree_builder *b, struct slice text);
 // Each file is a FileDescriptorProto. Returns the last one, which may use the types of the others and the
 // well-known ones. The result is in b's arena and does not point into `files`. It is unusable after a
 // problem.
 const struct proto_type *proto_compile(struct tree_builder *b, const struct slice *files, size_t count);
-// Consumes the indexes that a registry's serializer writes before a message. NULL without a file.
+// Consumes the indexes that a registry's serializer writes before a message.
 const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
                                          struct slice *in);
 const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type,

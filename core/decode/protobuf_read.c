@@ -137,11 +137,6 @@ static bool is_message(const struct proto_field *f)
     return f->kind == PROTO_MESSAGE || f->kind == PROTO_GROUP;
 }
 
-static bool is_map(const struct proto_field *f)
-{
-    return f->repeated && f->type && f->type->is_map_entry;
-}
-
 static enum proto_wire wire_of(const struct proto_field *f)
 {
     static const enum proto_wire wires[PROTO_KINDS] = {
@@ -216,11 +211,13 @@ static void read_map_entry(struct tree_builder *b, const struct proto_type *t, s
     if (b->problem)
         return;
     struct datum *key = entry.first, *value = key->next;
+    if (key->kind == DATUM_ABSENT)
+        read_default(b, &t->fields[0], key);
     if (value->kind == DATUM_ABSENT)
         read_default(b, &t->fields[1], value);
     struct strbuf text = {0};
     if (key->kind != DATUM_STRING && !datum_to_json(key, 32, &text))
-        (void)tree_fail(b, "the key of a map is a message");
+        (void)tree_fail(b, "the key of a map is too long");
     value->name = key->kind == DATUM_STRING ? key->text : tree_copy(b, strbuf_slice(&text));
     value->next = NULL;
     *datum_add(b, map, SLICE_NULL) = *value;
@@ -234,7 +231,7 @@ static bool read_field(struct tree_builder *b, const struct proto_field *f, stru
     bool fits =
         item.wire == wire_of(f) || f->kind == PROTO_UNRESOLVED || (item.wire == WIRE_GROUP && is_message(f));
     bool packed = !fits && f->repeated && item.wire == WIRE_SIZED;
-    if (fits && is_map(f))
+    if (fits && f->is_map)
         read_map_entry(b, f->type, item.bytes, out);
     else if (fits)
         read_value(b, f, &item, f->repeated ? datum_add(b, out, SLICE_NULL) : out);
@@ -255,7 +252,7 @@ static void begin_message(struct tree_builder *b, const struct proto_type *t, st
         *(out->last ? &out->last->next : &out->first) = &nodes[i];
         out->last = &nodes[i];
         if (f->repeated)
-            datum_set_container(&nodes[i], is_map(f) ? DATUM_OBJECT : DATUM_ARRAY);
+            datum_set_container(&nodes[i], f->is_map ? DATUM_OBJECT : DATUM_ARRAY);
         else if (!f->has_presence && !f->oneof && !is_message(f) && f->kind != PROTO_UNRESOLVED)
             read_default(b, f, &nodes[i]);
     }
@@ -295,9 +292,9 @@ const struct proto_type *proto_take_path(struct tree_builder *b, const struct pr
     uint64_t count = (uint64_t)zigzag_decode64(tree_take_varint(b, in));
     for (uint64_t i = 0; i < (count ? count : 1) && !b->problem; i++) {
         uint64_t index = count ? (uint64_t)zigzag_decode64(tree_take_varint(b, in)) : 0;
-        if (t && index >= t->messages_count)
+        if (index >= t->messages_count)
             (void)tree_fail(b, "it names a message that the schema does not have");
-        else if (t)
+        else
             t = &t->messages[index];
     }
     return b->problem ? NULL : t;

@@ -1,16 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns the file descriptors of Protobuf into types.
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "core/base/hmap.h"
 #include "core/base/strbuf.h"
+#include "core/decode/descriptor.h"
 #include "core/decode/protobuf.h"
-
-// Field numbers from descriptor.proto.
-enum { FILE_PACKAGE = 2, FILE_MESSAGE = 4, FILE_ENUM = 5, FILE_SYNTAX = 12 };
-enum { TYPE_NAME = 1, TYPE_FIELD = 2, MESSAGE_NESTED = 3, MESSAGE_ENUM = 4, MESSAGE_OPTIONS = 7 };
-enum { FIELD_NAME = 1, FIELD_NUMBER = 3, FIELD_LABEL = 4, FIELD_TYPE = 5, FIELD_TYPE_NAME = 6 };
-enum { FIELD_ONEOF = 9, FIELD_OPTIONAL = 17, VALUE_NUMBER = 2, OPTION_MAP_ENTRY = 7, LABEL_REPEATED = 3 };
 
 struct compiler {
     struct tree_builder *b;
@@ -71,7 +67,6 @@ static void add_well_known(struct compiler *c)
     for (size_t i = 0; i < sizeof well_known / sizeof *well_known; i++) {
         struct proto_type *t = arena_zalloc(c->b->arena, sizeof *t);
         t->name = slice_str(well_known[i].name);
-        t->is_map_entry = strstr(well_known[i].name, "Entry") != NULL;
         while (t->fields_count < 6 && well_known[i].fields[t->fields_count].name)
             t->fields_count++;
         t->fields = arena_alloc(c->b->arena, t->fields_count * sizeof *t->fields);
@@ -126,7 +121,7 @@ static void read_field(struct compiler *c, const struct proto_type *t, struct sl
     f->type_name = text_of(b, in, FIELD_TYPE_NAME);
     f->repeated = field_of(b, in, FIELD_LABEL).value == LABEL_REPEATED;
     f->oneof = oneof.number ? (uint32_t)oneof.value + 1 : 0;
-    f->has_presence = !t->is_map_entry && (!c->proto3 || field_of(b, in, FIELD_OPTIONAL).value);
+    f->has_presence = !c->proto3 || field_of(b, in, FIELD_OPTIONAL).value;
 }
 
 static int by_number(const void *a, const void *b)
@@ -149,8 +144,6 @@ static void read_type(struct compiler *c, struct proto_type *t, struct slice sco
         return;
     t->name = slice_str(arena_printf(b->arena, SLICE_FMT "%s" SLICE_FMT, SLICE_ARG(scope),
                                      scope.len > 0 ? "." : "", SLICE_ARG(name)));
-    t->is_map_entry =
-        !t->is_enum && field_of(b, field_of(b, in, MESSAGE_OPTIONS).bytes, OPTION_MAP_ENTRY).value;
     (void)hmap_put(&c->types, t->name, t);
     for (struct slice rest = in; proto_next(b, &rest, &item);) {
         if (item.number == TYPE_FIELD) {
@@ -159,7 +152,6 @@ static void read_type(struct compiler *c, struct proto_type *t, struct slice sco
         }
     }
     qsort(t->fields, t->fields_count, sizeof *t->fields, by_number);
-    t->is_map_entry &= t->fields_count == 2;
     if (!t->is_enum)
         read_nested(c, t, in, MESSAGE_NESTED, MESSAGE_ENUM);
     tree_leave(b);
@@ -200,12 +192,32 @@ static const struct proto_type *look_up(struct compiler *c, struct slice scope, 
     return found ? found : hmap_get(&c->types, name);
 }
 
+// Karapace loses the option map_entry, so a map is known by its shape: by_name has entries ByNameEntry.
+static bool is_map(const struct proto_field *f)
+{
+    const struct proto_type *t = f->type;
+    if (!f->repeated || t->is_enum || t->fields_count != 2 || !slice_equal_str(t->fields[0].name, "key") ||
+        !slice_equal_str(t->fields[1].name, "value") || t->fields[0].type_name.len > 0 ||
+        t->fields[0].repeated)
+        return false;
+    const char *dot = strrchr((const char *)t->name.data, '.'), *at = dot ? dot + 1 : "";
+    for (size_t i = 0; i < f->name.len; i++) {
+        if (tolower((uint8_t)*at) == tolower(f->name.data[i]))
+            at++;
+        else if (f->name.data[i] != '_')
+            return false;
+    }
+    return strcmp(at, "Entry") == 0;
+}
+
 static void resolve(struct compiler *c, struct proto_type *t)
 {
     for (struct proto_field *f = t->fields; f < t->fields + t->fields_count; f++) {
         f->type = f->type_name.len > 0 ? look_up(c, t->name, f->type_name) : NULL;
-        if (f->type)
+        if (f->type) {
             f->kind = f->type->is_enum ? PROTO_ENUM : PROTO_MESSAGE;
+            f->is_map = tree_spend(c->b, f->type->name.len) && is_map(f);
+        }
     }
 }
 

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Asks for a schema, follows its references depth first, and compiles them together.
 //
-// Protobuf is asked for a second time, as a serialized descriptor. JSON needs no schema to be read, so its
-// references are not followed.
+// Protobuf is read from its text, because Karapace cannot serialize the descriptor of a file with references
+// or maps. The descriptor is the fallback. JSON needs no schema to be read, so its references are not
+// followed.
 #include "core/decode/schema.h"
 
 #include <ctype.h>
@@ -21,7 +22,6 @@ struct loading {
     void *data;
     struct tree_builder b; // its arena ends with the loading
     enum schema_type type;
-    bool text_only; // a .proto file came as text
     size_t asked_count, count;
     const char *asked[REFERENCES_MAX];             // paths of references, so that a cycle ends
     const struct datum *trees[REFERENCES_MAX + 1]; // of Avro, each after those that it refers to
@@ -61,17 +61,27 @@ static int ask(struct loading *l, const char *path, const struct datum **out)
     return err;
 }
 
-static int add_descriptor(struct loading *l, const char *path)
+// Null unless the response has the descriptor in base64.
+static struct slice descriptor_in(struct loading *l, const struct datum *response)
 {
-    const struct datum *response = NULL;
-    int err = ask(l, arena_printf(l->b.arena, "%s?format=serialized", path), &response);
-    if (err != 0)
-        return err;
-    struct slice text = datum_string_of(response, "schema"), *file = &l->files[l->count++];
+    struct slice text = datum_string_of(response, "schema");
     uint8_t *bytes = tree_array(&l->b, BASE64_DECODED_BYTES(text.len), 1);
-    file->data = bytes;
-    l->text_only |= bytes && !base64_decode(BASE64_STANDARD, text, bytes, &file->len);
-    return 0;
+    size_t len;
+    return bytes && base64_decode(BASE64_STANDARD, text, bytes, &len) ? slice_of(bytes, len) : SLICE_NULL;
+}
+
+static int add_descriptor(struct loading *l, const char *path, const struct datum *response)
+{
+    struct slice *file = &l->files[l->count++];
+    if (!slice_is_null(*file = descriptor_in(l, response)))
+        return 0;
+    *file = proto_translate(&l->b, datum_string_of(response, "schema"));
+    const char *problem = l->b.problem;
+    if (!problem || l->b.exhausted)
+        return 0;
+    l->b.problem = NULL;
+    int err = ask(l, arena_printf(l->b.arena, "%s?format=serialized", path), &response);
+    return err == 0 && !slice_is_null(*file = descriptor_in(l, response)) ? 0 : unusable(l, problem);
 }
 
 // NULL if the reference is incomplete.
@@ -123,7 +133,7 @@ static int add_schema(struct loading *l, const char *path, const struct datum *r
     for (; r && err == 0; r = r->next)
         err = add_reference(l, r);
     if (err == 0 && l->type == SCHEMA_PROTOBUF)
-        err = add_descriptor(l, path);
+        err = add_descriptor(l, path, response);
     else if (err == 0)
         l->trees[l->count++] = datum_from_json(&l->b, datum_string_of(response, "schema"));
     return err == 0 && l->b.problem ? unusable(l, l->b.problem) : err;
@@ -148,7 +158,7 @@ static int load(struct loading *l, const char *path, struct schema *out)
     struct tree_builder b = {.arena = &out->arena, .bytes_left = SCHEMA_BYTES_MAX};
     if (l->type == SCHEMA_AVRO)
         out->avro = avro_compile(&b, l->trees, l->count);
-    else if (!l->text_only)
+    else
         out->file = proto_compile(&b, l->files, l->count);
     return b.problem ? unusable(l, b.exhausted ? "it is too large" : b.problem) : 0;
 }

@@ -26,8 +26,8 @@ enum schema_type { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON };
 struct schema {
     enum schema_type type;
     const struct avro_type *avro;
-    const struct proto_type *file; // NULL if the registry has only the text of the .proto file
-    struct arena arena;            // holds both
+    const struct proto_type *file;
+    struct arena arena; // holds them
 };
 
 // Appends the response to a GET of `path`. ERR_NOTFOUND for status 404.

@@ -9,7 +9,7 @@
 #include "core/decode/filter.h"
 #include "tests/fuzz/fuzz.h"
 
-enum { AVRO_SCHEMA, DESCRIPTOR, WHOLE_RESPONSE, INTERNAL_TOPIC, KINDS };
+enum { AVRO_SCHEMA, DESCRIPTOR, WHOLE_RESPONSE, INTERNAL_TOPIC, PROTO_FILE, KINDS };
 
 static struct strbuf response; // to every request
 
@@ -33,7 +33,8 @@ static void make_response(struct tree_builder *b, int kind, struct slice schema)
     }
     if (kind == DESCRIPTOR)
         datum_set_bytes(b, &text, schema);
-    strbuf_printf(&response, "{\"schemaType\":\"%s\",\"schema\":", kind == DESCRIPTOR ? "PROTOBUF" : "AVRO");
+    strbuf_printf(&response, "{\"schemaType\":\"%s\",\"schema\":",
+                  kind == DESCRIPTOR || kind == PROTO_FILE ? "PROTOBUF" : "AVRO");
     MUST(datum_to_json(&text, SIZE_MAX, &response));
     strbuf_add_char(&response, '}');
 }

@@ -215,6 +215,9 @@ def decode(v):
              (1, sized(2, b"p") + message + sized(12, b"proto3"), named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x2a\2\x20\1\x35abcd\x3b\x08\1\x3c"),
              (2, b'{"schemaType":"JSON","schema":"{}"}', named + b'{"a":[1.5e3,-2,true,null],"d":{"k":["\\ud83d\\ude00\\n"]}}'),
              (2, b'{"id":1,"schema":"\\"int\\"","references":[{"subject":"a/b","version":1}]}', named + b"\2"),
+             (4, b"""syntax = "proto3"; package p; import 'x'; // a\nmessage M { repeated sint64 a = 1 [x = {y: "}"}]; oneof o { string b = 2; E d = 0x4; } /* b */
+                     map<int32, M> c = 3; optional group G = 7 { required bool h = 1; } enum E { A = -1; reserved 2; } option z = 1; } service S { rpc F(M) returns (M) {} }""",
+              named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x3b\x08\1\x3c"),
              (3, b"", b"\0\3\0\0\0\0\1\0\1g\0\1t\0\0\0\0")]
     filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b')
     for kind, schema, value in cases:

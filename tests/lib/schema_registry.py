@@ -8,8 +8,6 @@ import urllib.parse
 
 import kraft
 
-PROTO_TEXT = 'syntax = "proto3";'  # what a registry gives unless it is asked for the descriptor
-
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *_):
@@ -41,11 +39,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if registry.redirect:
             return self.reply(307, {}, [('Location', registry.redirect + self.path)])
         wanted = {'ids': {'id': names[0]}, 'guids': {'guid': names[0]}}.get(kind, {'subject': kind, 'version': names[-1]})
-        found = next((s for s in registry.schemas if all(str(s.get(name)) == value for name, value in wanted.items())), None)
+        wanted = {name: value for name, value in wanted.items() if value != 'latest'}
+        found = next((s for s in reversed(registry.schemas) if all(str(s.get(name)) == value for name, value in wanted.items())), None)
         if not found:
             return self.reply(404, {'error_code': 40403, 'message': 'Schema not found'})
-        serialized = registry.serializes and kind in ('ids', 'guids') and query.get('format') == ['serialized']
-        return self.reply(200, {**found, 'schema': PROTO_TEXT} if found.get('schemaType') == 'PROTOBUF' and not serialized else found)
+        return self.reply(200, found if 'format' in query else {**found, 'schema': registry.texts.get(found['subject'], found['schema'])})
 
 
 class Registry(http.server.ThreadingHTTPServer):
@@ -54,7 +52,8 @@ class Registry(http.server.ThreadingHTTPServer):
     def __init__(self, identity=None):
         super().__init__((kraft.HOST, 0), Handler)
         self.url = f'{"https" if identity else "http"}://{kraft.HOST}:{self.server_port}'
-        self.schemas, self.asked, self.authorization, self.redirect, self.serializes = [], [], None, None, True
+        self.schemas, self.asked, self.authorization, self.redirect = [], [], None, None
+        self.texts = {}  # .proto files by subject, which are served unless the descriptor is asked for
         self.answering = threading.Event()
         self.answering.set()
         if identity:

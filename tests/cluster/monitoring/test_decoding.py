@@ -131,12 +131,14 @@ def test_a_large_record_gets_more_memory(site):
     assert record['value']['decoded'].items() >= {'size': 100001, 'truncated': True}.items()
 
 
-def test_protobuf_from_a_registry_without_descriptors_has_numbers(site):
-    with Registry() as registry:
-        registry.serializes = False
-        fill(site.node, 'numbers', registry.avro('', schemaType='PROTOBUF') + b'\0\x08\x07')
-        done = consume(site.node, 'numbers', '--schema-registry', registry.url)
-    assert done.stdout == '{"1":7}\n' and 'ignores format=serialized' in done.stderr
+def test_a_proto_file_that_cannot_be_parsed_is_asked_for_as_a_descriptor(site):
+    message = b'\x0a\x01M\x12\x07\x0a\x01a\x18\x01\x28\x05'  # message M { int32 a = 1; }
+    prefixes = [site.registry.add(subject, {'schemaType': 'PROTOBUF', 'schema': schema})['id'].to_bytes(5, 'big')
+                for subject, schema in (('future', base64.b64encode(b'\x22\x0c' + message).decode()), ('broken', 'message M { int32 a 1; }'))]
+    site.registry.texts['future'] = 'message M { a new kind of field }'
+    fill(site.node, 'descriptors', *(prefix + b'\0\x08\x07' for prefix in prefixes))
+    future, broken = both(site, 'descriptors')
+    assert future == ('protobuf', {'a': 7}, None) and "the .proto file has an unexpected '1'" in broken[2]
 
 
 def test_a_failing_registry_ends_a_filter_before_its_group_moves_on(site):

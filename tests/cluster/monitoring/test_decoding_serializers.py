@@ -136,7 +136,9 @@ PROTO_FILES = {
         message Money { sint64 cents = 1; Currency currency = 2; repeated int32 parts = 3 [packed = false]; }''',
     'order.proto': '''syntax = "proto3"; package shop;
         import "money.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
-        message First { string name = 1; }
+        option java_package = "a;b}"; // a comment with a {
+        service Shop { rpc Get(First) returns (stream Order) { option deprecated = true; } }
+        message First { string name = 0x1 [deprecated = true]; /* int32 gone = 2; */ reserved 2, 5 to 9; }
         message Order {
           enum Status { NEW = 0; FAILED = 1; }
           message Line { string sku = 1; uint32 count = 2; }
@@ -191,25 +193,38 @@ def message_classes(folder, *names):
     return [message_factory.GetMessageClass(pool.FindMessageTypeByName(name)) for name in names]
 
 
+def named_by(site, topic, value):
+    """The same message with the schema of this topic."""
+    return site.client.get_latest_version(f'{topic}-value').schema_id.to_bytes(5, 'big') + value[5:]
+
+
 def read_by_protoc(folder, kind, data):
     return plain(text_format.Parse(protoc(folder, f'--decode={kind.DESCRIPTOR.full_name}', data=data), kind()))
 
 
-def test_protobuf_decodes_as_with_protoc(site, tmp_path):
+@pytest.mark.parametrize('as_text', [False, True], ids=['descriptor', 'text'])
+def test_protobuf_decodes_as_with_protoc(site, tmp_path, as_text):
+    """Python's serializer registers descriptors, and Java's registers text."""
+    topic = f'protobuf-{as_text}'
     order, line, first = message_classes(tmp_path, 'shop.Order', 'shop.Order.Line', 'shop.First')
     messages = [order(), line(sku='nested'), first(name='first'), *(order(**random_fields(random.Random(seed))) for seed in range(20))]
+    if as_text:
+        site.client.register_schema('money-text', Schema(PROTO_FILES['money.proto'], 'PROTOBUF'))
+        site.client.register_schema(f'{topic}-value', Schema(PROTO_FILES['order.proto'], 'PROTOBUF', [SchemaReference('money.proto', 'money-text', 1)]))
     serializers = {kind: ProtobufSerializer(kind, site.client) for kind in (order, line, first)}
     values = [serializers[type(message)](message, context('protobuf')) for message in messages]
+    values = [named_by(site, topic, value) for value in values] if as_text else values
     twice = order(voucher=1, steps=[1], total={'cents': 1}).SerializeToString() + order(card='c', steps=[2], total={'parts': [2]}).SerializeToString()
     payloads = [(type(message), value[len(value) - message.ByteSize():]) for message, value in zip(messages, values, strict=True)] + [(order, twice)]
-    assert_same(decode(site, 'protobuf', [*values, values[0] + twice]), [read_by_protoc(tmp_path, *payload) for payload in payloads])
+    assert_same(decode(site, topic, [*values, values[0] + twice]), [read_by_protoc(tmp_path, *payload) for payload in payloads])
 
 
 @pytest.mark.skipif('SCHEMA_REGISTRY_URL' in os.environ, reason='Karapace 6.2 cannot store the proto2 descriptors of this serializer')
 def test_proto2_has_groups_and_shows_no_defaults(site, tmp_path):
     old, = message_classes(tmp_path, 'Old')
-    value = ProtobufSerializer(old, site.client)(old(id=0, part=[{'done': False}, {}]), context('proto2'))
-    assert_same(decode(site, 'proto2', [value]), [read_by_protoc(tmp_path, old, value[6:])])
+    value = ProtobufSerializer(old, site.client)(old(id=0, part=[{'done': False}, {}]), context('descriptor'))
+    site.client.register_schema('proto2-value', Schema(PROTO_FILES['old.proto'], 'PROTOBUF'))
+    assert_same(decode(site, 'proto2', [value, named_by(site, 'proto2', value)]), [read_by_protoc(tmp_path, old, value[6:])] * 2)
 
 
 # ---- JSON Schema

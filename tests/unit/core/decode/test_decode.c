@@ -203,6 +203,11 @@ static void depth_is_bounded(void **state)
     memset(nested, '[', sizeof nested - 1);
     nested[sizeof nested - 1] = 0;
     assert_non_null(strstr(show_avro(2, nested, SLICE_LIT("")), "too deeply"));
+    for (size_t i = 0; i < sizeof nested; i++)
+        nested[i] = "message M{"[i % 10];
+    struct tree_builder b = {&t.arena, .bytes_left = BYTES_MAX};
+    (void)proto_translate(&b, all);
+    assert_non_null(strstr(b.problem, "too deeply"));
     memset(nested, 0x0b, sizeof nested); // groups
     t.decoder.formats[DECODER_VALUE] = FORMAT_PROTOBUF;
     assert_non_null(strstr(show(all), "too deeply"));

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// The numbers from Protobuf's descriptor.proto that describe types and their fields.
+#ifndef KRAFT_DECODE_DESCRIPTOR_H
+#define KRAFT_DECODE_DESCRIPTOR_H
+
+enum { FILE_PACKAGE = 2, FILE_MESSAGE = 4, FILE_ENUM = 5, FILE_SYNTAX = 12 };
+enum { TYPE_NAME = 1, TYPE_FIELD = 2, MESSAGE_NESTED = 3, MESSAGE_ENUM = 4 }; // TYPE: a message or an enum
+enum { FIELD_NAME = 1, FIELD_NUMBER = 3, FIELD_LABEL = 4, FIELD_TYPE = 5, FIELD_TYPE_NAME = 6 };
+enum { FIELD_ONEOF = 9, FIELD_OPTIONAL = 17, VALUE_NUMBER = 2, LABEL_REPEATED = 3 };
+
+#endif
