@@ -138,7 +138,8 @@ PROTO_FILES = {
         import "money.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/wrappers.proto";
         option java_package = "a;b}"; // a comment with a {
         service Shop { rpc Get(First) returns (stream Order) { option deprecated = true; } }
-        message First { string name = 0x1 [deprecated = true]; /* int32 gone = 2; */ reserved 2, 5 to 9; }
+        message First { string name = 0x1 [deprecated = true]; reserved 2, 5 to 9; }
+        /* message Gone { int32 id = 1; } */
         message Order {
           enum Status { NEW = 0; FAILED = 1; }
           message Line { string sku = 1; uint32 count = 2; }
