@@ -100,7 +100,8 @@ def avro_orders(registry, count):
     prefix = registry.avro(record(
         'Order', id='long', at={'type': 'long', 'logicalType': 'timestamp-millis'}, customer='string', email='string', coupon=['null', 'string'],
         status={'type': 'enum', 'name': 'Status', 'symbols': ['paid', 'failed']}, total={'type': 'bytes', 'logicalType': 'decimal', 'precision': 9, 'scale': 2},
-        lines={'type': 'array', 'items': record('Line', sku='string', count='int', price='double')}, address=record('Address', street='string', city='string', zip='int')))
+        lines={'type': 'array', 'items': record('Line', sku='string', count='int', price='double')},
+        address=record('Address', street='string', city='string', zip='int')))
     text, number = viewing.avro_text, wire.varint
     for i in range(count):
         lines = b''.join(text(f'sku-{i + j:08}') + number(j) + struct.pack('<d', i / 7) for j in range(3))
@@ -123,8 +124,8 @@ def filtered_scan(bench, node, registry):
             assert not page['records'] and not page['undecoded_left_out']
             offset, size = page['next_offset'], size + page['scanned_bytes'] / 1e6
         seconds = time.monotonic() - begun
-        bench.record('H5', node, {'scan_mb_per_s': size / seconds, 'scan_mb_per_cpu_s': size / (node.cpu() - cpu), 'scan_ms_per_100_mb': 1e5 * seconds / size,
-                                  'rss_mib': node.memory()[0]})
+        bench.record('H5', node, {'scan_mb_per_s': size / seconds, 'scan_mb_per_cpu_s': size / (node.cpu() - cpu),
+                                  'scan_ms_per_100_mb': 1e5 * seconds / size, 'rss_mib': node.memory()[0]})
 
 
 def run(bench, rows):

@@ -204,19 +204,24 @@ def decode(v):
     def field(name, number, kind, label=1, type_name=b"", more=b""):
         return sized(2, sized(1, name), bytes([0x18, number, 0x20, label, 0x28, kind]), sized(6, type_name), more)
 
-    types = ["long", "double", ["null", "R"], {"type": "map", "values": {"type": "array", "items": "string"}}, {"type": "enum", "name": "E", "symbols": ["A"]},
-             {"type": "bytes", "logicalType": "decimal", "scale": 2}, {"type": "long", "logicalType": "timestamp-millis"}, {"type": "fixed", "name": "x.F", "size": 1}]
+    types = ["long", "double", ["null", "R"], {"type": "map", "values": {"type": "array", "items": "string"}},
+             {"type": "enum", "name": "E", "symbols": ["A"]},
+             {"type": "bytes", "logicalType": "decimal", "scale": 2}, {"type": "long", "logicalType": "timestamp-millis"},
+             {"type": "fixed", "name": "x.F", "size": 1}]
     avro = json.dumps({"type": "record", "name": "R", "namespace": "n", "fields": [{"name": "abcdefgh"[i], "type": t} for i, t in enumerate(types)]})
     entry = sized(3, sized(1, b"N"), field(b"key", 1, 5), field(b"value", 2, 11, type_name=b".p.M"), sized(7, b"\x38\1"))
-    message = sized(4, sized(1, b"M"), field(b"a", 1, 18, 3), field(b"b", 2, 9, more=b"\x48\0"), field(b"c", 3, 11, 3, b"N"), field(b"d", 4, 14, 1, b"E", b"\x48\0"),
+    message = sized(4, sized(1, b"M"), field(b"a", 1, 18, 3), field(b"b", 2, 9, more=b"\x48\0"), field(b"c", 3, 11, 3, b"N"),
+                    field(b"d", 4, 14, 1, b"E", b"\x48\0"),
                     field(b"e", 5, 11, 1, b"google.protobuf.Value"), field(b"f", 6, 2), entry, sized(4, sized(1, b"E"), sized(2, sized(1, b"A"))))
     named = b"\0\0\0\0\1"
     cases = [(0, avro.encode(), named + b"\2" + b"1" * 8 + b"\0\2\2k\2\2v\0\0\0\4\xff\1\2z"),
              (1, sized(2, b"p") + message + sized(12, b"proto3"), named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x2a\2\x20\1\x35abcd\x3b\x08\1\x3c"),
              (2, b'{"schemaType":"JSON","schema":"{}"}', named + b'{"a":[1.5e3,-2,true,null],"d":{"k":["\\ud83d\\ude00\\n"]}}'),
              (2, b'{"id":1,"schema":"\\"int\\"","references":[{"subject":"a/b","version":1}]}', named + b"\2"),
-             (4, b"""syntax = "proto3"; package p; import 'x'; // a\nmessage M { repeated sint64 a = 1 [x = {y: "}"}]; oneof o { string b = 2; E d = 0x4; } /* b */
-                     map<int32, M> c = 3; optional group G = 7 { required bool h = 1; } enum E { A = -1; reserved 2; } option z = 1; } service S { rpc F(M) returns (M) {} }""",
+             (4, b"""syntax = "proto3"; package p; import 'x'; // a\nmessage M { repeated sint64 a = 1 [x = {y: "}"}]; oneof o { string b = 2; E d = 0x4; }
+                     /* b */
+                     map<int32, M> c = 3; optional group G = 7 { required bool h = 1; } enum E { A = -1; reserved 2; } option z = 1; }
+                     service S { rpc F(M) returns (M) {} }""",
               named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x3b\x08\1\x3c"),
              (3, b"", b"\0\3\0\0\0\0\1\0\1g\0\1t\0\0\0\0")]
     filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b')

@@ -25,7 +25,8 @@ def site():
     with kraft.Cluster() as cluster, Registry() as registry:
         node = monitoring.single(cluster, {**SETTINGS, PREFIX + 'url': registry.url + '/'})
         orders = registry.avro(ORDER_SCHEMA)
-        fill(node, 'orders', *((b'%d' % i, orders + avro_order(('paid', 'failed')[i % 2], 10 * i, f'customer-{i}'), [(b'try', b'%d' % (i % 3))]) for i in range(20)),
+        fill(node, 'orders', *((b'%d' % i, orders + avro_order(('paid', 'failed')[i % 2], 10 * i, f'customer-{i}'), [(b'try', b'%d' % (i % 3))])
+                               for i in range(20)),
              (None, b'\xff\xfe', []), (None, None, []))
         yield types.SimpleNamespace(node=node, registry=registry, viewer=Viewer(node))
         node.stop()
@@ -63,7 +64,8 @@ def test_a_filter_selects_the_same_records_in_both_places(site, condition, offse
 
 def test_a_wrong_filter_is_refused_with_its_place(site):
     assert site.viewer.refusal('records', topic='orders', partition=0, filter='value.status = 1') == 'bad_filter'
-    for options, message in ((['--filter', 'value.status == failed'], "at 'failed': expected text in double quotes"), (['--schema-registry', 'file:///x'], 'URLs')):
+    for options, message in ((['--filter', 'value.status == failed'], "at 'failed': expected text in double quotes"),
+                             (['--schema-registry', 'file:///x'], 'URLs')):
         done = consume(site.node, 'orders', *options, check=False)
         assert done.returncode == 2 and message in done.stderr and not done.stdout
     assert 'no other member' in kraft.admin(site.node.address, 'consume', 'orders', '--share-group', 'g', '--filter', 'key', check=False).stderr
@@ -87,7 +89,8 @@ def test_decoded_lines_cannot_be_produced_by_mistake(site):
 
 def test_formats_that_need_no_registry(site):
     token = uuid.uuid4()
-    fill(site.node, 'bare', struct.pack('>i', -5), struct.pack('>q', 42), struct.pack('>q', viewing.TIME), token.bytes, b'\x08\x96\x01\x12\x02hi\x1a\x02\x08\x01\x08\x02')
+    fill(site.node, 'bare', struct.pack('>i', -5), struct.pack('>q', 42), struct.pack('>q', viewing.TIME), token.bytes,
+         b'\x08\x96\x01\x12\x02hi\x1a\x02\x08\x01\x08\x02')
     assert [shown[:2] for shown in both(site, 'bare')] == [
         ('integer', -5), ('integer', 42), ('integer', viewing.TIME), ('uuid', str(token)), ('protobuf', {'1': [150, 2], '2': 'hi', '3': {'1': 1}})]
     fill(site.node, 'chosen', struct.pack('>d', 2.5), b'\x01')
@@ -110,7 +113,8 @@ def test_a_schema_id_in_a_header(site):
 
 def test_what_cannot_be_decoded_stays_hex_and_says_why(site):
     registry = site.registry
-    circle = [registry.avro({'type': 'array', 'items': other}, subject=own, references=[{'name': other, 'subject': other, 'version': 1}]) for own, other in ('ab', 'ba')]
+    circle = [registry.avro({'type': 'array', 'items': other}, subject=own, references=[{'name': other, 'subject': other, 'version': 1}])
+              for own, other in ('ab', 'ba')]
     cases = {
         b'\0\0\0\1\0abcd': 'schema 256: the registry does not have it', registry.avro(ORDER_SCHEMA) + b'\2': 'ends too early', circle[0]: 'is not defined',
         registry.avro('int') + b'\2\2': 'left over', b'\xff\xfe': 'no known format',

@@ -98,12 +98,14 @@ def logical(kind, name, **more):
     return {'type': kind, 'logicalType': name, **more}
 
 
-MONEY = record('common.Money', amount=logical('bytes', 'decimal', precision=28, scale=4), currency={'type': 'enum', 'name': 'Currency', 'symbols': ['EUR', 'USD']})
+MONEY = record('common.Money', amount=logical('bytes', 'decimal', precision=28, scale=4),
+               currency={'type': 'enum', 'name': 'Currency', 'symbols': ['EUR', 'USD']})
 ORDER = record(
     'shop.Order', id='long', count='int', paid='boolean', ratio='float', score='double', note=['null', 'string', 'long'], blob='bytes', nothing='null',
     digest={'type': 'fixed', 'name': 'Digest', 'size': 3}, tags={'type': 'map', 'values': {'type': 'array', 'items': 'string'}}, total='common.Money',
-    day=logical('int', 'date'), at=logical('long', 'timestamp-micros'), seen=logical('long', 'timestamp-millis'), local=logical('long', 'local-timestamp-millis'),
-    opens=logical('int', 'time-millis'), closes=logical('long', 'time-micros'), token=logical('string', 'uuid'), parent=['null', 'Order'])
+    day=logical('int', 'date'), at=logical('long', 'timestamp-micros'), seen=logical('long', 'timestamp-millis'),
+    local=logical('long', 'local-timestamp-millis'), opens=logical('int', 'time-millis'), closes=logical('long', 'time-micros'),
+    token=logical('string', 'uuid'), parent=['null', 'Order'])
 
 
 def random_order(r, depth=2):
@@ -147,7 +149,8 @@ PROTO_FILES = {
           sfixed32 signed_narrow = 8; float ratio = 9; double score = 10; bool paid = 11; string note = 12; bytes blob = 13; Status status = 14;
           repeated Line lines = 15; repeated sint64 steps = 16; repeated double weights = 17; map<string, Line> by_name = 18; map<int64, string> by_id = 19;
           oneof payment { string card = 20; int32 voucher = 21; }
-          optional int32 discount = 22; common.Money total = 23; google.protobuf.Timestamp at = 24; google.protobuf.UInt64Value boxed = 25; Order parent = 536870911;
+          optional int32 discount = 22; common.Money total = 23; google.protobuf.Timestamp at = 24; google.protobuf.UInt64Value boxed = 25;
+          Order parent = 536870911;
         }''',
     'old.proto': '''syntax = "proto2";
         message Old { required int32 id = 1; optional string note = 2 [default = "x"]; repeated group Part = 3 { optional bool done = 4; } }''',
@@ -172,11 +175,13 @@ def plain(message):
 
 def random_fields(r, depth=1):
     fields = {
-        'id': r.choice(LONGS), 'serial': 2 ** 64 - 1, 'small': -2 ** 31, 'delta': r.randint(-2 ** 31, 2 ** 31 - 1), 'wide': r.getrandbits(64), 'signed_wide': r.choice(LONGS),
-        'narrow': 2 ** 32 - 1, 'signed_narrow': -7, 'ratio': r.random(), 'score': r.choice(DOUBLES), 'paid': True, 'note': r.choice(TEXTS), 'blob': r.randbytes(4),
-        'status': 'FAILED', 'lines': [{'sku': text, 'count': 3} for text in TEXTS], 'steps': LONGS, 'weights': DOUBLES, 'by_name': {'': {}, '<b>': {'count': 1}},
-        'by_id': dict(zip(LONGS, TEXTS, strict=True)), **r.choice([{'card': ''}, {'voucher': 0}]), 'discount': 0,
-        'total': r.choice([{}, {'cents': r.choice(LONGS), 'currency': 'USD', 'parts': [1, -1]}]), 'at': {'seconds': 1700000000, 'nanos': 5}, 'boxed': {'value': 2 ** 63}}
+        'id': r.choice(LONGS), 'serial': 2 ** 64 - 1, 'small': -2 ** 31, 'delta': r.randint(-2 ** 31, 2 ** 31 - 1), 'wide': r.getrandbits(64),
+        'signed_wide': r.choice(LONGS), 'narrow': 2 ** 32 - 1, 'signed_narrow': -7, 'ratio': r.random(), 'score': r.choice(DOUBLES), 'paid': True,
+        'note': r.choice(TEXTS), 'blob': r.randbytes(4),
+        'status': 'FAILED', 'lines': [{'sku': text, 'count': 3} for text in TEXTS], 'steps': LONGS, 'weights': DOUBLES,
+        'by_name': {'': {}, '<b>': {'count': 1}}, 'by_id': dict(zip(LONGS, TEXTS, strict=True)), **r.choice([{'card': ''}, {'voucher': 0}]), 'discount': 0,
+        'total': r.choice([{}, {'cents': r.choice(LONGS), 'currency': 'USD', 'parts': [1, -1]}]), 'at': {'seconds': 1700000000, 'nanos': 5},
+        'boxed': {'value': 2 ** 63}}
     return {name: value for name, value in {**fields, **({'parent': random_fields(r, 0)} if depth else {})}.items() if r.random() < 0.7}
 
 
