@@ -4,6 +4,8 @@
 #include "core/server/replicas/replica_internal.h"
 
 #define REMOVAL_AGAIN_MS 10000 // after one that failed
+#define REMOVAL_THREADS_MAX 8  // freeing blocks mostly waits for the disk
+#define REMOVALS_PER_THREAD 64 // fewer are not worth a thread
 
 static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)
 {
@@ -52,10 +54,35 @@ void replica_doomed_free(struct doomed *d)
     mem_free(d);
 }
 
+struct removal {
+    struct replica_manager *manager;
+    struct doomed *due; // under the manager's lock
+};
+
+static void remove_cb(void *data, unsigned thread)
+{
+    struct removal *r = data;
+    for (;;) {
+        mutex_lock(&r->manager->lock);
+        struct doomed *d = r->due;
+        r->due = d != NULL ? d->next : NULL;
+        mutex_unlock(&r->manager->lock);
+        if (d == NULL) {
+            return;
+        }
+        if (remove_doomed(d)) {
+            replica_doomed_free(d);
+        } else {
+            doom(r->manager, d, REMOVAL_AGAIN_MS);
+        }
+    }
+}
+
 void replica_removal_run(struct replica_manager *m)
 {
     mono_us now = node_clock(m->env->node);
-    struct doomed *due = NULL;
+    struct removal r = {.manager = m};
+    unsigned count = 0;
     mutex_lock(&m->lock);
     for (struct doomed **at = &m->doomed; *at != NULL;) {
         struct doomed *d = *at;
@@ -63,23 +90,15 @@ void replica_removal_run(struct replica_manager *m)
             at = &d->next;
         } else {
             *at = d->next;
-            d->next = due;
-            due = d;
+            d->next = r.due;
+            r.due = d;
+            count++;
         }
     }
     mutex_unlock(&m->lock);
-    while (due != NULL) {
-        struct doomed *d = due;
-        due = d->next;
-        if (remove_doomed(d)) {
-            if (d->dir != NULL) {
-                replica_dir_of(m->env, d->dir)->releasing -= d->bytes;
-            }
-            replica_doomed_free(d);
-        } else {
-            doom(m, d, REMOVAL_AGAIN_MS);
-        }
-    }
+    unsigned threads = 1 + count / REMOVALS_PER_THREAD;
+    node_run_parallel(m->env->node, "remove", threads < REMOVAL_THREADS_MAX ? threads : REMOVAL_THREADS_MAX,
+                      remove_cb, &r);
 }
 
 bool replica_removal_due(struct replica_manager *m)
