@@ -23,7 +23,7 @@ def wait(what, condition):
 
 
 def test_word_count_over_killed_instances_and_coordinators(cluster, background, tmp_path):
-    classes = kafka.compile_source(f'{SOURCES}/WordCount.java', str(tmp_path / 'classes'))
+    jars = kafka.fetch(f'{SOURCES}/streams', os.path.join(kraft.BUILD, 'streams-lib'))
     brokers = replicated.start(cluster, extra=SETTINGS)
     for topic in 'lines', 'counts':
         brokers.create_topic(topic, [[11, 12, 13], [12, 13, 11]])
@@ -34,7 +34,7 @@ def test_word_count_over_killed_instances_and_coordinators(cluster, background, 
                     'commit.interval.ms': 2000, 'transaction.timeout.ms': 30000, 'statestore.cache.max.bytes': 0}
         path = tmp_path / f'{name}.properties'
         path.write_text(''.join(f'{key}={value}\n' for key, value in settings.items()))
-        return background(*kafka.command('WordCount', path, jars=f'{kafka.classpath()}:{classes}'))
+        return background(*kafka.command(f'{SOURCES}/WordCount.java', path, jars=jars))
 
     def rows(isolation='read_committed'):
         done = kraft.admin(brokers.bootstrap, 'consume', '--topic', 'counts', '--from-beginning', '--exit-eof', '--format', 'key-value',
