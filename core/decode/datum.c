@@ -11,15 +11,6 @@ bool tree_fail(struct tree_builder *b, const char *problem)
     return false;
 }
 
-bool tree_spend(struct tree_builder *b, size_t bytes)
-{
-    if (b->problem)
-        return false;
-    b->exhausted = bytes > b->bytes_left;
-    b->bytes_left -= b->exhausted ? 0 : bytes;
-    return !b->exhausted || tree_fail(b, "it expands beyond the limit for its size");
-}
-
 bool tree_enter(struct tree_builder *b)
 {
     if (b->problem || b->depth == DATUM_DEPTH_MAX)
@@ -39,36 +30,13 @@ struct slice tree_copy(struct tree_builder *b, struct slice text)
                                         : SLICE_LIT("");
 }
 
-struct slice tree_take(struct tree_builder *b, struct slice *in, uint64_t len)
-{
-    if (b->problem || len > in->len) {
-        (void)tree_fail(b, "it ends too early");
-        return SLICE_LIT("");
-    }
-    struct slice taken = slice_of(in->data, len);
-    *in = slice_of(in->data + len, in->len - len);
-    return taken;
-}
-
-uint64_t tree_take_varint(struct tree_builder *b, struct slice *in)
+uint64_t tree_take_long_varint(struct tree_builder *b, struct slice *in)
 {
     uint64_t value = 0;
     size_t len = uvarlong_read(in->data, in->len, &value);
     if (len == 0)
         (void)tree_fail(b, in->len < VARLONG_BYTES_MAX ? "it ends too early" : "a number is too long");
     return tree_take(b, in, len).len > 0 ? value : 0;
-}
-
-struct datum *datum_add(struct tree_builder *b, struct datum *parent, struct slice name)
-{
-    (void)tree_spend(b, sizeof(struct datum));
-    struct datum *d = arena_alloc(b->arena, sizeof *d);
-    *d = (struct datum){.kind = DATUM_NULL, .name = name};
-    if (parent) {
-        *(parent->last ? &parent->last->next : &parent->first) = d;
-        parent->last = d;
-    }
-    return d;
 }
 
 void datum_set_real(struct datum *d, enum datum_kind kind, uint64_t bits)

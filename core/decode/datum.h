@@ -9,6 +9,7 @@
 #include "core/base/arena.h"
 
 #define DATUM_DEPTH_MAX 128
+#define DATUM_SPARES 16 // nodes that are allocated together
 
 enum datum_kind {
     DATUM_ABSENT, // a Protobuf field that is not set; readers skip it
@@ -44,14 +45,23 @@ struct datum {
 struct tree_builder {
     struct arena *arena;
     size_t bytes_left; // to allocate; a step of work that allocates nothing counts as a byte
-    unsigned depth;
+    unsigned depth, spare_count;
+    struct datum *spare;
     const char *problem; // a constant or in the arena; NULL: none
     bool exhausted;      // the problem is `bytes_left`
 };
 
 // These return false once there is a problem.
 bool tree_fail(struct tree_builder *b, const char *problem);
-bool tree_spend(struct tree_builder *b, size_t bytes);
+static inline bool tree_spend(struct tree_builder *b, size_t bytes)
+{
+    if (bytes > b->bytes_left && !b->problem) {
+        b->exhausted = true;
+        return tree_fail(b, "it expands beyond the limit for its size");
+    }
+    b->bytes_left -= b->problem ? 0 : bytes;
+    return !b->problem;
+}
 bool tree_enter(struct tree_builder *b); // one level deeper; if true, tree_leave follows
 static inline void tree_leave(struct tree_builder *b)
 {
@@ -61,11 +71,39 @@ void *tree_array(struct tree_builder *b, size_t count, size_t size); // zeroed; 
 struct slice tree_copy(struct tree_builder *b, struct slice text);   // empty after a problem
 
 // Each consumes the start of `in`. After a problem, the result is empty or 0.
-struct slice tree_take(struct tree_builder *b, struct slice *in, uint64_t len);
-uint64_t tree_take_varint(struct tree_builder *b, struct slice *in);
+static inline struct slice tree_take(struct tree_builder *b, struct slice *in, uint64_t len)
+{
+    if (b->problem || len > in->len) {
+        (void)tree_fail(b, "it ends too early");
+        return SLICE_LIT("");
+    }
+    struct slice taken = slice_of(in->data, len);
+    *in = slice_of(in->data + len, in->len - len);
+    return taken;
+}
+uint64_t tree_take_long_varint(struct tree_builder *b, struct slice *in);
+static inline uint64_t tree_take_varint(struct tree_builder *b, struct slice *in)
+{
+    return !b->problem && in->len > 0 && *in->data < 0x80 ? *tree_take(b, in, 1).data
+                                                          : tree_take_long_varint(b, in);
+}
 
 // Appends a null to `parent`, which may be NULL. Never fails, but may set the problem.
-struct datum *datum_add(struct tree_builder *b, struct datum *parent, struct slice name);
+static inline struct datum *datum_add(struct tree_builder *b, struct datum *parent, struct slice name)
+{
+    (void)tree_spend(b, sizeof(struct datum));
+    if (b->spare_count == 0) {
+        b->spare = arena_alloc(b->arena, DATUM_SPARES * sizeof *b->spare);
+        b->spare_count = DATUM_SPARES;
+    }
+    struct datum *d = &b->spare[--b->spare_count];
+    *d = (struct datum){.kind = DATUM_NULL, .name = name};
+    if (parent) {
+        *(parent->last ? &parent->last->next : &parent->first) = d;
+        parent->last = d;
+    }
+    return d;
+}
 static inline void datum_set_container(struct datum *d, enum datum_kind kind)
 {
     d->kind = kind;

@@ -77,7 +77,7 @@ static struct slice take_name(struct parser *p)
 // False: there is none, and nothing was consumed.
 static bool take_literal(struct parser *p, struct datum *out)
 {
-    struct tree_builder b = p->b;
+    struct tree_builder b = {p->b.arena, .bytes_left = p->b.bytes_left};
     struct slice rest = p->in;
     datum_take_json(&b, &rest, out);
     if (b.problem || out->kind == DATUM_ARRAY || out->kind == DATUM_OBJECT)
