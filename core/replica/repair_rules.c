@@ -5,20 +5,12 @@
 // - its checksum is right, and it is below the high watermark of both replicas;
 // - the source has the leader epoch in which the range ends, or else that of the batch behind it. Without the
 //   latter, an epoch that the damaged log does not know is accepted only between members of the ISR;
-// - it leaves no gap, unless the log is compacted;
-// - no deleted or aborted record can come back. The damaged log must not have removed a tombstone or marker
-//   at or above the start of the range. The same holds for the source, unless its batches are complete and
-//   have no gaps.
+// - it leaves no gap, unless the log is compacted.
 //
-// The last rule is waived if the range is a single batch and the source has one with the same size and
-// header, because that restores the log as it was. It is not waived for a segment's last batch before a gap,
-// where further batches may have been lost, or if the base offset is damaged and could have been another one
-// in the range.
-//
-// In a compacted log a range includes the gaps around its batches, and the sources may be damaged there. If
-// none has the start of the range, they are asked again at the offset in the damaged batch's header. Their
-// batch is used only if it has the same header, apart from one bit. A log counts as compacted if it may have
-// gaps, even after its topic's cleanup.policy has changed.
+// Batches that differ from the damaged ones must not bring back a deleted or aborted record. So the damaged
+// log must not have removed a tombstone or marker at or above the start of the range. The same holds for the
+// source, unless its batches are complete and have no gaps. A log counts as compacted if it may have gaps,
+// even after its topic's cleanup.policy has changed.
 #include "core/replica/repair_rules.h"
 
 #include "core/base/backoff.h"
@@ -81,7 +73,7 @@ static bool could_revive(const struct repair_range *range, const struct repair_r
 static struct repair_decision judge_records(const struct repair_range *range, const struct repair_response *r,
                                             struct errmsg *why)
 {
-    struct repair_decision all = {REPAIR_TAKE, slice_of(r->records.data, 0), range->next}, sure = all;
+    struct repair_decision all = {.records.data = r->records.data, .next = range->next}, sure = all;
     const char *fault = NULL;
     bool sparse = false;
     struct batch_iter it = batch_iter_of(r->records);
@@ -97,8 +89,7 @@ static struct repair_decision judge_records(const struct repair_range *range, co
     }
     if (sure.records.len == 0)
         return refuse(REPAIR_LACKS, why, fault ? fault : "it returned no complete batch");
-    if (could_revive(range, r, sparse))
-        return refuse(REPAIR_UNSAFE, why, "compaction may have removed a tombstone or marker");
+    sure.could_revive = could_revive(range, r, sparse);
     return sure;
 }
 

@@ -43,13 +43,14 @@ enum repair_verdict {
     REPAIR_TAKE,   // add the batches to the patch
     REPAIR_LACKS,  // the source has no committed, intact copy at `next`
     REPAIR_DENIED, // it does not let this broker read
-    REPAIR_UNSAFE, // a patch could bring back deleted or aborted records; only the whole log may be copied
+    REPAIR_UNSAFE, // the histories of two compacted logs cannot be compared; the whole log may be copied
 };
 
 struct repair_decision {
     enum repair_verdict verdict; // the fields below are set for REPAIR_TAKE
     struct slice records;        // whole, verified batches inside the response's bytes
     log_offset next;             // the offset after them
+    bool could_revive;           // they may only be used if they are the very bytes that were damaged
 };
 
 // `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replaces a damaged range of a log with the batches that another replica holds for it.
 //
-// The patch is written beside the log and swapped in at the commit, so a crash leaves either the damaged or
-// the repaired segment. Appends and reads go on meanwhile. All calls are slow and take the owner's locks
-// themselves; one patch per log at a time.
+// A crash leaves the range damaged or repaired. Appends and reads go on meanwhile. All calls are slow and
+// take the owner's locks themselves; one patch per log at a time.
 //
-// The caller decides whether the source may be trusted: the range must be committed on both replicas, and a
-// compacted source must not have removed a tombstone or marker from it.
+// The caller decides whether the source may be trusted: the range must be committed on both replicas. If
+// either has removed a tombstone or marker from it, the patch must restore the bytes that were there.
 #ifndef KRAFT_STORAGE_LOG_PATCH_H
 #define KRAFT_STORAGE_LOG_PATCH_H
 
@@ -25,12 +24,9 @@ int plog_patch_begin(const struct plog_owner *owner, log_offset offset, time_ms 
 log_offset plog_patch_next(const struct plog_patch *patch);
 // The offset behind the part of the range that the patch covers so far. No lock.
 log_offset plog_patch_end(const struct plog_patch *patch);
-// In a compacted log the range includes the gap in front of its first batch, where every source may be
-// damaged. This moves an empty patch on to the offset in that batch's header and returns it; -1 if there is
-// no gap to skip. The patch then accepts only a first batch with the same header. No lock.
-log_offset plog_patch_skip_gap(struct plog_patch *patch);
-// Whether the range of a compacted log is a single batch, and `batch` has its size and header. No lock.
-bool plog_patch_is_original(const struct plog_patch *patch, const uint8_t *batch);
+// Whether the batches so far can be the bytes that were damaged. Once the patch is complete, they are. No
+// lock.
+bool plog_patch_may_restore(const struct plog_patch *patch);
 // Adds the source's response to a fetch at plog_patch_next. Batches behind the range and a partial last batch
 // are ignored.
 //   ERR_MALFORMED  a batch fails its checksum or does not fit this log's offsets or leader epochs. The
@@ -38,8 +34,13 @@ bool plog_patch_is_original(const struct plog_patch *patch, const uint8_t *batch
 //   ERR_AGAIN      there is no whole batch in `batches`
 //   other          the patch cannot be written, for example ERR_NOSPACE; abort it
 int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);
-// Swaps in what was added, even if that is only the first part of the range, and frees the patch.
-// ERR_CANCELED: the log was truncated, trimmed or removed meanwhile, or has more damage; nothing was patched.
+// Instead of plog_patch_add, where the source is damaged in the range too. Keeps this log's good batches, and
+// replaces bad ones with their copies among `batches` that end at or below `committed`. It stops at the first
+// one without a copy.
+void plog_patch_mend(struct plog_patch *patch, struct slice batches, log_offset committed);
+// Writes the patch and frees it. It may be incomplete if it was mended, or if it adds to a segment's end.
+//   ERR_AGAIN     it has nothing that can be used; `msg` is not set
+//   ERR_CANCELED  the log was truncated, trimmed or removed meanwhile, or has more damage
 // A patch can change the producer state and so the last stable offset.
 int plog_patch_commit(struct plog_patch *patch, struct errmsg *msg);
 void plog_patch_abort(struct plog_patch *patch); // frees it and removes its files

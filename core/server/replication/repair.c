@@ -100,7 +100,8 @@ static void send_fetch(struct peer_line *line)
     partition.partition_max_bytes = c->max_bytes;
     struct kp_fetch_request_fetch_topic topic = {
         .topic_id = run->repair->partition->topic_id, .partitions = &partition, .partitions_count = 1};
-    struct kp_unknown_tag tag = {.tag = KP_TAG_REPAIR, .bytes = SLICE_LIT("\1")};
+    struct kp_unknown_tag tag = {.tag = KP_TAG_REPAIR,
+                                 .bytes = c->unverified ? SLICE_LIT("\2") : SLICE_LIT("\1")};
     struct kp_fetch_request request;
     kp_fetch_request_init(&request);
     request.max_wait_ms = FETCH_WAIT_MS;

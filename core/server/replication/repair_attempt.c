@@ -4,6 +4,7 @@
 // For each damaged range it asks the leader, the other in-sync replicas and then the rest, and adds to one
 // patch whatever each of them can give. Besides that:
 //  - A leader hands over to the first in-sync replica that turns out to be better off.
+//  - If none has the range, they are asked for the good batches among their own damage, to mend it.
 //  - A range that cannot be patched safely makes a follower read the leader's whole log (the survey). Only if
 //    all of that is intact does the follower start over.
 //  - Damage that stays uncommitted is cut off a follower's log and fetched again.
@@ -44,11 +45,13 @@ struct repair_attempt {
     log_offset cursor;              // the ranges that end at or below it have been tried
     struct plog_damage damage;      // the current range
     struct repair_range range;      // the same, for the rules; during the survey, the leader's log
-    leader_epoch last_epoch;        // of that range by this log; range.last_epoch is the one asked for
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it, or surveyed
     bool diverged;                  // a source lacks the epoch in which the range ends
     bool unsafe;                    // a source's batches for it could revive records
+    bool must_restore;              // some of them are in the patch
+    bool source_damaged;            // a source may have batches of it inside its own damage
+    bool mending;                   // the sources are asked for those
     bool wants_whole_copy;          // some range could not be patched safely
     bool patched;                   // some range has shrunk or gone
     bool awaits_source;             // a source was not ready, and may have a good copy
@@ -237,7 +240,7 @@ static bool close_patch(struct repair_attempt *a)
     a->patch = NULL;
     if (patch == NULL)
         return false;
-    if (a->bytes == 0) {
+    if (a->must_restore && (plog_patch_next(patch) >= 0 || !plog_patch_may_restore(patch))) {
         plog_patch_abort(patch);
         return false;
     }
@@ -273,7 +276,6 @@ static bool find_range(struct repair_attempt *a, log_offset offset)
                                   .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
                                   .compacted = plog_may_be_compacted(p->log),
                                   .purged_below = partition_source_state_locked(p).purged_below};
-        a->last_epoch = a->range.last_epoch;
     }
     mutex_unlock(&p->lock);
     return found;
@@ -284,13 +286,29 @@ static bool is_committed(const struct repair_attempt *a)
     return a->range.from < a->range.high_watermark;
 }
 
+// Begins a patch of the current range, or begins it again.
+static int begin_patch(struct repair_attempt *a)
+{
+    struct plog_owner owner = partition_log_owner(a->partition);
+    if (a->patch != NULL)
+        plog_patch_abort(a->patch);
+    a->bytes = 0;
+    a->must_restore = false;
+    int err = plog_patch_begin(&owner, a->range.from, node_wall(a->partition->env->node), &a->patch, &a->why);
+    a->postponed |= err == ERR_BUSY;
+    // The range may have grown since it was found, and the patch would take the part that is not fetched for
+    // a compaction gap. From here on, a change of the range cancels the patch.
+    if (err == 0)
+        (void)find_range(a, a->range.from);
+    return err;
+}
+
 // False: there is no point in asking for this range now.
 static bool open_range(struct repair_attempt *a)
 {
-    struct plog_owner owner = partition_log_owner(a->partition);
     a->asked = 0;
     a->bytes = 0;
-    a->diverged = a->unsafe = false;
+    a->diverged = a->unsafe = a->source_damaged = a->mending = false;
     if (a->history->failures > 0) {
         struct plog_check_args args = {
             .from = a->range.from, .bound = a->range.to, .max_bytes = RECHECK_BYTES};
@@ -304,15 +322,7 @@ static bool open_range(struct repair_attempt *a)
         a->postponed = true;
         return a->history->failures >= UNCOMMITTED_FAILURES;
     }
-    int err = plog_patch_begin(&owner, a->range.from, node_wall(a->partition->env->node), &a->patch, &a->why);
-    if (err != 0) {
-        a->patch = NULL;
-        a->postponed |= err == ERR_BUSY;
-    } else {
-        // The range may have grown since it was found, and the patch would take the part that is not fetched
-        // for a compaction gap. From here on, a change of the range cancels the patch.
-        (void)find_range(a, a->range.from);
-    }
+    int err = begin_patch(a);
     return err != ERR_NOTFOUND && err != ERR_CANCELED; // a leader that cannot patch may still hand over
 }
 
@@ -326,16 +336,14 @@ static bool use_next_epoch(struct repair_attempt *a)
     return true;
 }
 
-// No source had the start of the range. That does not matter if this log had compacted it away.
-static bool skip_gap(struct repair_attempt *a)
+// A damaged range is wider than the bad batches in it, so ranges can overlap although every batch has a copy.
+static bool begin_mending(struct repair_attempt *a)
 {
-    log_offset first = a->bytes == 0 ? plog_patch_skip_gap(a->patch) : -1;
-    if (first < 0)
+    if (a->mending || !a->source_damaged || a->damage.missing)
         return false;
-    a->range.next = first;
-    a->range.last_epoch = a->last_epoch;
+    a->mending = true;
     a->diverged = false;
-    return true;
+    return begin_patch(a) == 0;
 }
 
 // Goes on with the current source, the next one, or the next range.
@@ -350,9 +358,11 @@ static struct repair_command proceed(struct repair_attempt *a)
                                            .epoch = -1,
                                            .offset = a->range.next,
                                            .last_epoch = a->range.last_epoch,
-                                           .max_bytes = repair_fetch_bytes(&a->range, a->bytes)};
+                                           .unverified = a->mending,
+                                           .max_bytes = a->mending ? REPAIR_FETCH_BYTES_MAX
+                                                                   : repair_fetch_bytes(&a->range, a->bytes)};
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
-        if (a->patch != NULL && !complete && (use_next_epoch(a) || skip_gap(a))) {
+        if (a->patch != NULL && !complete && (use_next_epoch(a) || begin_mending(a))) {
             a->asked = 0;
             continue;
         }
@@ -412,6 +422,13 @@ static void add_to_patch(struct repair_attempt *a, const struct repair_decision 
         a->asked = a->sources_count;
         return;
     }
+    a->must_restore |= d->could_revive;
+    a->unsafe |= d->could_revive;
+    if (a->must_restore && !plog_patch_may_restore(a->patch)) { // the next source may have the same bytes
+        (void)err_set(&a->why, ERR_AGAIN, "compaction may have removed a tombstone or marker");
+        a->asked = begin_patch(a) == 0 ? a->asked + 1 : a->sources_count;
+        return;
+    }
     bool moved = next < 0 || (next > before && next > a->range.next);
     if (moved) {
         a->bytes += d->records.len;
@@ -423,20 +440,17 @@ static void add_to_patch(struct repair_attempt *a, const struct repair_decision 
         a->asked++;
 }
 
-// Whatever compaction has purged, putting back the very batch that was damaged revives nothing.
-static struct repair_decision judge(const struct repair_attempt *a, const struct repair_response *r,
-                                    struct errmsg *why)
+static void mend(struct repair_attempt *a, const struct repair_response *r)
 {
-    struct repair_decision d = repair_judge(&a->range, r, why);
-    struct batch_iter first = batch_iter_of(r->records);
-    if (d.verdict != REPAIR_UNSAFE || a->patch == NULL || !batch_iter_next(&first) ||
-        !plog_patch_is_original(a->patch, first.batch))
-        return d;
-    struct repair_range range = a->range;
-    struct repair_response original = *r;
-    original.records = slice_of(first.batch, first.size);
-    range.purged_below = original.state.purged_below = 0;
-    return repair_judge(&range, &original, why);
+    log_offset committed =
+        r->high_watermark < a->range.high_watermark ? r->high_watermark : a->range.high_watermark;
+    a->diverged |= r->diverged;
+    plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
+    log_offset next = plog_patch_next(a->patch);
+    if (next > a->range.next)
+        a->range.next = next;
+    else
+        a->asked = next < 0 ? a->sources_count : a->asked + 1;
 }
 
 // Whether a source that gave nothing is starting up or catching up, so that it may soon have the range.
@@ -456,12 +470,17 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
         return proceed(a);
     }
     source->first_stored = r->state.first_stored;
+    a->source_damaged |= r->state.damaged;
+    if (a->mending) {
+        mend(a, r);
+        return proceed(a);
+    }
     const struct partition_state *s = &a->partition->state;
     mutex_lock(&a->partition->lock);
     a->range.in_sync = partition_state_in_isr(s, source->id) && partition_state_in_isr(s, s->self);
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
-    struct repair_decision d = judge(a, r, &why);
+    struct repair_decision d = repair_judge(&a->range, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
     if (is_committed(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
         hand_over(a, source->id);

@@ -34,6 +34,7 @@ struct repair_command {
     log_offset offset;             // FETCH: the fetch offset
     leader_epoch last_epoch;       // FETCH: an epoch that the source must have; -1 none
     int32_t max_bytes;             // FETCH: the first batch may exceed it
+    bool unverified;               // FETCH: the source's own damaged range is wanted too, as it is
     struct follower_action cut;    // CUT: FOLLOWER_TRUNCATE or FOLLOWER_RESTART
 };
 

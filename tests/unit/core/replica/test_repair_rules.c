@@ -61,6 +61,7 @@ static void assert_takes(const struct scene *s, size_t batches, log_offset next)
     assert_int_equal(d.verdict, REPAIR_TAKE);
     assert_int_equal(d.records.len, batches * BATCH_HEADER_BYTES);
     assert_int_equal(d.next, next);
+    assert_false(d.could_revive);
 }
 
 static void what_follows_the_range_is_ignored_even_if_it_is_damaged(void **state)
@@ -146,19 +147,19 @@ static void a_source_that_may_have_purged_the_range_gives_only_complete_batches(
         init(&s, true);
         add(&s, 10, 4, 2);
         s.response.state.purged_below = marks[i];
-        assert_int_equal(verdict(&s), REPAIR_UNSAFE);
+        assert_true(repair_judge(&s.range, &s.response, NULL).could_revive);
         s.response.state.purged_below = 10;
         assert_takes(&s, 1, 13);
     }
 }
 
 // The source may hold a value whose tombstone, further on, is gone here.
-static void a_log_that_has_purged_above_the_range_is_not_patched(void **state)
+static void a_log_that_has_purged_above_the_range_takes_no_other_bytes(void **state)
 {
     struct scene s;
     init_whole(&s, true);
     s.range.purged_below = 25;
-    assert_int_equal(verdict(&s), REPAIR_UNSAFE);
+    assert_true(repair_judge(&s.range, &s.response, NULL).could_revive);
     s.range.purged_below = 10;
     assert_takes(&s, 2, 16);
 }
@@ -212,7 +213,7 @@ int main(void)
         cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
         cmocka_unit_test(a_last_batch_after_a_gap_waits_for_the_next_fetch),
         cmocka_unit_test(a_source_that_may_have_purged_the_range_gives_only_complete_batches),
-        cmocka_unit_test(a_log_that_has_purged_above_the_range_is_not_patched),
+        cmocka_unit_test(a_log_that_has_purged_above_the_range_takes_no_other_bytes),
         cmocka_unit_test(errors_and_empty_responses_give_nothing),
         cmocka_unit_test(a_fetch_asks_for_no_more_than_the_range_probably_has),
         cmocka_unit_test(attempts_slow_down_to_a_limit),
