@@ -46,8 +46,8 @@
 // AlterPartition request, per partition, from any replica and with an empty ISR: it has verified its log, so
 // a reassignment may remove other replicas (one byte, 1).
 #define KP_TAG_INTACT 10020
-// Fetch request: a replica repairs itself (one byte, 1). Its response, per partition: the state of the log,
-// see core/replica/repair_rules.h.
+// Fetch request: a replica repairs itself (one byte, 1; or 2 for the bytes of a damaged range as they are).
+// Its response, per partition: the state of the log, see core/replica/repair_rules.h.
 #define KP_TAG_REPAIR 10002
 // Fetch response to a follower, per partition with records: struct log_purge as int64 and uint32.
 #define KP_TAG_PURGED 10000

@@ -202,6 +202,7 @@ struct plog_verified {
     struct vfs_file *file; // counted, which keeps it open; may be NULL
     uint64_t pos, end;     // the bytes of it
     time_ms at;            // wall clock
+    struct chunk *remains; // instead of all that: `end` bytes of a damaged range (log_patch.h); counted
     int error;             // why nothing more could be verified; 0 none
 };
 #define PLOG_VERIFIED_MS 5000

@@ -130,6 +130,18 @@ static bool forget_good_holes(const struct check *c, struct partition_log *log, 
     return s->holes_count < before;
 }
 
+// A repair may have restored the first extents of a known hole only.
+static bool trim_hole(const struct check *c, struct partition_log *log, struct segment *s)
+{
+    const struct batch_hole *found = &c->reader.hole, *known = plog__hole_from(s, found->from);
+    if (!known || known->undecided >= 0 || known->pos < c->good_from || known->pos >= found->pos ||
+        known->end <= found->pos)
+        return false;
+    struct batch_hole rest = {found->pos, known->end, found->from, known->to, -1, false};
+    plog__hole_remove(log, s, known);
+    return plog__hole_add(log, s, rest);
+}
+
 // Offsets may be missing behind the last batch of a closed segment, or bytes may follow it that are none.
 static void judge_end(struct check *c, struct partition_log *log, struct segment *s)
 {
@@ -160,6 +172,7 @@ static bool record(struct check *c, struct partition_log *log, unsigned i)
         c->out->next = hole->to > c->from ? hole->to : c->from + 1;
     if (!c->found || hole->to <= hole->from)
         return changed;
+    changed |= trim_hole(c, log, s);
     c->out->damaged = true;
     c->out->discovered = plog__hole_add(log, s, *hole);
     plog__holes_lost_markers(log, i);

@@ -28,6 +28,7 @@
 #define BLOCK_BYTES 4096U // what a disk loses at a time
 #define COPY_BYTES (1U << 20)
 #define HELD_BYTES_MAX (16U << 20)     // of batches in memory; more go to the new file
+#define REMAINS_BYTES_MAX (4U << 20)   // of a hole that a source sends
 #define UNSYNCED_BYTES_MAX (64U << 20) // bounds the writeback that other syncs wait behind
 
 struct plog_patch {
@@ -141,6 +142,11 @@ static int begin(struct plog_patch *p, log_offset offset, struct errmsg *msg)
         return err_set(msg, ERR_NOTFOUND, "offset %lld is not damaged", (long long)offset);
     if (l->compaction)
         return err_set(msg, ERR_BUSY, "the log is being compacted");
+    struct vfs_file *shared = file_cache_peek(log_dir__files(log->dir), &s->file);
+    if (shared) { // the patch reads through a handle of its own, which this one would not notice
+        file_trust_drop(shared, 0, s->size);
+        vfs_file_unref(shared);
+    }
     describe(p, log, s, hole);
     s->patch = p;
     return 0;
@@ -439,6 +445,36 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
     if (p->sparse && p->written > 0 && p->written == hole_bytes(p) &&
         p->hole->end < p->size) // what is left of the range is a gap
         p->next = p->hole->to;
+}
+
+bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out)
+{
+    if (!plog_is_damaged(log) || !log->loaded || log->loaded->count == 0)
+        return false;
+    struct segment *s = log->loaded->segments[plog__segment_index(log, offset)];
+    const struct batch_hole *hole = plog__hole_from(s, offset);
+    struct vfs_file *file;
+    if (!hole || hole->from > offset || hole->pos == hole->end || plog__open(log, s, &file, NULL) != 0)
+        return false;
+    uint64_t len = hole->end - hole->pos < REMAINS_BYTES_MAX ? hole->end - hole->pos : REMAINS_BYTES_MAX;
+    *out = (struct plog_range){
+        .file = file, .pos = hole->pos, .len = (size_t)len, .next_offset = hole->to, .segment = s->base};
+    return true;
+}
+
+size_t plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
+{
+    file_trust_before_read(remains->file, remains->pos, remains->pos + remains->len);
+    size_t done = 0;
+    while (done < remains->len) {
+        uint64_t pos = remains->pos + done;
+        size_t got = 0, len = BLOCK_BYTES - pos % BLOCK_BYTES;
+        len = len < remains->len - done ? len : remains->len - done;
+        if (remains->file->fs->ops->pread(remains->file, buf + done, len, pos, &got) != 0 || got < len)
+            break;
+        done += len;
+    }
+    return done;
 }
 
 // ---- in place ---------------------------------------------------------------------------------------------

@@ -45,4 +45,10 @@ void plog_patch_mend(struct plog_patch *patch, struct slice batches, log_offset 
 int plog_patch_commit(struct plog_patch *patch, struct errmsg *msg);
 void plog_patch_abort(struct plog_patch *patch); // frees it and removes its files
 
+// The source's side of mending: the bytes of the damaged range that holds `offset`, unverified and only the
+// first few MiB. False: there are none. Under the owner's lock.
+bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out);
+// Copies them up to the first block that cannot be read, and returns how many that is. Slow; no lock.
+size_t plog_remains_copy(const struct plog_range *remains, uint8_t *buf);
+
 #endif

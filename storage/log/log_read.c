@@ -6,6 +6,7 @@
 // in two. Only headers are read, so a range is not known to be right until log_verify.h says so.
 //
 // A read for a client must find its whole way, from the first header that it looks at, in trusted bytes.
+#include "core/base/chunk.h"
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
@@ -304,6 +305,7 @@ void plog_verified_release(struct plog_verified *v)
 {
     if (v->file)
         vfs_file_unref(v->file);
+    chunk_unref(v->remains);
     *v = (struct plog_verified){0};
 }
 

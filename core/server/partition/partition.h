@@ -128,6 +128,7 @@ struct partition_read_args {
     bool committed;                       // isolation read_committed
     bool any_replica;                     // a follower may answer too (KIP-392)
     bool repair;                          // for a replica that repairs itself; it reads like a consumer
+    bool unverified;                      // it wants the remains of a damaged range too (plog_remains_find)
     broker_id replica;                    // asking follower; -1 a consumer
     broker_epoch replica_epoch;           // its broker epoch; -1 unknown
     log_offset replica_log_start;         // its log start
@@ -156,7 +157,8 @@ struct partition_read {
     log_offset cold_offset;       // where the cold read of the log begins
     bool from_store;              // it is `range` of a downloaded chunk that is cold
     struct chunk_crcs crcs;       // of that range
-    struct chunk *memory;         // followers only: `range` lies in it instead of a file; release it
+    bool remains;                 // it is `range` of a damaged part of the log that is cold
+    struct chunk *memory;         // replicas only: `range` lies in it instead of a file; release it
     bool tells_purge;             // `purge` is set: a follower reads a compacted log
     struct log_purge purge;       // at the moment of the read
     struct plog_aborted *aborted; // mem_alloc, NULL none

@@ -9,6 +9,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
+#include "storage/log/log_patch.h"
 
 #define STUCK_MS 750
 #define STUCK_CONSUMER_READS 3
@@ -153,10 +154,27 @@ static void read_log_end(struct partition *p, time_ms now, struct partition_read
     batch_seal(b);
 }
 
+// The replica that asks picks the good batches from them.
+static bool read_remains(struct partition *p, const struct partition_read_args *args,
+                         struct partition_read *out)
+{
+    const struct plog_verified *copied = partition_read_verified(args);
+    if (copied->remains != NULL && copied->end > 0) {
+        out->memory = chunk_ref(copied->remains);
+        out->range = (struct plog_range){.len = (size_t)copied->end, .next_offset = args->offset};
+        return true;
+    }
+    out->remains =
+        args->unverified && copied->remains == NULL && plog_remains_find(p->log, args->offset, &out->range);
+    out->cold = out->remains;
+    return out->remains;
+}
+
 static void read_bytes(struct partition *p, const struct partition_read_args *args, time_ms now,
                        struct partition_read *out)
 {
-    if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out))) {
+    if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out)) ||
+        read_remains(p, args, out)) {
         return;
     }
     int err = find_range(p, args, now, out);

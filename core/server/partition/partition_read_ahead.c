@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads the indexes and verifies the bytes that a fetch lacks, on a pool and without the partition's lock.
+#include "core/base/chunk.h"
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
+#include "storage/log/log_patch.h"
 #include "storage/log/log_read_ahead.h"
 
 #define STEPS_MAX 64 // of one job, each an index or the bytes; the next job goes on from there
@@ -42,6 +44,12 @@ static void verify(struct partition *p, const struct plog_read_args *args, struc
 void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed, time_ms now,
                           const struct partition_read *cold, struct plog_verified *out)
 {
+    if (cold->remains) {
+        plog_verified_release(out);
+        out->remains = chunk_alloc(cold->range.len);
+        out->end = plog_remains_copy(&cold->range, out->remains->data);
+        return;
+    }
     if (cold->from_store) {
         cached_chunk_verify(&cold->range, cold->crcs, now, out);
         return;

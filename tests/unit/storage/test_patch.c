@@ -57,114 +57,105 @@ static void a_patch_refuses_batches_that_do_not_fit(void **state)
     replica_fini(&r);
 }
 
-static void a_partial_patch_keeps_the_rest_and_finds_further_damage(void **state)
-{
-    struct replica r;
-    replica_init(&r, NULL, true);
-    for (int batch = 8; batch < 13; batch++)
-        flip(&r, batch, 70, 1);
-    (void)check_all(&r, UINT64_MAX);
-    flip(&r, 14, 16, 1);
-    assert_int_equal(try_patch(&r, 16, 1), ERR_CANCELED);
-    assert_int_equal(try_patch(&r, 16, 1), 0);
-    go_down(&r, KILLED);
-    come_up(&r, KILLED);
-    assert_true(plog_is_damaged(r.locks.log));
-    patch_all(&r);
-    assert_whole(&r);
-    replica_fini(&r);
-}
+#define BLOCK 4096U
+enum block_fault { ZEROS, GARBAGE, FOREIGN, UNREADABLE, BLOCK_FAULTS };
 
-#define LONE (END + 2) // offset of a batch with gaps on both sides
-
-// Returns that batch.
-static struct slice init_with_gaps(struct replica *r)
+// One active segment of several blocks, with several batches in each extent.
+static void init_with_blocks(struct replica *r)
 {
     replica_init(r, NULL, true);
-    r->store.config.cleanup_compact = true;
+    r->store.config.index_interval_bytes = BLOCK;
     go_down(r, STOPPED);
     come_up(r, STOPPED);
-    struct slice batch = batch_make(&(struct batch_spec){.base = LONE, .epoch = 5});
-    assert_int_equal(plog_append_copied(r->locks.log, batch, r->store.now, NULL), 0);
-    store_append_ok(&r->store, r->locks.log, &(struct batch_spec){.base = LONE + 3, .epoch = 5});
-    return batch;
+    assert_int_equal(plog_roll(r->locks.log, r->store.now, NULL), 0);
+    while (vfs_faulty_peek(r->store.disk, segment_path((log_offset)END, ".log"), false).len < 6 * BLOCK)
+        store_append_ok(&r->store, r->locks.log,
+                        &(struct batch_spec){.base = plog_end_offset(r->locks.log), .count = 9, .epoch = 5});
+    mem_free((void *)(uintptr_t)r->source.data);
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
 }
 
-static struct plog_patch *damage_lone_batch(struct replica *r, size_t byte)
+static void spoil_block(struct replica *r, uint64_t block, enum block_fault fault)
+{
+    uint8_t bytes[BLOCK];
+    memset(bytes, fault == GARBAGE ? 0x5a : 0, sizeof bytes);
+    if (fault == FOREIGN)
+        memcpy(bytes, r->source.data, sizeof bytes);
+    const char *path = segment_path((log_offset)END, ".log");
+    assert_int_equal(fault == UNREADABLE
+                         ? vfs_faulty_lose_block(r->store.disk, path, block * BLOCK)
+                         : vfs_faulty_overwrite(r->store.disk, path, block * BLOCK, slice_of(bytes, BLOCK)),
+                     0);
+}
+
+static void a_bad_block_is_restored_in_place_on_a_full_disk(void **state)
+{
+    for (enum block_fault fault = 0; fault < BLOCK_FAULTS; fault++) {
+        for (uint64_t block = 0; block < 6; block++) {
+            struct replica r;
+            init_with_blocks(&r);
+            spoil_block(&r, block, fault);
+            (void)check_all(&r, UINT64_MAX);
+            vfs_faulty_fail(r.store.disk, VFS_CALL_CREATE, 1, ERR_NOSPACE, true, false);
+            assert_int_equal(try_patch(&r, only_damage(&r).from, 100), 0);
+            assert_int_equal(plog_active_base(r.locks.log), END);
+            assert_whole(&r);
+            replica_fini(&r);
+        }
+    }
+}
+
+// Mends the first damaged range of `r` with the remains of `source`.
+static int mend_from(struct replica *r, struct replica *source, log_offset committed)
 {
     struct plog_patch *patch;
-    assert_int_equal(
-        vfs_faulty_corrupt(r->store.disk, segment_path(64, ".log"), PER_SEGMENT * r->batch_bytes + byte, 1),
-        0);
-    (void)check_all(r, UINT64_MAX);
-    assert_true(only_damage(r).from == END && only_damage(r).to == LONE + 3);
-    assert_int_equal(plog_patch_begin(&r->owner, END, 0, &patch, NULL), 0);
-    return patch;
+    struct plog_range remains;
+    assert_int_equal(plog_patch_begin(&r->owner, only_damage(r).from, 0, &patch, NULL), 0);
+    assert_true(plog_remains_find(source->locks.log, only_damage(source).from, &remains));
+    uint8_t *bytes = mem_alloc(remains.len);
+    plog_patch_mend(patch, slice_of(bytes, plog_remains_copy(&remains, bytes)), committed);
+    mem_free(bytes);
+    plog_range_release(&remains);
+    return plog_patch_commit(patch, NULL);
 }
 
-static void a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it(void **state)
+static void two_replicas_that_are_damaged_in_one_extent_mend_each_other(void **state)
 {
-    struct replica r;
-    struct slice batch = init_with_gaps(&r);
-    struct plog_patch *patch = damage_lone_batch(&r, 70);
-    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
-    assert_int_equal(plog_patch_next(patch), -1);
-    assert_int_equal(plog_patch_commit(patch, NULL), 0);
-    assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
-    batch_free(batch);
-    replica_fini(&r);
-}
-
-static void the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch(void **state)
-{
-    static const struct batch_spec others[] = {{.base = LONE, .count = 2, .epoch = 5},
-                                               {.base = LONE + 1, .epoch = 5},
-                                               {.base = LONE + 3, .epoch = 5}};
-    struct replica r;
-    struct slice batch = init_with_gaps(&r);
-    struct plog_patch *patch = damage_lone_batch(&r, 18); // in the checksum
-    assert_int_equal(plog_patch_skip_gap(patch), LONE);
-    assert_int_equal(plog_patch_skip_gap(patch), -1);
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        struct slice other = batch_make(&others[i]);
-        assert_int_equal(plog_patch_add(patch, other, NULL), ERR_MALFORMED);
-        batch_free(other);
+    static const size_t fields[] = {7, 10, 15, 16, 18, 70}; // offset, length, epoch, magic, checksum, records
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        struct replica r[2];
+        for (int k = 0; k < 2; k++) {
+            init_with_blocks(&r[k]);
+            const char *path = segment_path((log_offset)END, ".log");
+            size_t size = batch_size(fetch(&r[k], (log_offset)END, 1).data);
+            for (size_t batch = 1 + (size_t)k; batch < 4; batch += 2)
+                assert_int_equal(vfs_faulty_corrupt(r[k].store.disk, path, batch * size + fields[i], 1), 0);
+            (void)check_all(&r[k], UINT64_MAX);
+        }
+        assert_int_equal(mend_from(&r[0], &r[1], (log_offset)END + 17),
+                         ERR_AGAIN); // its copy is not committed
+        assert_int_equal(mend_from(&r[0], &r[1], INT64_MAX), 0);
+        if (plog_is_damaged(r[0].locks.log)) // a bad header hides the source's later batches
+            assert_int_equal(mend_from(&r[1], &r[0], INT64_MAX), 0);
+        assert_false(plog_is_damaged(r[0].locks.log) && plog_is_damaged(r[1].locks.log));
+        for (int k = 0; k < 2; k++) {
+            patch_all(&r[k]);
+            assert_whole(&r[k]);
+        }
+        replica_fini(&r[0]);
+        replica_fini(&r[1]);
     }
-    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
-    assert_int_equal(plog_patch_commit(patch, NULL), 0);
-    assert_false(plog_is_damaged(r.locks.log));
-    assert_int_equal(store_verify(r.locks.log), BATCHES + 2);
-    batch_free(batch);
-    replica_fini(&r);
 }
 
-// A retry without idempotence stores the same bytes twice, and the source has not compacted them yet.
-static void a_twin_at_another_offset_is_not_taken_for_the_damaged_batch(void **state)
+static void a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest(void **state)
 {
     struct replica r;
-    struct slice batch = init_with_gaps(&r);
-    struct slice twin = batch_make(&(struct batch_spec){.base = LONE, .epoch = 5});
-    batch_set_base_offset((uint8_t *)(uintptr_t)twin.data, LONE ^ 2);
-    struct plog_patch *patch = damage_lone_batch(&r, 70);
-    assert_false(plog_patch_is_original(patch, twin.data));
-    assert_int_equal(plog_patch_add(patch, twin, NULL), 0);
-    assert_int_equal(plog_patch_next(patch), END + 1);
-    assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
-    assert_int_equal(plog_patch_commit(patch, NULL), 0);
-    assert_int_equal(store_verify(r.locks.log), BATCHES + 3);
-    batch_free(twin);
-    batch_free(batch);
-    replica_fini(&r);
-}
-
-static void a_batch_whose_base_offset_has_left_the_range_is_still_the_original(void **state)
-{
-    struct replica r;
-    struct slice batch = init_with_gaps(&r);
-    struct plog_patch *patch = damage_lone_batch(&r, 6);
-    assert_true(plog_patch_is_original(patch, batch.data));
-    plog_patch_abort(patch);
-    batch_free(batch);
+    init_with_blocks(&r);
+    spoil_block(&r, 5, ZEROS);
+    (void)check_all(&r, UINT64_MAX);
+    struct plog_damage damage = only_damage(&r);
+    assert_int_equal(try_patch(&r, damage.from, 1), ERR_AGAIN);
+    assert_int_equal(only_damage(&r).from, damage.from);
     replica_fini(&r);
 }
 
@@ -208,21 +199,25 @@ static void a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it
     replica_fini(&r);
 }
 
-// END + 2 becomes END, which is one bit away from the twin's offset too.
-static void a_flipped_base_offset_does_not_make_a_twin_the_damaged_batch(void **state)
+// The source still has END + 1, which is as long as the damaged END + 2.
+static void a_less_compacted_source_does_not_pass_for_the_same_bytes(void **state)
 {
     struct replica r;
     struct plog_patch *patch;
     size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
-    struct slice twin = batch_make(&(struct batch_spec){.base = END + 2, .epoch = 5});
-    batch_set_base_offset((uint8_t *)(uintptr_t)twin.data, END + 1);
-    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), size + 7, 2), 0);
+    struct slice removed = batch_make(&(struct batch_spec){.base = END + 1, .epoch = 5});
+    flip_in_run(&r, size + 70);
     (void)check_all(&r, UINT64_MAX);
     assert_int_equal(plog_patch_begin(&r.owner, END + 1, 0, &patch, NULL), 0);
-    assert_int_equal(plog_patch_add(patch, twin, NULL), 0);
-    assert_int_equal(plog_patch_next(patch), END + 2);
-    plog_patch_abort(patch);
-    batch_free(twin);
+    plog_patch_mend(patch, removed, INT64_MAX);
+    assert_int_equal(plog_patch_commit(patch, NULL), ERR_AGAIN);
+    assert_int_equal(plog_patch_begin(&r.owner, END + 1, 0, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, removed, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, fetch(&r, END + 2, 3), NULL), 0);
+    assert_false(plog_patch_may_restore(patch));
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_int_equal(store_verify(r.locks.log), BATCHES + 5);
+    batch_free(removed);
     replica_fini(&r);
 }
 
@@ -245,37 +240,6 @@ static void no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch(void **
             replica_fini(&r);
         }
     }
-}
-
-static void a_partial_patch_of_a_compacted_range_can_be_completed(void **state)
-{
-    struct replica r;
-    struct plog_patch *patch;
-    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
-    flip_in_run(&r, size + 70);
-    flip_in_run(&r, 2 * size + 70);
-    (void)check_all(&r, UINT64_MAX);
-    assert_int_equal(plog_patch_begin(&r.owner, END + 1, 0, &patch, NULL), 0);
-    assert_int_equal(plog_patch_add(patch, fetch(&r, END + 1, 1), NULL), 0);
-    assert_int_equal(plog_patch_commit(patch, NULL), 0);
-    assert_int_equal(only_damage(&r).from, END + 3);
-    patch_all(&r);
-    assert_whole(&r);
-    replica_fini(&r);
-}
-
-static void the_last_batch_of_a_segment_is_recognized_as_the_original(void **state)
-{
-    struct replica r;
-    struct plog_patch *patch;
-    size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
-    flip_in_run(&r, 3 * size + 70);
-    (void)check_all(&r, UINT64_MAX);
-    assert_int_equal(plog_patch_begin(&r.owner, END + 4, 0, &patch, NULL), 0);
-    assert_false(plog_patch_is_original(patch, fetch(&r, END + 3, 1).data));
-    assert_true(plog_patch_is_original(patch, fetch(&r, END + 4, 1).data));
-    plog_patch_abort(patch);
-    replica_fini(&r);
 }
 
 static bool fail_while_a_lost_segment_is_found(enum vfs_call kind, uint64_t n, int err, bool healed)
@@ -820,15 +784,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damage_below_the_log_start_does_not_block_the_records_behind_it),
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
-        cmocka_unit_test(a_partial_patch_keeps_the_rest_and_finds_further_damage),
-        cmocka_unit_test(a_compacted_batch_is_patched_without_asking_for_the_gap_behind_it),
-        cmocka_unit_test(the_gap_in_front_of_a_compacted_batch_is_skipped_only_for_that_batch),
-        cmocka_unit_test(a_twin_at_another_offset_is_not_taken_for_the_damaged_batch),
-        cmocka_unit_test(a_batch_whose_base_offset_has_left_the_range_is_still_the_original),
+        cmocka_unit_test(a_bad_block_is_restored_in_place_on_a_full_disk),
+        cmocka_unit_test(two_replicas_that_are_damaged_in_one_extent_mend_each_other),
+        cmocka_unit_test(a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest),
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
-        cmocka_unit_test(a_partial_patch_of_a_compacted_range_can_be_completed),
-        cmocka_unit_test(the_last_batch_of_a_segment_is_recognized_as_the_original),
-        cmocka_unit_test(a_flipped_base_offset_does_not_make_a_twin_the_damaged_batch),
+        cmocka_unit_test(a_less_compacted_source_does_not_pass_for_the_same_bytes),
         cmocka_unit_test(no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch),
         cmocka_unit_test(a_lost_segment_of_a_compacted_log_is_remembered_on_a_full_or_failing_disk),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),

@@ -45,6 +45,7 @@ struct fetch_op {
     bool incremental;               // tell only what changed
     bool denied;                    // claims to be a follower without the right: every partition is refused
     bool repair;                    // a replica that repairs itself: a consumer with a follower's rights
+    bool unverified;                // it asks for the remains of a damaged range
     bool committed;                 // isolation read_committed
     bool any_replica;               // a consumer that may read from followers (version 11 on)
     bool may_redirect;              // a consumer that may be sent to a replica in its rack
