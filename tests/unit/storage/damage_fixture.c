@@ -144,7 +144,8 @@ void patch_all(struct replica *r)
     for (int left = 20; plog_damage_list(r->locks.log, &damage, 1) > 0; left--) {
         assert_true(left > 0);
         int rc = try_patch(r, damage.from, 100);
-        assert_true(rc == 0 || rc == ERR_CANCELED);
+        if (rc != 0 && rc != ERR_CANCELED)
+            fail_msg("offsets %lld to %lld: %s", (long long)damage.from, (long long)damage.to, err_text(rc));
     }
 }
 
