@@ -17,6 +17,7 @@ import wire
 CORRUPT_MESSAGE = 2
 ALL = [11, 12, 13]
 BATCHES = 12
+EXTENT_PER_BATCH = {'index.interval.bytes': 0}  # damage then costs no more than its batch
 FIELDS = {'base offset': 5, 'length': 9, 'leader epoch': 15, 'records': 80}  # a byte of each
 
 
@@ -30,7 +31,7 @@ def brokers():
 
 def fill(brokers, topic, replicas=tuple(ALL), configs=None):
     """Creates a topic with one record in each batch; returns its log."""
-    brokers.create_topic(topic, [replicas], configs)
+    brokers.create_topic(topic, [replicas], EXTENT_PER_BATCH | (configs or {}))
     for i in range(BATCHES):
         brokers.produce(topic, wire.batch([b'%d ' % i + b'r' * 100]))
     return brokers.wait_equal(topic, replicas)
@@ -93,7 +94,7 @@ def test_a_leader_hands_over_and_copies_only_the_damaged_batch(brokers):
 
 
 def test_damage_at_different_places_on_all_replicas_loses_nothing(brokers):
-    log = fill(brokers, 'all')
+    log = fill(brokers, 'all', configs={'index.interval.bytes': 4096})  # all in one extent
     places = {11: 3, 12: 4, 13: 9}
     for i, offset in places.items():
         flip(brokers[i], 'all', offset)
@@ -252,7 +253,7 @@ def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(broker
     def write(key):
         return brokers.produce('trimmed', wire.batch(records=wire.record(0, b'v' * 30, key)))
     node = brokers[11]
-    brokers.create_topic('trimmed', [[11]], {'cleanup.policy': 'compact', 'internal.segment.bytes': 1024, 'min.cleanable.dirty.ratio': 0})
+    brokers.create_topic('trimmed', [[11]], {**EXTENT_PER_BATCH, 'cleanup.policy': 'compact', 'internal.segment.bytes': 1024, 'min.cleanable.dirty.ratio': 0})
     for key in (b'before', b'hit', b'behind', b'old'):
         write(key)
     flip(node, 'trimmed', 1)
@@ -268,10 +269,10 @@ def test_compaction_resumes_after_a_trim_past_a_range_without_a_good_copy(broker
     assert b'behind' in fetch(node, 'trimmed', 2)[1]
 
 
-@pytest.mark.parametrize('header', ['intact', 'unrecognizable'])
-def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_batch_or_is_copied_whole(brokers, header):
-    topic = f'keyed-{header}'
-    cure, other = ('repaired a damaged range', 'copying the log again')[::1 if header == 'intact' else -1]
+@pytest.mark.parametrize('bytes_are', ['zeroed', 'gone'])
+def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_bytes_or_is_copied_whole(brokers, bytes_are):
+    topic = f'keyed-{bytes_are}'
+    cure, other = ('repaired a damaged range', 'copying the log again')[::1 if bytes_are == 'zeroed' else -1]
 
     def write(key, value):
         body = b'\0\0\0' + wire.varint(len(key)) + key + (wire.varint(-1) if value is None else wire.varint(len(value)) + value) + b'\0'
@@ -290,9 +291,15 @@ def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_batch_or_is_c
     kraft.wait_for('removal of the tombstone', purged, 30, 0.2)
     kraft.wait_for('end of the compaction', at_rest)
     good = fetch(brokers[12], topic, 0)[1][:100]
-    for byte in [FIELDS['records']] if header == 'intact' else [18, 19]:
-        flip(brokers[11], topic, 0, byte)
-    read_until('repair', brokers[11], topic, 0, lambda: logged(brokers[11], cure, topic))
+    brokers[11].stop()
+    with open(segments(brokers[11], topic)[0], 'r+b') as f:
+        if bytes_are == 'zeroed':
+            f.write(bytes(100))
+        else:
+            f.truncate(0)
+    brokers[11].start()
+    kraft.admin(brokers[12].address, 'partitions', 'verify', topic, '--wait', '30')
+    kraft.wait_for('repair', lambda: logged(brokers[11], cure, topic))
     kraft.wait_for('good first batch', lambda: replicated.log_bytes(brokers[11].data, topic).startswith(good))
     brokers.wait_isr(topic, ALL)
     assert not logged(brokers[11], other, topic)

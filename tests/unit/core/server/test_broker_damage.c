@@ -38,8 +38,16 @@ static size_t batch_bytes;
 static struct repair_history history;
 static struct repair_attempt *attempt;
 static unsigned proposals;
-static unsigned waits, errors;              // lines of the repairer
-static char patch_fields[LOG_FIELDS_BYTES]; // of its last line about a patch
+static unsigned waits, errors; // lines of the repairer
+
+static void configure(struct record_list *l, const char *name, const char *value)
+{
+    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
+    c->resource_type = CONFIG_RESOURCE_TOPIC;
+    c->resource_name = SLICE_LIT(TOPIC);
+    c->name = slice_str(name);
+    c->value = slice_str(value);
+}
 
 static void configure(struct record_list *l, const char *name, const char *value)
 {
@@ -210,8 +218,6 @@ static void note_line(struct log_sink *sink, const struct log_line *line)
 {
     waits += strstr(line->message, "waiting for another replica") != NULL;
     errors += strstr(line->message, "cannot repair the log") != NULL;
-    if (strstr(line->message, "repaired a damaged range") != NULL)
-        (void)snprintf(patch_fields, sizeof patch_fields, "%s", line->fields);
 }
 
 // Appends a committed batch as the follower in epoch 1. Returns what an intact replica answers for it.
@@ -530,32 +536,26 @@ static void a_log_with_gaps_is_patched_although_its_topic_is_no_longer_compacted
     assert_int_equal(answer(original).kind, REPAIR_DONE);
 }
 
-static void behind_a_gap_the_sources_are_asked_for_both_epochs_again(void **state)
+static void a_log_that_has_purged_takes_the_bytes_that_it_had(void **state)
 {
     fixture_change(&f, compact);
     fixture_change(&f, follow);
-    struct repair_response original = copy_batch(BATCHES + 1, 0), diverged = {.diverged = true};
-    (void)copy_batch(BATCHES + 2, 1);
+    struct repair_response original = copy_batch(BATCHES + 1, 1);
+    original.state.purged_below = BATCHES + 2;
     damage(BATCHES);
     (void)begin_attempt();
-    assert_int_equal(answer(diverged).last_epoch, 1);
-    struct repair_command c = answer(diverged);
-    assert_true(c.offset == BATCHES + 1 && c.last_epoch == 0);
-    c = answer(diverged);
-    assert_true(c.offset == BATCHES + 1 && c.last_epoch == 1);
     assert_int_equal(answer(original).kind, REPAIR_DONE);
 }
 
-static void the_line_about_a_patch_names_only_the_offsets_that_it_took(void **state)
+static void a_source_that_is_damaged_in_the_range_is_asked_for_its_remains(void **state)
 {
-    for (log_offset offset = BATCHES - 3; offset < BATCHES; offset++)
-        flip(offset, IN_RECORDS, 0);
-    partition_suspect(partition(), 0, BATCHES);
-    world_run(f.world, 2000);
-    fixture_change(&f, shrink_segments);
-    (void)begin_attempt();
-    assert_int_equal(answer(batches(BATCHES - 3, BATCHES)).offset, BATCHES - 1);
-    assert_non_null(strstr(patch_fields, "first_offset=3 last_offset=4 "));
+    damage(1);
+    assert_false(begin_attempt().unverified);
+    struct repair_command c = answer((struct repair_response){
+        .error = KE_KAFKA_STORAGE_ERROR, .high_watermark = -1, .state.damaged = true});
+    assert_true(c.kind == REPAIR_FETCH && c.unverified && c.offset == 1);
+    assert_int_equal(answer(batches(0, 3)).kind, REPAIR_DONE);
+    assert_true(slice_equal(fetch(CONSUMER, 0)->records.bytes, good));
 }
 
 static void a_source_that_is_restarting_is_an_error_only_after_half_a_minute(void **state)
@@ -590,7 +590,8 @@ static void a_source_without_a_good_copy_is_an_error_at_once(void **state)
     for (unsigned i = 0; i < sizeof lacking / sizeof *lacking; i++) {
         history = (struct repair_history){0};
         (void)begin_attempt();
-        (void)answer(lacking[i]);
+        if (answer(lacking[i]).unverified)
+            (void)answer(lacking[i]);
         assert_true(waits == 0 && errors == i + 1);
     }
 }
@@ -806,9 +807,8 @@ int main(void)
             a_range_that_grows_before_its_patch_begins_is_fetched_from_its_new_start, setup, teardown),
         cmocka_unit_test_setup_teardown(a_log_with_gaps_is_patched_although_its_topic_is_no_longer_compacted,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(behind_a_gap_the_sources_are_asked_for_both_epochs_again, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_line_about_a_patch_names_only_the_offsets_that_it_took, setup,
+        cmocka_unit_test_setup_teardown(a_log_that_has_purged_takes_the_bytes_that_it_had, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_source_that_is_damaged_in_the_range_is_asked_for_its_remains, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_source_that_is_restarting_is_an_error_only_after_half_a_minute,
                                         setup, teardown),
