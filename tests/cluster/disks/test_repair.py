@@ -50,12 +50,19 @@ def segments(node, topic):
     return sorted(glob.glob(os.path.join(node.data, f'{topic}-0', '*.log')))
 
 
+def overwrite(f, data, at):
+    """It is the disk that fails, so the file leaves the page cache."""
+    os.pwrite(f.fileno(), data, at)
+    os.fsync(f.fileno())
+    os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def flip(node, topic, offset, byte=FIELDS['records']):
     for path in segments(node, topic):
         with open(path, 'r+b') as f:
             log = f.read()
             for at in (at + byte for at, base in batches(log) if base == offset):
-                os.pwrite(f.fileno(), bytes([log[at] ^ 1]), at)
+                overwrite(f, bytes([log[at] ^ 1]), at)
                 return path
     raise AssertionError(f'no batch at offset {offset}')
 
@@ -154,7 +161,7 @@ def test_missing_segments_come_back_unless_no_replica_has_them(brokers):
 def test_a_single_replica_refuses_a_bad_header_at_once_and_delete_records_gets_past_it(brokers):
     log = fill(brokers, 'alone', [11])
     with open(segments(brokers[11], 'alone')[0], 'r+b') as f:
-        os.pwrite(f.fileno(), bytes(4), 8)
+        overwrite(f, bytes(4), 8)
     assert fetch(brokers[11], 'alone', 0) == (CORRUPT_MESSAGE, b'')
     kraft.wait_for('name of the file', lambda: logged(brokers[11], '00000000000000000000.log', 'alone'))
     with wire.Client(brokers[11].port) as client:
@@ -284,8 +291,9 @@ def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_bytes_or_is_c
 
     def at_rest():  # one compacted segment and the active one; a pass would replace the file that is about to be damaged
         names = os.listdir(os.path.join(brokers[11].data, f'{topic}-0'))
-        return sum('.log' in name and not name.endswith('.deleted') for name in names) == sum(name.endswith('.log') for name in names) == 2
-    brokers.create_topic(topic, [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0})
+        return sum('.log' in name for name in names) == sum(name.endswith('.log') for name in names) == 2
+    brokers.create_topic(topic, [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0,
+                                        'file.delete.delay.ms': 0})
     brokers.wait_isr(topic, ALL)
     write(b'kept', b'v' * 100), write(b'next', b'v'), write(b'deleted', b'v'), write(b'deleted', None)
     kraft.wait_for('removal of the tombstone', purged, 30, 0.2)
