@@ -48,6 +48,8 @@ int config__make_http(struct server_config *c, struct errmsg *msg)
     h->token = config__text(c, "kraft.http.token");
     h->hosts = config__text(c, "kraft.http.hosts");
     h->records = config__bool(c, "kraft.http.records");
+    h->actions = config__bool(c, "kraft.http.actions");
+    h->blocking_ms = config__long(c, "kraft.http.transaction.warning.ms");
     h->plaintext_logins = config__bool(c, "kraft.http.login.plaintext");
     h->confluent_names = config__bool(c, "kraft.metrics.confluent.names");
     h->group_offsets_max = (int32_t)config__long(c, "kraft.metrics.group.offsets.max");

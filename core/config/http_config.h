@@ -17,6 +17,8 @@ struct http_config {
     bool tls;                      // kraft.http.tls
     bool metrics_locked;           // kraft.http.metrics is token
     bool records;                  // kraft.http.records
+    bool actions;                  // kraft.http.actions
+    int64_t blocking_ms;           // kraft.http.transaction.warning.ms
     bool plaintext_logins;         // kraft.http.login.plaintext
     enum console_mode console;     // kraft.http.console
     struct slice token;            // kraft.http.token; empty: none

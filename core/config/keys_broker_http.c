@@ -10,6 +10,12 @@ static const struct config_key keys[] = {
      .type = CONFIG_STRING,
      .doc = "HOST:PORT for metrics, health probes and the console, such as 127.0.0.1:9404. Without a value, "
             "HTTP is off."},
+    {.name = "kraft.http.actions",
+     OURS,
+     .value = "false",
+     .type = CONFIG_BOOLEAN,
+     .doc = "Lets viewers of the console change topics, groups and ACLs and send records, with their own "
+            "rights. Set it on every broker."},
     {.name = "kraft.http.console",
      OURS,
      .value = "auto",
@@ -51,6 +57,12 @@ static const struct config_key keys[] = {
      .type = CONFIG_PASSWORD,
      .doc = "The secret that the console and its API require, as a bearer token or as the password of any "
             "user name. 16 to 256 characters."},
+    {.name = "kraft.http.transaction.warning.ms",
+     OURS,
+     .value = "60000",
+     .valid = "[1,...]",
+     .type = CONFIG_LONG,
+     .doc = "The console reports a transaction that has been open for this long as blocking readers."},
     {.name = "kraft.metrics.confluent.names",
      OURS,
      .value = "false",

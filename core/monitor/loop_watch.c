@@ -52,7 +52,7 @@ static void visit_cb(struct node_task *t)
     struct monitor *m = w->monitor;
     w->next = (struct loop_sample){.taken = node_clock(m->opts.node), .cpu_us = m->opts.thread_cpu_us()};
     if (w->requests)
-        w->requests->stats = &w->stats;
+        w->requests->shared_stats = w->requests->stats = &w->stats;
     if (w == m->broker_watch)
         sample_broker(m->server, &w->next);
     if (w == m->controller_watch)

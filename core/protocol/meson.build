@@ -6,6 +6,7 @@ subdir('gen')
 protocol_lib = static_library('protocol',
   files(
     'api.c',
+    'client_tally.c',
     'codec_decode.c',
     'codec_encode.c',
     'codec_init.c',

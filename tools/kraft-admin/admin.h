@@ -58,6 +58,7 @@ extern const struct admin_verb bench_verbs[];
 extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
 extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
 extern const struct admin_verb health_verbs[], log_dirs_drain_verbs[], partitions_move_verbs[], roll_verbs[];
+extern const struct admin_verb clients_verbs[];
 extern const struct admin_verb diagnostics_verbs[], profiles_verbs[];
 extern const struct admin_verb migrate_verbs[];
 extern const struct admin_verb quorum_backup_verbs[];

@@ -7,6 +7,7 @@
 //   OPEN                everybody
 //
 // No include guard: each file that includes the list has its own definition of API.
+API(ACT_FOR_CLIENT, act_for_client, CLUSTER(CLUSTER_ACTION))
 API(ADD_OFFSETS_TO_TXN, add_offsets_to_txn, PER_RESOURCE)
 API(ADD_PARTITIONS_TO_TXN, add_partitions_to_txn, PER_RESOURCE)
 API(ADD_RAFT_VOTER, add_raft_voter, CLUSTER(ALTER))
@@ -45,6 +46,7 @@ API(DELETE_TOPICS, delete_topics, PER_RESOURCE)
 API(DESCRIBE_ACLS, describe_acls, CLUSTER(DESCRIBE))
 API(DESCRIBE_AUTOPILOT, describe_autopilot, CLUSTER(DESCRIBE))
 API(DESCRIBE_BROKER_STATS, describe_broker_stats, CLUSTER(CLUSTER_ACTION))
+API(DESCRIBE_CLIENTS, describe_clients, CLUSTER(DESCRIBE))
 API(DESCRIBE_CLIENT_QUOTAS, describe_client_quotas, CLUSTER(DESCRIBE_CONFIGS))
 API(DESCRIBE_CLUSTER, describe_cluster, PER_RESOURCE)
 API(DESCRIBE_CONFIGS, describe_configs, PER_RESOURCE)

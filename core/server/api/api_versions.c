@@ -11,6 +11,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
 #include "core/server/request/login.h"
+#include "core/server/request/request_conn.h"
 #include "core/server/request/request_stats.h"
 
 #define FEATURES_FROM 3      // version with features
@@ -129,6 +130,10 @@ static void handle(struct request *rq)
     if (out.error_code == KE_NONE) {
         login_note_versions(rq);
         request_stats_connect(rq->conn, in->client_software_name, in->client_software_version);
+        if (rq->conn != NULL) {
+            client_usage_set_software(&rq->conn->usage, in->client_software_name,
+                                      in->client_software_version);
+        }
         list_apis(rq, &out, false,
                   slice_equal_str(in->client_software_name, "kraft-tools") ||
                       slice_equal_str(in->client_software_name, "kraft"));

@@ -100,6 +100,14 @@ struct traffic_counts traffic_of_topic(const struct topic_traffic *topic)
     return counts;
 }
 
+struct traffic_counts traffic_of_id(struct traffic *t, struct uuid topic)
+{
+    mutex_lock(&t->lock);
+    struct traffic_counts counts = traffic_of_topic(hmap_get_uuid(&t->topics, topic));
+    mutex_unlock(&t->lock);
+    return counts;
+}
+
 struct traffic_counts traffic_total(struct traffic *t)
 {
     mutex_lock(&t->lock);

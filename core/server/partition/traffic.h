@@ -48,6 +48,7 @@ void traffic_free(struct traffic *t);
 struct topic_traffic *traffic_acquire(struct traffic *t, struct uuid topic);
 void traffic_release(struct topic_traffic *topic); // NULL is allowed
 struct traffic_counts traffic_of_topic(const struct topic_traffic *topic);
+struct traffic_counts traffic_of_id(struct traffic *t, struct uuid topic);
 struct traffic_counts traffic_total(struct traffic *t); // includes topics that are gone
 
 struct traffic_part *traffic__add_part(struct traffic_part *_Atomic *place);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'admission.c',
+  'client_usage.c',
   'error_map.c',
   'ip_limits.c',
   'login.c',

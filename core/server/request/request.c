@@ -13,6 +13,7 @@
 #include "core/base/budget.h"
 #include "core/base/limits.h"
 #include "core/base/mem.h"
+#include "core/base/strbuf.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/image.h"
 #include "core/security/audit.h"
@@ -227,6 +228,7 @@ static void finish(struct request *rq)
 static void send_replies(struct request_conn *c)
 {
     if (c->out.len > 0) {
+        c->usage.out.bytes += (int64_t)c->out.len;
         request_memory_sending(c);
         node_conn_send(c->conn, &c->out);
     }
@@ -280,6 +282,8 @@ void request_loop_init(struct request_loop *l, struct node_loop *loop, struct br
 {
     *l = (struct request_loop){.loop = loop, .data = data, .log = log};
     request_memory_init(l);
+    list_init(&l->clients.connected);
+    list_init(&l->clients.departed);
     l->turn_end.run = flush_dirty;
     node_loop_add_turn_end(loop, &l->turn_end);
 }
@@ -294,6 +298,7 @@ void request_loop_fini(struct request_loop *l)
         mem_free(rq);
     }
     l->free_count = 0;
+    client_usage_forget_departed(l);
 }
 
 // ---- answering ------------------------------------------------------------------------------------------
@@ -508,6 +513,9 @@ static int start(struct request *rq, struct slice frame)
     if (handle == NULL) {
         return ERR_UNSUPPORTED;
     }
+    if (rq->conn != NULL && rq->conn->usage.client_id == NULL) {
+        client_usage_set_id(&rq->conn->usage, rq->client_id);
+    }
     if (rq->listener->login != NULL && login_refuse_interruption(rq)) {
         return 0;
     }
@@ -714,6 +722,7 @@ static int frame_cb(struct node_conn *conn, uint8_t *data, size_t len)
     }
     c->last = rq;
     c->unanswered++;
+    c->usage.in.bytes += (int64_t)(sizeof(int32_t) + len);
     atomic_store_explicit(&c->ticket.last_used, node_now(c->loop->loop), memory_order_relaxed);
     if (!produce && (defer_after_appends(rq) || (c->loop->memory.pressed && request_memory_defer(rq)))) {
         rq->paused = true;
@@ -731,6 +740,18 @@ struct request_context *request_keep_context(struct request *rq)
     *own = shard_copy_context(rq->ctx, &rq->arena);
     rq->ctx = own;
     return own;
+}
+
+void request_delegate(struct request *rq, struct slice user, struct slice host)
+{
+    struct request_conn *c = rq->conn;
+    MUST(c->delegation == NULL);
+    struct strbuf names = {0};
+    strbuf_add_slice(&names, user);
+    strbuf_add_slice(&names, host);
+    c->delegation = strbuf_take(&names);
+    c->ctx.principal_name = slice_of(c->delegation, user.len);
+    c->ctx.client_host = slice_of(c->delegation + user.len, host.len);
 }
 
 // Who asked, for requests that outlive their connection.
@@ -791,6 +812,8 @@ static void closed_cb(struct node_conn *conn, int reason)
         w->conn = NULL;
         w->gone(w);
     }
+    client_usage_close(c);
+    mem_free(c->delegation);
     login_close(c);
     if (!c->dirty) {
         rope_clear(&c->out);
@@ -865,6 +888,7 @@ int request_accept(struct node_conn *conn, void *data)
     }
     rope_init(&c->out);
     produce_window_init(&c->window);
+    client_usage_open(c);
     request_stats_connect(c, SLICE_NULL, SLICE_NULL);
     node_conn_set_data(conn, c);
     node_conn_set_ops(conn, &request_conn_ops);

@@ -130,7 +130,13 @@ struct request_loop {
 
     struct request_memory memory; // its part of the budget
 
-    struct request_stats *stats; // set by the monitor; NULL: nothing is counted
+    struct request_stats *stats;                // set by the monitor; NULL: nothing is counted
+    struct request_stats *_Atomic shared_stats; // the same, for other threads
+
+    struct {
+        struct list connected, departed; // of client_usage
+        size_t departed_count, topics_count;
+    } clients;
 
     unsigned image_borrowers; // requests whose `acls` is `*image`; they get references when that is replaced
 
@@ -260,6 +266,9 @@ void request_update_charge(struct request *rq);
 
 // Makes rq->ctx a copy that outlives the connection. Otherwise it turns anonymous when the connection closes.
 struct request_context *request_keep_context(struct request *rq);
+
+// Later requests of the connection are those of this user at this address. Once for a connection.
+void request_delegate(struct request *rq, struct slice user, struct slice host);
 
 // Image to answer from in this turn, on either listener; NULL while there is none.
 const struct image *request_image(const struct request *rq);

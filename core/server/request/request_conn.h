@@ -5,6 +5,7 @@
 #define KRAFT_SERVER_REQUEST_CONN_H
 
 #include "core/server/request/admission.h"
+#include "core/server/request/client_usage.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/produce_window.h"
 #include "core/server/request/request.h"
@@ -32,30 +33,32 @@ struct request_conn {
     struct request_context ctx;              // who is behind it
     struct login *login;                     // NULL without SASL
     char host[HOST_TEXT_BYTES];              // text behind ctx.client_host
-    struct request *first, *last;            // requests in order of arrival, the oldest not yet answered
-    uint32_t unanswered;                     // number of them
-    struct request *current;                 // request whose handler runs now; NULL once it is finished
-    struct rope out;                         // replies of this turn
-    struct request_conn *next_dirty;         // list of the loop
-    struct node_timer throttle;              // ends a throttled client's pause
-    struct quota_meter *meter;               // NULL while the cluster has no quotas
-    struct admission_ticket ticket;          // counts towards the connection limits
-    struct request_watch *watches;           // told when the connection is gone
-    struct client_software *software;        // where it is counted; may be NULL
-    uint64_t audited_group;                  // the era of its last audited offset reset
-    uint32_t appends;                        // produce requests of this turn that are not flushed yet
-    struct request *after_appends;           // runs when those that were deferred are written; or NULL
-    struct conn_memory memory;               // its part of the budget
-    struct produce_window window;            // its unanswered acks=all requests
-    struct produce_hold *hold;               // while it is paused for a congested disk
-    uint32_t turn_frames;                    // requests since its responses were last sent
-    bool yielded;                            // paused until the end of the turn
-    bool has_spoken;                         // a frame has arrived, so the TLS handshake is over
-    bool dirty;                              // in the loop's list
-    bool full;                               // paused because of too many unanswered requests
-    bool congested;                          // paused because the client does not read
-    bool close_after;                        // close once `out` is sent
-    bool broken;                             // close at once
+    char *delegation;                 // text behind the names in `ctx` after request_delegate; else NULL
+    struct request *first, *last;     // requests in order of arrival, the oldest not yet answered
+    uint32_t unanswered;              // number of them
+    struct request *current;          // request whose handler runs now; NULL once it is finished
+    struct rope out;                  // replies of this turn
+    struct request_conn *next_dirty;  // list of the loop
+    struct node_timer throttle;       // ends a throttled client's pause
+    struct quota_meter *meter;        // NULL while the cluster has no quotas
+    struct admission_ticket ticket;   // counts towards the connection limits
+    struct request_watch *watches;    // told when the connection is gone
+    struct client_software *software; // where it is counted; may be NULL
+    uint64_t audited_group;           // the era of its last audited offset reset
+    uint32_t appends;                 // produce requests of this turn that are not flushed yet
+    struct request *after_appends;    // runs when those that were deferred are written; or NULL
+    struct conn_memory memory;        // its part of the budget
+    struct produce_window window;     // its unanswered acks=all requests
+    struct client_usage usage;        // for DescribeClients
+    struct produce_hold *hold;        // while it is paused for a congested disk
+    uint32_t turn_frames;             // requests since its responses were last sent
+    bool yielded;                     // paused until the end of the turn
+    bool has_spoken;                  // a frame has arrived, so the TLS handshake is over
+    bool dirty;                       // in the loop's list
+    bool full;                        // paused because of too many unanswered requests
+    bool congested;                   // paused because the client does not read
+    bool close_after;                 // close once `out` is sent
+    bool broken;                      // close at once
 };
 #define REQUEST_CONN_MAGIC 0x52434f4eu
 #define REQUEST_MAGIC 0x52455155u

@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeBrokerStats (Kraft only): traffic, disks, replicas, groups and transactions of this broker.
 //
-// A collection visits the coordinators' shards on their loops, one per turn, and does the rest on a pool.
+// A collection visits the coordinators' shards on their loops, one per turn, then the loops for their
+// clients, and does the rest on a pool.
 #include "core/base/mem.h"
 #include "core/group/group.h"
 #include "core/group/summary.h"
 #include "core/server/api/api.h"
 #include "core/server/api/cluster/broker_stats.h"
+#include "core/server/api/cluster/client_census.h"
 #include "core/server/api/cluster/tier_report.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
+#include "core/server/request/request_stats.h"
 #include "core/server/broker/replica_sample.h"
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
@@ -35,6 +38,7 @@ struct collection {
     struct group_summary groups;
     struct txn_summary transactions;
     struct share_state_summary shares;
+    struct client_census clients;
     enum stage stage;          // whose shards are being visited
     bool transactions_loading; // one of their shards could not be visited
     partition_id shard;        // being visited
@@ -92,6 +96,35 @@ static void list_replicas(struct collection *c, struct broker_sample sample)
     }
 }
 
+static void list_traffic(struct collection *c)
+{
+    c->out.topics = arena_alloc(&c->arena, (size_t)image_topic_count(c->image) * sizeof *c->out.topics);
+    for (const struct image_topic *t = NULL; (t = image_topic_next(c->image, t));) {
+        struct traffic_counts counts = traffic_of_id(c->broker->env.traffic, topic_id(t));
+        if (counts.of[TRAFFIC_BYTES_IN] > 0 || counts.of[TRAFFIC_BYTES_OUT] > 0)
+            c->out.topics[c->out.topics_count++] =
+                (struct kp_describe_broker_stats_response_topic){.topic_id = topic_id(t),
+                                                                 .bytes_in = counts.of[TRAFFIC_BYTES_IN],
+                                                                 .bytes_out = counts.of[TRAFFIC_BYTES_OUT],
+                                                                 .records_in = counts.of[TRAFFIC_RECORDS_IN]};
+    }
+}
+
+// Sums a histogram over the loops, up to its last bucket in use. Only nodes with an HTTP listener have any.
+static int64_t *list_latency(struct collection *c, int kind, enum request_stage stage, int32_t *count)
+{
+    int64_t *sums = arena_zalloc(&c->arena, METRIC_HISTOGRAM_BUCKETS * sizeof *sums);
+    for (unsigned i = 0; i < c->broker->loops_count; i++) {
+        const struct request_stats *stats = c->broker->loops[i].requests.shared_stats;
+        const struct kind_stats *k = stats ? stats->kinds[kind] : NULL;
+        for (int32_t bucket = 0; k && bucket < METRIC_HISTOGRAM_BUCKETS; bucket++) {
+            sums[bucket] += (int64_t)k->stages[stage].buckets[bucket];
+            *count = sums[bucket] > 0 && bucket >= *count ? bucket + 1 : *count;
+        }
+    }
+    return sums;
+}
+
 static void list_backlogs(struct collection *c)
 {
     c->out.backlogs = arena_zalloc(&c->arena, (size_t)c->in.positions_count * sizeof *c->out.backlogs);
@@ -141,18 +174,19 @@ static void describe_damage(struct collection *c)
     c->out.scrub_percent = (int8_t)(scrub.progress < 1 ? scrub.progress * 100 : -1);
 }
 
+// Version 0 of another API's response; null if it cannot be encoded.
+static struct slice embed(struct collection *c, const struct kp_message_type *type, const void *response)
+{
+    size_t size = kp_message_size(type, response, 0);
+    uint8_t *bytes = arena_alloc(&c->arena, size);
+    return kp_message_encode_into(type, response, bytes, 0) == 0 ? slice_of(bytes, size) : SLICE_NULL;
+}
+
 static void describe_tier(struct collection *c)
 {
     tier_report report = tier_report_make(c->broker, c->image, SLICE_NULL, &c->arena);
-    struct rope encoded;
-    rope_init(&encoded);
-    bool has_news = !tier_report_is_empty(&report) || report.cleanup_paused || report.unmet_topics > 0;
-    if (has_news && kp_describe_tier_response_encode(&report, &encoded, 0) == 0) {
-        uint8_t *bytes = arena_alloc(&c->arena, encoded.len);
-        (void)rope_flatten(&encoded, bytes);
-        c->out.tier = slice_of(bytes, encoded.len);
-    }
-    rope_clear(&encoded);
+    if (!tier_report_is_empty(&report) || report.cleanup_paused || report.unmet_topics > 0)
+        c->out.tier = embed(c, &kp_describe_tier_response_type, &report);
 }
 
 static void read_replicas(struct node_job *j)
@@ -168,7 +202,15 @@ static void read_replicas(struct node_job *j)
         sample = replica_sample_all(c->broker, c->image, &c->arena);
     if (c->in.summary)
         list_dirs(c, sample);
-    list_replicas(c, sample);
+    if (c->in.details)
+        list_replicas(c, sample);
+    else if (c->in.traffic)
+        list_traffic(c);
+    c->out.topics_listed = c->in.details || c->in.traffic;
+    if (c->out.topics_listed) {
+        c->out.produce_latency = list_latency(c, KP_API_PRODUCE, STAGE_TOTAL, &c->out.produce_latency_count);
+        c->out.fetch_latency = list_latency(c, KIND_FETCH_CONSUMER, STAGE_LOCAL, &c->out.fetch_latency_count);
+    }
     if (c->in.details)
         list_share_windows(c);
     list_backlogs(c);
@@ -231,12 +273,22 @@ static bool visit_next(struct collection *c)
     return false;
 }
 
+static void counted_cb(struct client_census *census)
+{
+    struct collection *c = LIST_ENTRY(census, struct collection, clients);
+    c->out.clients = embed(c, &kp_describe_clients_response_type, &census->report);
+    node_pool_run(c->broker->pool_stats, &c->job);
+}
+
 static void advance(struct collection *c)
 {
     for (; c->stage < STAGES; c->stage++)
         if ((c->stage == STAGE_TRANSACTIONS ? c->in.details : c->in.summary) && visit_next(c))
             return;
-    node_pool_run(c->broker->pool_stats, &c->job);
+    if (c->in.details)
+        client_census_start(&c->clients);
+    else
+        node_pool_run(c->broker->pool_stats, &c->job);
 }
 
 static void visit_cb(struct node_task *t)
@@ -273,6 +325,7 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
                                         .members_left = in->rows_limit},
                              .transactions = {.out = &c->out, .arena = &c->arena},
                              .shares = {.out = &c->out, .arena = &c->arena, .limit = in->rows_limit},
+                             .clients = {.broker = b, .arena = &c->arena, .done = counted_cb},
                              .shard = -1,
                              .visit.run = visit_cb,
                              .job = {.work = read_replicas, .done = read_replicas_cb, .loop = loop},

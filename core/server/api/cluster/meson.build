@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
+  'api_act_for_client.c',
   'api_add_raft_voter.c',
   'api_allocate_producer_ids.c',
   'api_alter_autopilot.c',
@@ -21,6 +22,7 @@ server_sources += files(
   'api_delete_topics.c',
   'api_describe_autopilot.c',
   'api_describe_broker_stats.c',
+  'api_describe_clients.c',
   'api_describe_cluster.c',
   'api_describe_followers.c',
   'api_describe_log_dirs.c',

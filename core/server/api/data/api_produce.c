@@ -403,6 +403,8 @@ static void submit(struct produce_op *op)
         if (part != &op->parts[i]) {
             *part = op->parts[i];
         }
+        client_usage_add_write(rq->conn, partition_topic_id(part->partition),
+                               (int64_t)part->commit.entry.size, batch_count(part->commit.entry.batch));
         commit_add(&op->commit, &part->commit, part->partition);
     }
     op->parts_count = kept;

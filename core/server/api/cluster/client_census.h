@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists a broker's clients by visiting its data loops in turn.
+#ifndef KRAFT_SERVER_CLIENT_CENSUS_H
+#define KRAFT_SERVER_CLIENT_CENSUS_H
+
+#include "core/protocol/client_tally.h"
+#include "core/server/broker/broker.h"
+
+#define CENSUS_ROWS_MAX 5000
+
+struct client_census {
+    struct broker *broker;
+    struct arena *arena;                   // takes the report; nobody else may use it until `done`
+    struct slice topic;                    // null: all rows
+    void (*done)(struct client_census *c); // on a data loop, in a later turn
+    client_report report;                  // set for `done`
+
+    struct client_tally tally;
+    struct node_task visit;
+    unsigned visited; // loops
+};
+
+void client_census_start(struct client_census *c); // with the first four fields set and the rest zero
+
+#endif
