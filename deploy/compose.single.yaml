@@ -19,6 +19,7 @@ services:
       KAFKA_INTER_BROKER_LISTENER_NAME: INTERNAL
       KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
       KRAFT_HTTP_RECORDS: "true" # the console shows records
+      KRAFT_HTTP_ACTIONS: "true" # and can change topics, groups and ACLs
       KRAFT_BOOTSTRAP_SERVER: kafka:19092
 
 volumes:

@@ -28,6 +28,7 @@ x-cluster: &cluster
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KRAFT_HTTP_CONSOLE: open # no token, because its port is published on localhost only
   KRAFT_HTTP_RECORDS: "true" # the console shows records
+  KRAFT_HTTP_ACTIONS: "true" # and can change topics, groups and ACLs
   KRAFT_BOOTSTRAP_SERVER: kafka-1:19092,kafka-2:19092,kafka-3:19092 # for kraft-admin inside the containers
 
 x-controller: &controller

@@ -83,6 +83,7 @@ listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT
 log.dirs=$(node_dir "$1")/logs
 http.listener=127.0.0.1:$http_port
 kraft.http.records=true
+kraft.http.actions=true
 EOF
     if [ "$nodes" -eq 1 ]; then
         echo "controller.quorum.bootstrap.servers=${voters#1@}"

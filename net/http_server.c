@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <microhttpd.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -20,13 +21,15 @@
 #include "net/world.h"
 
 #define LIBRARY "libmicrohttpd.so.12"
-#define HEAD_BYTES_MAX 8192          // request line and headers
-#define CONNECTION_BYTES 32768       // the library's buffers; it refuses a head that does not fit
-#define REQUEST_MS 5000              // to send a request, from the connect or the previous response
-#define RESPONSE_MS 10000            // to read a response
-#define UNSENT_BYTES_MAX (64u << 20) // with more than this waiting for slow readers ...
-#define SMALL_BODY_BYTES (1u << 20)  // ... only smaller responses are sent
-#define CLOSING_CONNECTIONS_MAX 16   // allowance for connections that were cut but are not closed yet
+#define HEAD_BYTES_MAX 8192           // request line and headers
+#define CONNECTION_BYTES 32768        // the library's buffers; it refuses a head that does not fit
+#define REQUEST_MS 5000               // to send a request, from the connect or the previous response
+#define RESPONSE_MS 10000             // to read a response
+#define UNSENT_BYTES_MAX (64u << 20)  // with more than this waiting for slow readers ...
+#define SMALL_BODY_BYTES (1u << 20)   // ... only smaller responses are sent
+#define CONTENT_BYTES_MAX (2u << 20)  // of a POST: a record of the default maximum size, in base64
+#define CONTENTS_BYTES_MAX (8u << 20) // of all that are in progress
+#define CLOSING_CONNECTIONS_MAX 16    // allowance for connections that were cut but are not closed yet
 
 // clang-format off
 #define FUNCTIONS(F) \
@@ -53,6 +56,7 @@ struct http_server {
     unsigned suspended;   // connections
     atomic_uint replying; // threads inside reply_cb
     _Atomic size_t unsent_bytes;
+    size_t content_bytes; // announced by the POST requests in progress
     atomic_bool stopping;
 };
 
@@ -65,6 +69,7 @@ struct client {
     enum client_state state;
     uint64_t deadline_ms; // does not apply while suspended
     size_t unsent_bytes;  // its share of the server's
+    size_t content_bytes; // the same
     char address[INET6_ADDRSTRLEN];
     struct http_call call;
 };
@@ -107,6 +112,9 @@ static void await_request(struct client *c)
     c->server->unsent_bytes -= c->unsent_bytes;
     budget_add(c->call.budget, -(int64_t)c->unsent_bytes);
     c->unsent_bytes = 0;
+    c->server->content_bytes -= c->content_bytes;
+    c->content_bytes = 0;
+    strbuf_fini(&c->call.content);
     strbuf_fini(&c->call.body);
     c->call = (struct http_call){0};
     c->state = CLIENT_READING;
@@ -228,6 +236,20 @@ static enum MHD_Result parameter_cb(void *data, enum MHD_ValueKind kind, const c
     return MHD_YES;
 }
 
+// The library has checked that `length` is a number.
+static void expect_content(struct client *c, const char *length)
+{
+    unsigned long long bytes = length ? strtoull(length, NULL, 10) : 0;
+    if (header(c, "Transfer-Encoding") || bytes > CONTENT_BYTES_MAX) {
+        set_refusal(&c->call, 413, "A body needs a Content-Length and may have 2 MiB.\n");
+    } else if (c->server->content_bytes + bytes > CONTENTS_BYTES_MAX) {
+        set_refusal(&c->call, 503, "Too many large requests are in progress. Try again later.\n");
+    } else {
+        c->content_bytes = (size_t)bytes;
+        c->server->content_bytes += c->content_bytes;
+    }
+}
+
 // Fills the call from the head, or sets a refusal.
 static void read_head(struct client *c, const char *path, const char *method)
 {
@@ -237,22 +259,28 @@ static void read_head(struct client *c, const char *path, const char *method)
         mhd->get_connection_info(c->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);
     c->call = (struct http_call){.path = path,
                                  .host = header(c, "Host"),
+                                 .origin = header(c, "Origin"),
+                                 .post = strcmp(method, "POST") == 0,
                                  .authorization = header(c, "Authorization"),
                                  .viewer = header(c, "Kraft-Viewer"),
                                  .client = c->address,
                                  .reply = reply_cb};
     if (head && head->header_size > HEAD_BYTES_MAX)
         set_refusal(&c->call, 431, "The request is larger than 8 KiB.\n");
+    else if (c->call.post && c->server->opts.posts)
+        expect_content(c, length);
+    else if (c->call.post)
+        set_refusal(&c->call, 405, "This listener is read-only. Use GET, or set kraft.http.actions=true.\n");
     else if (strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0)
-        set_refusal(&c->call, 405, "This listener is read-only. Use GET.\n");
+        set_refusal(&c->call, 405, "This method is not supported. Use GET.\n");
     else if ((length && strcmp(length, "0") != 0) || header(c, "Transfer-Encoding"))
         set_refusal(&c->call, 413, "A request must not have a body.\n");
     else
         (void)mhd->get_connection_values(c->connection, MHD_GET_ARGUMENT_KIND, parameter_cb, &c->call);
 }
 
-// Called after the head, after the (empty) body, and after the connection is resumed. A response to the first
-// call closes the connection.
+// Called after the head, for each piece of the body, after the body, and after the connection is resumed. A
+// response to the first call closes the connection.
 static enum MHD_Result request_cb(void *data, struct MHD_Connection *connection, const char *path,
                                   const char *method, const char *version, const char *body,
                                   size_t *body_size, void **context)
@@ -270,8 +298,13 @@ static enum MHD_Result request_cb(void *data, struct MHD_Connection *connection,
         s->suspended--;
         return respond(c);
     }
-    if (c->state != CLIENT_HEAD_READ || *body_size > 0 || s->stopping)
+    if (c->state != CLIENT_HEAD_READ || *body_size > c->content_bytes - c->call.content.len || s->stopping)
         return MHD_NO;
+    if (*body_size > 0) {
+        strbuf_add(&c->call.content, body, *body_size);
+        *body_size = 0;
+        return MHD_YES;
+    }
     c->state = CLIENT_SUSPENDED;
     c->call.others = s->suspended++;
     s->mhd.suspend_connection(connection);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A read-only HTTP server on its own thread, with limits on connections, request size and time.
+// An HTTP server on its own thread, with limits on connections, request size and time.
 #ifndef KRAFT_NET_HTTP_SERVER_H
 #define KRAFT_NET_HTTP_SERVER_H
 
@@ -17,6 +17,7 @@ struct http_server_opts {
     void (*handle)(void *data, struct http_call *call); // on the server's thread; must not block
     void *data;
     struct node_tls *tls; // NULL: plain HTTP
+    bool posts;           // takes POST requests
 };
 
 // Errors: ERR_UNSUPPORTED (libmicrohttpd is not installed), ERR_EXISTS, ERR_RESOLVE, ERR_IO.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One HTTP GET request and its response, as passed from the listener (net/) to whoever answers it.
+// One HTTP request and its response, as passed from the listener (net/) to whoever answers it.
 #ifndef KRAFT_BASE_HTTP_CALL_H
 #define KRAFT_BASE_HTTP_CALL_H
 
@@ -11,9 +11,11 @@ struct budget_share;
 
 struct http_call {
     // The request, decoded. Missing headers are NULL.
-    const char *path, *host, *authorization;
-    const char *viewer; // the header Kraft-Viewer
-    const char *client; // its IP address
+    const char *path, *host, *origin, *authorization;
+    const char *viewer;    // the header Kraft-Viewer
+    const char *client;    // its IP address
+    bool post;             // else GET or HEAD
+    struct strbuf content; // of a POST
     struct {
         const char *name, *value;
     } parameters[HTTP_PARAMETERS_MAX];

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Who may use the listener: the Host check against DNS rebinding, and the token.
+// Who may use the listener: the checks of Host and Origin against other sites, and the token.
 #include <strings.h>
 
 #include "core/base/base64.h"
@@ -14,6 +14,14 @@ static bool same_name(struct slice a, struct slice b)
     return a.len > 0 && a.len == b.len && strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
 }
 
+static bool is_listed(const struct server_config *c, struct slice host)
+{
+    for (struct slice list = c->http.hosts, name; config_list_next(&list, &name);)
+        if (same_name(host, name))
+            return true;
+    return false;
+}
+
 // A foreign web page can point its own name at this listener, but it cannot forge the Host header.
 static bool host_is_ours(const struct server_config *c, const char *header)
 {
@@ -24,9 +32,22 @@ static bool host_is_ours(const struct server_config *c, const char *header)
                 same_name(host, slice_str(c->http.host)) || same_name(host, c->controller_advertised.host);
     for (uint32_t i = 0; i < c->advertised_count; i++)
         ours = ours || same_name(host, c->advertised[i].host);
-    for (struct slice list = c->http.hosts, name; config_list_next(&list, &name);)
-        ours = ours || same_name(host, name);
-    return ours;
+    return ours || is_listed(c, host);
+}
+
+// Browsers send Origin with every POST. It names the page even if a proxy has replaced the Host header.
+static bool origin_is_ours(const struct server_config *c, const struct http_call *call)
+{
+    if (!call->origin)
+        return true;
+    const char *scheme_end = strstr(call->origin, "://"), *site = scheme_end ? scheme_end + 3 : "";
+    return same_name(slice_str(site), slice_str(call->host)) ||
+           is_listed(c, slice_of(site, strcspn(site, ":")));
+}
+
+bool access_is_possible(const struct http_config *c)
+{
+    return c->console == CONSOLE_OPEN || (c->console == CONSOLE_AUTO && (c->token.len > 0 || c->loopback));
 }
 
 // The time depends only on the length of the guess.
@@ -60,12 +81,16 @@ bool access_check(const struct server_config *config, struct http_call *call, en
     if ((console || c->loopback) && !host_is_ours(config, call->host))
         reply_text(call, 421,
                    "This host name is not known. Use an IP address, or add the name to kraft.http.hosts.\n");
+    else if (call->post && !origin_is_ours(config, call))
+        reply_text(call, 403,
+                   "The request comes from a page of another site. If that is a proxy in front of "
+                   "this console, add its name to kraft.http.hosts.\n");
     else if (console && c->console == CONSOLE_OFF)
         reply_text(call, 403, "The console is turned off by kraft.http.console.\n");
     else if ((console || (audience == SCRAPER && c->metrics_locked)) && c->token.len > 0 &&
              !has_token(c->token, call->authorization))
         reply_text(call, 401, "Log in with any user name and kraft.http.token as the password.\n");
-    else if (console && c->token.len == 0 && c->console == CONSOLE_AUTO && !c->loopback)
+    else if (console && !access_is_possible(c))
         reply_text(
             call, 403,
             "The console is locked because other machines may reach this listener. Set kraft.http.token, or "

@@ -149,6 +149,34 @@ static void name_broken_links(const struct view *v, json_t *list)
         append_link_problem(list, json_sprintf("%u links between nodes are broken in all", count));
 }
 
+// Readers of committed records cannot pass the first record of an open transaction.
+static void name_blocking_transaction(const struct view *v, json_t *list)
+{
+    const struct kp_describe_broker_stats_response_transaction *oldest = NULL;
+    long long count = 0;
+    for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++) {
+        for (int32_t i = 0; i < r->stats.transactions_count; i++) {
+            const struct kp_describe_broker_stats_response_transaction *t = &r->stats.transactions[i];
+            if (t->open_ms < v->monitor->config->http.blocking_ms || t->partitions == 0)
+                continue;
+            oldest = count++ == 0 || t->open_ms > oldest->open_ms ? t : oldest;
+        }
+    }
+    if (!oldest)
+        return;
+    struct strbuf text = {0};
+    long long seconds = oldest->open_ms / 1000;
+    strbuf_printf(&text, "Transaction " SLICE_FMT " has blocked readers of " SLICE_FMT " for %lld %s",
+                  SLICE_ARG(oldest->name), SLICE_ARG(oldest->topics), seconds < 120 ? seconds : seconds / 60,
+                  seconds < 120 ? "s" : "min");
+    if (count > 1)
+        strbuf_printf(&text, ", and %lld more %s open too long", count - 1, plural(count - 1, "is", "are"));
+    json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s}", "severity", "warning", "message",
+                                          reply_string(strbuf_slice(&text)), "table", "transactions",
+                                          "command", "kraft-admin txn blockers"));
+    strbuf_fini(&text);
+}
+
 json_t *health_problems(const struct view *v)
 {
     struct finding found[PROBLEMS] = {[PARTITIONS_OFFLINE].count = v->partitions[OFFLINE],
@@ -170,5 +198,6 @@ json_t *health_problems(const struct view *v)
                                               "table", problems[i].table, "command", problems[i].command));
     }
     name_broken_links(v, list);
+    name_blocking_transaction(v, list);
     return list;
 }

@@ -3,23 +3,27 @@
 #include "core/monitor/leader_call.h"
 
 #include "core/base/mem.h"
+#include "core/protocol/gen/act_for_client_request.h"
+#include "core/protocol/gen/act_for_client_response.h"
 #include "core/server/link/broker_endpoint.h"
 #include "core/server/link/outbound.h"
 
 #define CONNECT_MS 2000
 #define RESPONSE_MS 5000
+#define CHANGE_MS 15000 // for the response to a viewer, which may wait for a commit
 #define IDLE_MS 20000
 
 struct leader_line {
     struct list_node link; // in monitor->leader_lines
     broker_id broker;
+    const struct request_context *viewer; // whose requests it carries; NULL: the node's
     struct peer_line line;
     struct node_timer idle;   // runs without a call
     struct leader_call *call; // NULL: free for the next
     int16_t version;          // of its request
 };
 
-static void drop(struct leader_line *l, int err)
+static void drop_because(struct leader_line *l, int err, struct slice reason)
 {
     struct leader_call *call = l->call;
     node_timer_stop(l->line.opts.loop, &l->idle);
@@ -27,7 +31,12 @@ static void drop(struct leader_line *l, int err)
     list_remove(&l->link);
     mem_free(l);
     if (call)
-        call->done(call, err, -1, SLICE_NULL);
+        call->done(call, err, -1, reason);
+}
+
+static void drop(struct leader_line *l, int err)
+{
+    drop_because(l, err, SLICE_NULL);
 }
 
 static int transmit(struct leader_line *l, struct leader_call *c)
@@ -40,18 +49,44 @@ static int transmit(struct leader_line *l, struct leader_call *c)
         l->call = c;
         node_timer_stop(l->line.opts.loop, &l->idle);
         (void)peer_line_send(&l->line, c->type->key, l->version, &body);
-        peer_line_expect(&l->line, RESPONSE_MS);
+        peer_line_expect(&l->line, l->viewer ? CHANGE_MS : RESPONSE_MS);
     }
     rope_clear(&body);
     return err;
 }
 
-static void ready_cb(struct peer_line *line)
+static void send_first(struct leader_line *l)
 {
-    struct leader_line *l = LIST_ENTRY(line, struct leader_line, line);
     int err = transmit(l, l->call);
     if (err != 0)
         drop(l, err);
+}
+
+// The request is sent only after the broker has agreed. Otherwise it would run with the node's rights.
+static int delegated_cb(struct peer_line *line, const void *response)
+{
+    struct leader_line *l = LIST_ENTRY(line, struct leader_line, line);
+    const struct kp_act_for_client_response *r = response;
+    if (r->error_code == KE_NONE)
+        send_first(l);
+    else
+        drop_because(l, ERR_STATE, r->error_message);
+    return 0;
+}
+
+static void ready_cb(struct peer_line *line)
+{
+    struct leader_line *l = LIST_ENTRY(line, struct leader_line, line);
+    if (!l->viewer) {
+        send_first(l);
+    } else if (peer_line_version(line, KP_API_ACT_FOR_CLIENT, 0, 0) < 0) {
+        drop_because(l, ERR_STATE, SLICE_LIT("That needs Kraft 0.3.0."));
+    } else {
+        struct kp_act_for_client_request request = {.user = l->viewer->principal_name,
+                                                    .host = l->viewer->client_host};
+        peer_line_call(line, KP_API_ACT_FOR_CLIENT, 0, &request, delegated_cb);
+        peer_line_expect(line, RESPONSE_MS);
+    }
 }
 
 static int answer_cb(struct peer_line *line, int32_t correlation, struct slice frame)
@@ -102,7 +137,7 @@ static int dial(struct monitor *m, struct leader_call *c)
     if (!e)
         return ERR_NOTFOUND;
     struct leader_line *l = mem_alloc(sizeof *l);
-    *l = (struct leader_line){.broker = c->broker, .idle.fire = idle_cb, .call = c};
+    *l = (struct leader_line){.broker = c->broker, .viewer = c->viewer, .idle.fire = idle_cb, .call = c};
     peer_line_init(&l->line, &(struct peer_line_opts){.loop = m->loop,
                                                       .ops = &ops,
                                                       .client_id = "kraft-console",
@@ -122,10 +157,20 @@ int leader_call_send(struct monitor *m, struct leader_call *c)
     LIST_FOR_EACH(it, &m->leader_lines)
     {
         struct leader_line *l = LIST_ENTRY(it, struct leader_line, link);
-        if (l->broker == c->broker && !l->call)
+        if (l->broker == c->broker && l->viewer == c->viewer && !l->call)
             return transmit(l, c);
     }
     return dial(m, c);
+}
+
+void leader_calls_release(struct monitor *m, const struct request_context *viewer)
+{
+    LIST_FOR_EACH_SAFE(it, &m->leader_lines)
+    {
+        struct leader_line *l = LIST_ENTRY(it, struct leader_line, link);
+        if (l->viewer == viewer)
+            drop(l, 0);
+    }
 }
 
 void leader_calls_stop(struct monitor *m)

@@ -68,6 +68,10 @@ static const struct route {
     {"/api/v1/configs", CONSOLE_API, .table = &table_configs},
     {"/api/v1/transactions", CONSOLE_API, .table = &table_transactions},
     {"/api/v1/acls", CONSOLE, .handle = acls_serve},
+    {"/api/v1/clients", CONSOLE_API, .handle = clients_serve},
+    {"/api/v1/broker-configs", CONSOLE, .handle = broker_configs_serve},
+    {"/api/v1/history", CONSOLE_API, .handle = history_serve},
+    {"/api/v1/actions", CONSOLE, .handle = action_serve},
     {"/api/v1/viewer", CONSOLE, .handle = viewer_describe},
     {"/api/v1/login", CONSOLE, .handle = viewer_log_in},
     {"/api/v1/logout", CONSOLE, .handle = viewer_log_out},
@@ -214,6 +218,8 @@ void monitor_handle(void *monitor, struct http_call *call)
         reply_text(call, 404, "Not found. Try /, /metrics, /livez, /readyz, /startupz or /can-restart.\n");
     else if (!access_check(m->config, call, route->audience))
         return;
+    else if (call->post && route->handle != action_serve)
+        reply_text(call, 405, "Only /api/v1/actions takes POST. Use GET.\n");
     else if (route->probe)
         probe_serve(m, route->probe, call);
     else if (call->others >= CALLS_MAX)

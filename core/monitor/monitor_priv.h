@@ -61,8 +61,9 @@ struct monitor {
     struct node_pool *pool;    // checks logins and unpacks records
     struct list readings;      // that wait for their turn
     unsigned readings_running; // the others
-    struct list leader_lines;  // their connections
-    struct schemas *schemas;   // NULL without a schema registry
+    unsigned actions_running;
+    struct list leader_lines; // the connections of both
+    struct schemas *schemas;  // NULL without a schema registry
 
     struct mutex probed_lock;  // guards `probed`
     struct probe_state probed; // see probe_publish
@@ -96,6 +97,7 @@ const char *monitor_address(const struct image_broker *b, struct arena *arena); 
 // access.c: false if the call was refused and answered.
 enum audience { PROBE, SCRAPER, CONSOLE, CONSOLE_API }; // only the last waits for a survey
 bool access_check(const struct server_config *config, struct http_call *call, enum audience audience);
+bool access_is_possible(const struct http_config *c); // somebody can open the console
 
 // probes.c. The values are those of Kafka's BrokerState.
 enum broker_state {
@@ -114,6 +116,7 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
 // Each replies to the call, now or later.
 typedef void route_handler(struct monitor *m, struct http_call *call);
 route_handler restart_check_start, overview_serve, acls_serve;
+route_handler action_serve, history_serve, clients_serve, broker_configs_serve;
 void metrics_render(struct monitor *m, struct strbuf *out);
 
 #endif

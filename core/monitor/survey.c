@@ -10,6 +10,7 @@
 #define WATCHED_PAUSE_MS 2000
 #define WATCHED_US (15 * SECOND_US) // after the last API request
 #define STEP_MS (QUORUM_QUERY_MS + 100)
+#define QUIET_ROWS_MAX 2000           // offsets from each other coordinator while no console is open
 #define ROUND_BYTES_MAX (1024u << 20) // for decoding the reports
 
 static bool is_watched(const struct monitor *m)
@@ -111,6 +112,7 @@ static void ask_for_reports(struct monitor *m)
     monitor_refresh_image(m);
     struct round *r = s->running = round_create(m);
     r->detailed = is_watched(m);
+    r->whole = r->detailed || (m->broker && access_is_possible(&m->config->http));
     r->time = node_wall(m->opts.node);
     s->second_step = false;
     s->outstanding = 1;
@@ -118,9 +120,12 @@ static void ask_for_reports(struct monitor *m)
     for (int32_t i = 0; (m->broker || r->detailed) && i < r->reports_count; i++) {
         struct report *report = &r->reports[i];
         bool local = report->broker->id == m->config->id;
-        stats_request request = {.summary = r->detailed || local,
+        stats_request request = {.summary = r->whole || local,
                                  .details = r->detailed,
+                                 .traffic = r->whole,
                                  .rows_limit = m->config->http.group_offsets_max};
+        if (!r->detailed && !local && request.rows_limit > QUIET_ROWS_MAX)
+            request.rows_limit = QUIET_ROWS_MAX;
         report->asked = (local || !report->broker->fenced) && survey_peer_ask(m, report->broker, &request);
         s->outstanding += report->asked;
     }
@@ -167,7 +172,7 @@ static void ask_for_backlogs(struct monitor *m)
 static void record_traffic(struct monitor *m)
 {
     struct survey *s = &m->survey;
-    struct traffic_point point = {0};
+    struct traffic_point point = {.latency = round_measure_latency(s->previous, s->latest)};
     for (struct report *now = s->latest->reports; now < s->latest->reports + s->latest->reports_count;
          now++) {
         const struct report *before = round_baseline(s->previous, now);
@@ -197,6 +202,8 @@ static void finish_round(struct monitor *m)
     s->latest = s->running;
     s->running = NULL;
     record_traffic(m);
+    if (s->latest->whole)
+        history_record(&s->series, s->previous, s->latest, monitor_now(m));
     uint64_t pause_ms = QUIET_PAUSE_MS;
     if (is_watched(m))
         pause_ms = s->latest->detailed ? WATCHED_PAUSE_MS : 0;
@@ -241,6 +248,7 @@ void survey_init(struct monitor *m)
     m->survey.previous = round_create(m);
     m->survey.timer.fire = timer_cb;
     hmap_init(&m->survey.peers, HMAP_U64);
+    history_init(&m->survey.series);
 }
 
 void survey_start(struct monitor *m)
@@ -258,4 +266,5 @@ void survey_stop(struct monitor *m)
     round_free(s->latest);
     round_free(s->previous);
     hmap_fini(&s->peers);
+    history_fini(&s->series);
 }

@@ -5,13 +5,14 @@
 // A round first asks the active controller and every broker for a report. Then it asks the partitions'
 // leaders what lies behind the offsets that groups have committed, and each voter if no controller
 // answered. While a console is open, rounds are
-// detailed and cover all replicas and groups. Otherwise they cover total traffic and this broker's own groups
-// and disks.
+// detailed and cover all replicas and groups. Otherwise they cover this broker's own groups and disks, and
+// what the history needs.
 #ifndef KRAFT_MONITOR_SURVEY_H
 #define KRAFT_MONITOR_SURVEY_H
 
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
+#include "core/monitor/history.h"
 #include "core/monitor/quorum_query.h"
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/api/cluster/tier_report.h"
@@ -66,6 +67,11 @@ struct rates {
     int64_t bytes_in, bytes_out, records_in; // per second
 };
 
+// Microseconds; UNKNOWN without requests. A fetch's wait for records does not count.
+struct latency {
+    int64_t produce_p50, produce_p99, fetch_p99;
+};
+
 // A group's position in one partition.
 struct offset_lag {
     const struct image_topic *topic; // of the round's image
@@ -74,6 +80,7 @@ struct offset_lag {
     int64_t lag, lag_ms;
     struct offset_lag *next; // with the same leader
     int32_t finished;        // of a share group: offsets from `committed` on that do not count as lag
+    bool timed;              // `lag_ms` is wanted, for which the leader may have to read its disk
 };
 
 struct group_lag {
@@ -109,6 +116,7 @@ struct report {
     tier_report tier;           // decoded from `stats`; may be empty
     struct hmap topics;         // id -> topic_stats
     struct rates rates;         // since the previous round
+    struct latency latency;     // the same
     struct offset_lag *offsets; // in the partitions that it leads
     int32_t offsets_count;
 };
@@ -118,6 +126,7 @@ struct round {
     struct arena arena;
     const struct image *image; // at its start; one reference
     bool detailed;
+    bool whole;   // it covers the traffic and the groups of all brokers
     time_ms time; // of its start
     struct quorum_query quorum;
     struct voter_report voters; // empty unless the round is detailed and no active controller answered
@@ -133,7 +142,8 @@ struct round {
 struct traffic_point {
     time_ms time;
     struct rates rates; // of the cluster
-    bool partial;       // an unfenced broker is not in them
+    struct latency latency;
+    bool partial; // an unfenced broker is not in them
 };
 
 struct survey {
@@ -147,6 +157,7 @@ struct survey {
     struct hmap peers;                            // broker id -> struct survey_peer
     struct traffic_point history[HISTORY_POINTS]; // a ring
     uint64_t history_count;                       // points ever added
+    struct history series;                        // of brokers, topics and groups
 };
 
 void survey_init(struct monitor *m);
@@ -159,7 +170,11 @@ const struct report *round_baseline(const struct round *previous, const struct r
 int64_t report_rate(const struct report *before, const struct report *now, int64_t growth);
 void survey_answered(struct monitor *m, broker_id id, struct slice body); // null: the request failed
 
+// survey_latency.c: sets the latency of each report, and returns the cluster's.
+struct latency round_measure_latency(const struct round *previous, struct round *latest);
+
 // survey_lag.c
+bool round_times_lag(const struct round *r, broker_id coordinator); // for its groups
 void round_list_offsets(struct round *r); // fills `groups` and the reports' `offsets`
 void report_add_offset(struct report *leader, struct offset_lag *o);
 stats_request round_backlog_request(struct round *r, const struct report *leader);

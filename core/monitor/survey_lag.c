@@ -3,6 +3,11 @@
 // understated.
 #include "core/monitor/monitor_priv.h"
 
+bool round_times_lag(const struct round *r, broker_id coordinator)
+{
+    return r->detailed || coordinator == r->monitor->config->id;
+}
+
 void report_add_offset(struct report *leader, struct offset_lag *o)
 {
     o->next = leader->offsets;
@@ -18,7 +23,8 @@ static void add_offset(struct round *r, struct group_lag *g, const struct image_
         return;
     struct offset_lag *o = &g->offsets[g->offsets_count++];
     struct report *leader = round_report(r, p->leader);
-    *o = (struct offset_lag){t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0};
+    *o = (struct offset_lag){
+        t, index, committed, UNKNOWN, UNKNOWN, UNKNOWN, NULL, 0, round_times_lag(r, g->coordinator)};
     if (leader)
         report_add_offset(leader, o);
 }
@@ -118,7 +124,8 @@ stats_request round_backlog_request(struct round *r, const struct report *leader
         request.positions[request.positions_count++] = (struct kp_describe_broker_stats_request_position){
             .topic_id = topic_id(o->topic),
             .partition_index = o->index,
-            .offset = o->committed < 0 ? INT64_MAX : o->committed}; // only the end is wanted then
+            .offset =
+                o->committed < 0 || !o->timed ? INT64_MAX : o->committed}; // only the end is wanted then
     return request;
 }
 
@@ -134,6 +141,7 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
             continue;
         }
         o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
-        o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;
+        if (o->timed)
+            o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;
     }
 }

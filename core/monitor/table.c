@@ -70,11 +70,12 @@ static json_t *cell_json(struct cell c)
 {
     if (c.kind == CELL_TEXT)
         return reply_string(text_of(c));
-    if (c.kind != CELL_IDS)
+    if (c.kind != CELL_IDS && c.kind != CELL_NUMBERS)
         return c.kind == CELL_BOOL ? json_boolean(c.number) : reply_number(c.number);
     json_t *ids = json_array();
     for (int64_t i = 0; i < c.number; i++)
-        json_array_append_new(ids, json_integer(((const broker_id *)c.data)[i]));
+        json_array_append_new(ids, c.kind == CELL_IDS ? json_integer(((const broker_id *)c.data)[i])
+                                                      : reply_number(((const int64_t *)c.data)[i]));
     return ids;
 }
 
@@ -105,7 +106,7 @@ static bool read_order(const struct table_type *type, struct http_call *call, st
 static const struct table *fill(const struct table_type *type, struct table *asked)
 {
     struct view *v = asked->view;
-    if (!slice_is_null(asked->topic) || !slice_is_null(asked->group)) {
+    if (!slice_is_null(asked->topic) || !slice_is_null(asked->group) || asked->broker >= 0 || asked->data) {
         type->fill(asked);
         return asked;
     }
@@ -131,9 +132,15 @@ static bool is_complete(const struct table *t, enum view_source source)
 
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call)
 {
-    int64_t offset = 0, limit = PAGE_ROWS, count = 0;
+    table_serve_data(type, v, call, NULL);
+}
+
+void table_serve_data(const struct table_type *type, struct view *v, struct http_call *call, const void *data)
+{
+    int64_t offset = 0, limit = PAGE_ROWS, count = 0, broker = -1;
     struct order by;
-    if (!reply_read_number(call, "offset", INT32_MAX, &offset) ||
+    if (!reply_read_number(call, "broker", INT32_MAX, &broker) ||
+        !reply_read_number(call, "offset", INT32_MAX, &offset) ||
         !reply_read_number(call, "limit", PAGE_ROWS_MAX, &limit) || !read_order(type, call, &by))
         return;
     struct arena arena;
@@ -142,6 +149,8 @@ void table_serve(const struct table_type *type, struct view *v, struct http_call
                           .arena = &arena,
                           .topic = slice_str(http_parameter(call, "topic", NULL)),
                           .group = slice_str(http_parameter(call, "group", NULL)),
+                          .broker = broker,
+                          .data = data,
                           .columns = by.columns};
     const struct table *t = fill(type, &asked);
     struct slice search = slice_str(http_parameter(call, "search", ""));

@@ -7,13 +7,13 @@
 
 #define TABLE_COLUMNS_MAX 20
 
-enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS };
+enum cell_kind { CELL_NUMBER, CELL_BOOL, CELL_TEXT, CELL_IDS, CELL_NUMBERS };
 
 // Borrows from the view or from the table's arena.
 struct cell {
     enum cell_kind kind;
     int64_t number;   // the value, or the length of `data`
-    const void *data; // text or broker ids
+    const void *data; // text, broker ids or numbers
 };
 
 static inline struct cell cell_number(int64_t number) // null if negative
@@ -36,11 +36,17 @@ static inline struct cell cell_ids(const broker_id *ids, int32_t count)
 {
     return (struct cell){CELL_IDS, count, ids};
 }
+static inline struct cell cell_numbers(const int64_t *numbers, size_t count)
+{
+    return (struct cell){CELL_NUMBERS, (int64_t)count, numbers};
+}
 
 struct table {
     struct view *view;
     struct arena *arena;
     struct slice topic, group; // filters from the query; null: none
+    int64_t broker;            // another; -1: none
+    const void *data;          // of table_serve_data
     struct table_row *last;    // the rows, linked backwards
     size_t count, columns;
     bool lacks_rows; // a report has left out some that belong here
@@ -56,6 +62,14 @@ struct table_type {
 #define TABLE_ADD(table, urgency, cells) table_add((table), (urgency), (cells), COUNT_OF(cells))
 void table_add(struct table *t, int64_t urgency, const struct cell *cells, size_t count);
 void table_serve(const struct table_type *type, struct view *v, struct http_call *call);
+// For rows that do not come from the view.
+void table_serve_data(const struct table_type *type, struct view *v, struct http_call *call,
+                      const void *data);
+
+static inline bool table_wants_broker(const struct table *t, broker_id id)
+{
+    return t->broker < 0 || t->broker == id;
+}
 
 extern const struct table_type table_brokers, table_quorum, table_disks, table_topics, table_partitions,
     table_moves, table_groups, table_members, table_offsets, table_shares, table_configs, table_transactions;

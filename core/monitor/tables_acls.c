@@ -31,6 +31,6 @@ void acls_serve(struct monitor *m, struct http_call *call)
     if (!m->config->authorizer)
         reply_error(call, 404, "no_authorizer",
                     "This node enforces no ACLs, because authorizer.class.name is not set.");
-    else if (viewer_may_list_acls(m, call))
+    else if (viewer_may_describe(m, call, false))
         table_serve(&table_acls, view_of(m), call);
 }

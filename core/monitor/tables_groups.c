@@ -34,6 +34,11 @@ static void add_group(struct table *t, const struct group_lag *g)
         uncommitted += is_uncommitted(o);
         lag_ms = o->lag_ms > lag_ms ? o->lag_ms : lag_ms;
     }
+    size_t points = 0;
+    const struct image_topic *only =
+        slice_is_null(t->topic) ? NULL : image_topic_named(t->view->image, t->topic);
+    const int64_t *trend =
+        history_trend(&t->view->monitor->survey.series, g->stats->name, only, t->arena, &points);
     struct cell row[] = {cell_slice(g->stats->name),
                          cell_slice(g->stats->state),
                          cell_slice(g->stats->protocol),
@@ -44,7 +49,8 @@ static void add_group(struct table *t, const struct group_lag *g)
                          cell_number(lag >= 0 ? lag_ms : UNKNOWN),
                          cell_number(reported),
                          cell_number(lag_ms),
-                         cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted)};
+                         cell_number(g->partial || g->has_gaps ? UNKNOWN : uncommitted),
+                         cell_numbers(trend, topics > 0 ? points : 0)};
     t->lacks_rows |= g->partial && !slice_is_null(t->topic); // it may have offsets in the topic
     if (topics > 0 || slice_is_null(t->topic))
         TABLE_ADD(t, lag_ms / 60000, row); // whole minutes, so that rows do not change places all the time
@@ -58,7 +64,7 @@ static void fill_groups(struct table *t)
 const struct table_type table_groups = {fill_groups,
                                         {"group", "state", "protocol", "members", "topics", "coordinator",
                                          "lag", "lag_ms", "lag_reported", "lag_ms_reported",
-                                         "uncommitted_partitions"},
+                                         "uncommitted_partitions", "lag_trend"},
                                         SOURCE_GROUPS};
 
 // Such as "orders 0, 1; payments 3".

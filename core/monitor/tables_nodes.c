@@ -60,7 +60,8 @@ static void fill_brokers(struct table *t)
             cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
             cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR]),
             cell_number(size)};
-        TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
+        if (table_wants_broker(t, b->id))
+            TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
 
@@ -128,7 +129,7 @@ static void fill_disks(struct table *t)
     static const char *const states[] = {"online", "low", "full", "offline"};
     const struct round *round = t->view->round;
     for (const struct report *r = round->reports; r < round->reports + round->reports_count; r++) {
-        for (int32_t i = 0; i < r->stats.dirs_count; i++) {
+        for (int32_t i = 0; table_wants_broker(t, r->broker->id) && i < r->stats.dirs_count; i++) {
             const dir_stats *d = &r->stats.dirs[i];
             struct cell row[] = {cell_number(r->broker->id),
                                  cell_slice(d->path),

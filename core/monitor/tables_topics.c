@@ -92,7 +92,8 @@ static void add_partitions(struct table *table, const struct topic_view *t, enum
     for (partition_id i = 0; t->health >= at_least && i < topic_partition_count(t->topic); i++) {
         const struct image_partition *p = topic_partition(t->topic, i);
         enum partition_health health = p ? view_partition_health(t, p) : HEALTHY;
-        if (!p || health < at_least)
+        if (!p || health < at_least ||
+            (table->broker >= 0 && !partition_has_replica(p, (broker_id)table->broker)))
             continue;
         const replica_stats *r = view_partition(table->view, t->topic, i);
         struct cell row[] = {cell_slice(topic_name(t->topic)),
@@ -104,18 +105,18 @@ static void add_partitions(struct table *table, const struct topic_view *t, enum
                              cell_number(r ? r->log_start : UNKNOWN),
                              cell_number(r ? r->high_watermark : UNKNOWN),
                              cell_number(r ? r->size : UNKNOWN)};
-        TABLE_ADD(table, health, row);
+        TABLE_ADD(table, 2 * health + !topic_name_is_internal(topic_name(t->topic)), row);
     }
 }
 
-// All partitions of one topic, or else the unhealthy ones of every topic.
+// All partitions of one topic or one broker, or else the unhealthy ones of every topic.
 static void fill_partitions(struct table *table)
 {
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&table->view->topics, &at));) {
         const struct topic_view *t = slot->value;
         if (slice_is_null(table->topic))
-            add_partitions(table, t, UNDER_REPLICATED);
+            add_partitions(table, t, table->broker < 0 ? UNDER_REPLICATED : HEALTHY);
         else if (slice_equal(table->topic, topic_name(t->topic)))
             add_partitions(table, t, HEALTHY);
     }

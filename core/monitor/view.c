@@ -57,7 +57,8 @@ static bool has_rates(const struct view *v, broker_id broker, const struct image
 {
     const struct report *now = round_report(v->round, broker);
     const struct report *before = now ? round_baseline(v->monitor->survey.previous, now) : NULL;
-    return before && hmap_get_uuid(&before->topics, topic_id(t)) && hmap_get_uuid(&now->topics, topic_id(t));
+    return before && (before->stats.topics_listed || hmap_get_uuid(&before->topics, topic_id(t))) &&
+           hmap_get_uuid(&now->topics, topic_id(t));
 }
 
 static void add_topic(struct view *v, const struct image_topic *topic)
@@ -85,10 +86,13 @@ static void add_topic(struct view *v, const struct image_topic *topic)
 
 static void add_traffic(struct view *v, const struct report *now)
 {
+    static const topic_stats unused;
     const struct report *before = round_baseline(v->monitor->survey.previous, now);
     for (int32_t i = 0; before && i < now->stats.topics_count; i++) {
         const topic_stats *to = &now->stats.topics[i], *from = hmap_get_uuid(&before->topics, to->topic_id);
         struct topic_view *t = hmap_get_uuid(&v->topics, to->topic_id);
+        if (!from && before->stats.topics_listed)
+            from = &unused;
         if (from && t) {
             t->bytes_in = add_whole(t->bytes_in, report_rate(before, now, to->bytes_in - from->bytes_in));
             t->bytes_out = add_whole(t->bytes_out, report_rate(before, now, to->bytes_out - from->bytes_out));

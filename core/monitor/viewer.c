@@ -122,9 +122,9 @@ void viewer_describe(struct monitor *m, struct http_call *call)
             *(k == SASL_OAUTHBEARER ? &token : &password) |= policy->enabled[k] && k != SASL_GSSAPI;
     }
     reply_json(call, 200,
-               json_pack("{s:b, s:b, s:b, s:b, s:o}", "records", m->config->http.records, "acls",
-                         m->config->authorizer, "password_login", password, "token_login", token, "user",
-                         s ? reply_string(s->user) : json_null()));
+               json_pack("{s:b, s:b, s:b, s:b, s:b, s:o}", "records", m->config->http.records, "actions",
+                         m->config->http.actions, "acls", m->config->authorizer, "password_login", password,
+                         "token_login", token, "user", s ? reply_string(s->user) : json_null()));
 }
 
 static bool is_audit_due(struct monitor *m, const struct request_context *ctx, struct slice resource)
@@ -141,8 +141,7 @@ static bool is_audit_due(struct monitor *m, const struct request_context *ctx, s
     return true;
 }
 
-// False: the call was refused and answered.
-static bool identify(struct monitor *m, struct http_call *call, struct request_context *ctx)
+bool viewer_identify(struct monitor *m, struct http_call *call, struct request_context *ctx)
 {
     enum viewer_access access = access_of(m);
     if (refuse_obstacles(call, access))
@@ -162,7 +161,7 @@ static bool identify(struct monitor *m, struct http_call *call, struct request_c
 bool viewer_may_read(struct monitor *m, struct http_call *call, struct slice topic)
 {
     struct request_context ctx;
-    if (!identify(m, call, &ctx))
+    if (!viewer_identify(m, call, &ctx))
         return false;
     if (!authorize(&ctx, ACL_READ, ACL_TOPIC, topic)) {
         reply_error(call, 403, "denied", "User:%s does not have the right Read on this topic.",
@@ -174,14 +173,14 @@ bool viewer_may_read(struct monitor *m, struct http_call *call, struct slice top
     return true;
 }
 
-bool viewer_may_list_acls(struct monitor *m, struct http_call *call)
+bool viewer_may_describe(struct monitor *m, struct http_call *call, bool configs)
 {
     struct request_context ctx;
-    if (!identify(m, call, &ctx))
+    if (!viewer_identify(m, call, &ctx))
         return false;
-    if (!authorize(&ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        reply_error(call, 403, "denied", "User:%s does not have the right Describe on the cluster.",
-                    AUDIT_TEXT(ctx.principal_name));
+    if (!authorize(&ctx, configs ? ACL_DESCRIBE_CONFIGS : ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
+        reply_error(call, 403, "denied", "User:%s does not have the right %s on the cluster.",
+                    AUDIT_TEXT(ctx.principal_name), configs ? "DescribeConfigs" : "Describe");
         return false;
     }
     return true;

@@ -38,15 +38,19 @@ struct viewers {
     uint64_t seed;                                                    // of the keys in `audited`
     unsigned logins;                                                  // in progress
     struct log_limit failures;                                        // of log lines
+    struct log_limit refusals; // of the audit lines about actions that were refused
     struct {
         uint64_t key; // of the viewer, the address and the resource
         mono_us time;
     } audited[VIEWER_AUDIT_SLOTS];
 };
 
-// Whether the viewer may read a topic, or list the ACLs. False: the call was refused and answered.
+// These return false after they have refused and answered the call. `ctx` borrows from the call, the session
+// and the monitor's image.
+bool viewer_identify(struct monitor *m, struct http_call *call, struct request_context *ctx);
 bool viewer_may_read(struct monitor *m, struct http_call *call, struct slice topic);
-bool viewer_may_list_acls(struct monitor *m, struct http_call *call);
+bool viewer_may_describe(struct monitor *m, struct http_call *call,
+                         bool configs); // the cluster, or its configs
 route_handler viewer_describe, viewer_log_in, viewer_log_out;
 void viewers_free(struct viewers *v); // NULL is allowed
 

@@ -403,7 +403,6 @@ def test_a_topic_page_and_the_console_without_a_quorum(brokers, background):
         page.emulate(1400, 'light')
         visit(page, brokers[1], 'topic=orders')
         until('the group', lambda: page.texts('#table-groups a') == [AWKWARD])
-        assert not page.texts('#table-groups svg')  # one sample is no trend
 
         def lag_grows():
             brokers.produce('orders', wire.batch([b'v'] * 100, time=int(time.time() * 1000)))

@@ -12,6 +12,8 @@ import wire
 
 RECORDS_ON = {'kraft.http.records': 'true', 'transaction.state.log.num.partitions': 1, 'transaction.state.log.replication.factor': 1,
               'transaction.state.log.min.isr': 1}
+ACTIONS_ON = {**RECORDS_ON, 'kraft.http.actions': 'true'}
+NOT_READY = {'NOT_LEADER_OR_FOLLOWER', 'NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'COORDINATOR_LOAD_IN_PROGRESS', 'OFFSET_NOT_AVAILABLE'}
 TIME = 1700000000000
 ORDER_SCHEMA = {'type': 'record', 'name': 'shop.Order', 'fields': [
     {'name': 'status', 'type': 'string'}, {'name': 'total', 'type': 'long'}, {'name': 'customer', 'type': 'string'}]}
@@ -30,6 +32,23 @@ class Viewer:
             response = connection.getresponse()
             self.status, body = response.status, response.read()
         return json.loads(body) if response.headers['Content-Type'] == 'application/json' else body
+
+    def act(self, action, head=None, body=None, **fields):
+        """Posts an action with further HTTP headers in `head`; returns the response as JSON, or else as text."""
+        with contextlib.closing(http.client.HTTPConnection(kraft.HOST, self.node.http_port, 60, self.source)) as connection:
+            headers = {name: value for name, value in {'Kraft-Viewer': self.identity, **(head or {})}.items() if value}
+            connection.request('POST', '/api/v1/actions', body or json.dumps({'action': action, **fields}), headers)
+            response = connection.getresponse()
+            self.status, text = response.status, response.read().decode()
+        return json.loads(text) if response.headers['Content-Type'] == 'application/json' else text
+
+    def do(self, action, **fields):
+        """Repeats an action while leaders and coordinators are getting ready."""
+        def attempt():
+            answer = self.act(action, **fields)
+            assert self.status == 200 or answer['error'] in NOT_READY, answer
+            return self.status == 200 and [answer]
+        return kraft.wait_for(action, attempt)[0]
 
     def refusal(self, route, **query):
         answer = self.ask(route, **query)

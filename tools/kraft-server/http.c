@@ -103,9 +103,13 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     if (err != 0)
         return err;
     http_warn_if_exposed(config, &loggers->sink);
-    const struct http_server_opts server = {node,       c->host,
-                                            c->port,    monitor_handle,
-                                            h->monitor, c->tls ? tls->find(tls, HTTP_LISTENER_NAME) : NULL};
+    const struct http_server_opts server = {.node = node,
+                                            .host = c->host,
+                                            .port = c->port,
+                                            .handle = monitor_handle,
+                                            .data = h->monitor,
+                                            .tls = c->tls ? tls->find(tls, HTTP_LISTENER_NAME) : NULL,
+                                            .posts = c->actions};
     err = http_server_start(&server, &h->server, msg);
     if (err != 0)
         err_prefix(msg, "http.listener");

@@ -6,7 +6,8 @@ const POLL_MS = 2000, HISTORY_MS = 600000;
 // ---- health, totals and plots
 
 let overview = {}, traffic = [], cards = [], timer;
-let topic = null, recordsPanel = null; // of the topic's page; `topic` has its name and its traffic so far
+let subject = null; // of a broker's, topic's or group's page: {kind, name, history}
+let recordsPanel = null;
 let pointer = null; // position over a plot, from 0 to 100
 
 function showHealth(className, headline, ...details) {
@@ -41,38 +42,61 @@ function drawSummary() {
   byId('cluster').textContent = `Kraft ${overview.version} · cluster ${overview.cluster_id ?? '–'}`;
 }
 
-async function loadTopic(shown) {
-  const {rows: [row], collected: time} = await get('topics', {topic: shown.name});
-  if (shown !== topic) return;
-  if (row && row.bytes_in !== null && shown.traffic.at(-1)?.time !== time)
-    shown.traffic = [...shown.traffic, {...row, time}].filter(point => point.time > time - HISTORY_MS);
-  shown.silent = !row || row.bytes_in === null;
-  const fact = (value, format, label) => span('', el('b', {}, value === null ? '?' : format(value)), ` ${label}`);
-  patch(byId('facts'), !row ? [span('state critical', 'does not exist')] : [
-    state(row.state), fact(row.partitions, count, row.partitions === 1 ? 'partition' : 'partitions'),
-    fact(row.replication_factor, count, row.replication_factor === 1 ? 'replica' : 'replicas'),
-    fact(row.records, count, row.records === 1 ? 'record' : 'records'), fact(row.size, bytes, 'stored'),
-    ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
-    ...shown.silent ? [] : [fact(row.bytes_in, rate, 'in'), fact(row.bytes_out, rate, 'out')]]);
+const fact = (value, format, label) => span('', el('b', {}, value === null ? '?' : format(value)), ` ${label}`);
+const counted = (value, noun) => fact(value, count, value === 1 ? noun : `${noun}s`);
+const rateFacts = row => row.bytes_in === null ? [] : [fact(row.bytes_in, rate, 'in'), fact(row.bytes_out, rate, 'out')];
+
+// A plot is [label, field, format, a lower field to draw as a second line].
+const TRAFFIC_PLOTS = [['Produced', 'bytes_in', rate], ['Consumed', 'bytes_out', rate], ['Records', 'records_in', value => `${count(value)}/s`]];
+const NODE_PLOTS = [...TRAFFIC_PLOTS, ['Produce p99', 'produce_p99_us', latency, 'produce_p50_us'], ['Fetch p99', 'fetch_p99_us', latency]];
+const PLOT_HINTS = {
+  produce_p99_us: 'From the request to its response, with the wait for replicas. The dotted line is the median.',
+  fetch_p99_us: 'The time to answer a consumer, without its wait for new records.',
+};
+
+// The pages about one thing. `tabs` lists the tables of each tab.
+const SUBJECTS = {
+  broker: {
+    tabs: {overview: ['disks', 'clients', 'partitions'], config: ['broker-configs']}, plots: NODE_PLOTS, buttons: () => [],
+    facts: row => [state(row.state), span('', row.address), ...row.rack ? [span('', `rack ${row.rack}`)] : [], counted(row.leaders, 'leader'),
+      counted(row.replicas, 'replica'), fact(row.size, bytes, 'stored'), span('', 'restart: ', restart(row.restart, row))],
+  },
+  topic: {
+    tabs: {overview: ['partitions', 'writers', 'groups', 'offsets', 'shares'], records: [], config: ['configs']}, buttons: topicButtons,
+    plots: [...TRAFFIC_PLOTS, ['Largest lag', 'lag', count]],
+    facts: row => [state(row.state), counted(row.partitions, 'partition'), counted(row.replication_factor, 'replica'), counted(row.records, 'record'),
+      fact(row.size, bytes, 'stored'), ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
+      ...rateFacts(row)],
+  },
+  group: {tabs: {overview: ['groups', 'offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons},
+};
+
+async function loadSubject(shown) {
+  const {kind, name} = shown, {facts} = SUBJECTS[kind];
+  const {rows: [row], complete} = await get(`${kind}s`, {[kind]: name});
+  if (!byId('plots').hidden) shown.history = row ? (await get('history', {[kind]: name})).points : [];
+  if (shown !== subject) return;
+  patch(byId('facts'), row ? facts?.(row) ?? [] : complete ? [span('state critical', 'does not exist')] : []);
+  byId('actions').hidden = !row;
 }
 
-const PLOTS = [['Produced', 'bytes_in', rate], ['Consumed', 'bytes_out', rate], ['Records', 'records_in', value => `${count(value)}/s`]];
-
-function plot([label, field, format]) {
-  const points = (topic?.traffic ?? traffic).filter(point => point[field] !== null);
-  const last = points.at(-1), length = Math.max(60000, last ? last.time - points[0].time : 0);
-  const x = point => 100 - 100 * (last.time - point.time) / length;
-  const picked = pointer === null ? null : points.find(point => x(point) >= pointer);
-  const shown = picked ?? (topic?.silent ? null : last);
-  const picture = curve(points.map(point => [x(point), point[field]]));
+// A latency is drawn as zero while there are no requests; other unknown values are left out.
+function plot([label, field, format, lower]) {
+  const all = subject?.history ?? traffic, points = all.filter(point => point[field] !== null || format === latency);
+  const last = all.at(-1), length = Math.max(60000, last ? last.time - all[0].time : 0);
+  const x = point => 100 - 100 * (last.time - point.time) / length, peak = Math.max(0, ...points.map(point => point[field]));
+  const picked = pointer === null ? null : points.find(point => x(point) >= pointer), shown = picked ?? last, value = shown?.[field] ?? null;
+  const line = name => curve(points.map(point => [x(point), point[name] ?? 0]), peak), picture = line(field), second = lower && line(lower).querySelector('.line');
+  if (second) picture.append(fill(second, {class: 'line lower'}, []));
   if (picked) picture.append(svg('path', {class: 'line cursor', d: `M${x(picked)} 0V100`}));
   const caption = el('figcaption', {},
     span('', label), span('', picked ? new Date(picked.time).toLocaleTimeString() : `last ${Math.round(length / 60000)} min`),
-    el('b', {}, shown ? atLeast(shown.partial ? null : shown[field], shown[field], format) : '–'), span('', `peak ${format(Math.max(0, ...points.map(point => point[field])))}`));
-  return el('figure', {class: `plot ${field}`}, caption, picture);
+    el('b', {}, value === null ? '–' : atLeast(shown.partial && format !== latency ? null : value, value, format)),
+    span('', lower && value !== null ? `median ${format(shown[lower])}` : `peak ${format(peak)}`));
+  return el('figure', {class: `plot ${field}`, title: PLOT_HINTS[field] ?? ''}, caption, picture);
 }
 
-const drawPlots = () => patch(byId('plots'), PLOTS.map(plot));
+const drawPlots = () => patch(byId('plots'), (SUBJECTS[subject?.kind]?.plots ?? NODE_PLOTS).map(plot));
 
 function followPointer(event) {
   const box = event.target.closest('.plot')?.getBoundingClientRect();
@@ -88,9 +112,10 @@ async function refresh() {
     overview = await get('overview', {since: traffic.at(-1)?.time ?? 0});
     const newest = traffic.at(-1)?.time ?? 0;
     traffic = [...traffic, ...overview.traffic.filter(point => point.time > newest)].filter(point => point.time > overview.time - HISTORY_MS);
+    if (!viewer.ways || document.body.className || !overview.quorum) await viewer.explore(); // the node may have restarted
     document.body.className = '';
     drawSummary();
-    if (topic) await loadTopic(topic);
+    if (subject) await loadSubject(subject);
     drawPlots();
     for (const card of cards) await card.load(); // one after the other, so that a page needs one connection
     const [offsets, shares] = ['offsets', 'shares'].map(name => cards.find(card => card.name === name));
@@ -102,30 +127,29 @@ async function refresh() {
   timer = setTimeout(refresh, POLL_MS);
 }
 
-const TABS = {overview: ['partitions', 'groups', 'offsets', 'shares'], records: [], config: ['configs']};
-const DETAILS = new Map([['topic', TABS.overview], ['group', ['groups', 'offsets', 'shares', 'members']]]);
+const capital = text => text[0].toUpperCase() + text.slice(1);
 
-function heading(page, name, tab) {
-  const title = el('h2', {class: 'title'}, span('soft', `${page === 'topic' ? 'Topic' : 'Group'} `), el('bdi', {}, name));
-  if (page !== 'topic') return [title];
-  const tabs = Object.keys(TABS).map(key => el('a', {href: hashOf({topic: name, tab: key === 'overview' ? undefined : key}), 'aria-current': key === tab},
-    key[0].toUpperCase() + key.slice(1)));
-  return [title, el('div', {id: 'facts'}), el('nav', {class: 'tabs', 'aria-label': 'Topic'}, ...tabs)];
+function heading(kind, name, tab) {
+  const {tabs, buttons} = SUBJECTS[kind], keys = Object.keys(tabs);
+  const links = keys.map(key => el('a', {href: hashOf({[kind]: name, tab: key === 'overview' ? undefined : key}), 'aria-current': key === tab}, capital(key)));
+  return [el('h2', {class: 'title'}, span('soft', `${capital(kind)} `), el('bdi', {}, name)), el('div', {id: 'facts'}),
+    el('div', {class: 'toolrow'}, el('nav', {class: 'tabs', 'aria-label': capital(kind)}, ...keys.length > 1 ? links : []), el('div', {id: 'actions'}, ...buttons(name)))];
 }
 
 function navigate() {
   const parameters = new URLSearchParams(location.hash.slice(1)), [[page, name] = ['']] = parameters;
-  const tab = Object.hasOwn(TABS, parameters.get('tab')) ? parameters.get('tab') : 'overview';
-  const details = page === 'topic' ? TABS[tab] : DETAILS.get(page), brief = !details && !Object.hasOwn(TABLES, page) && page !== 'autopilot';
+  const tabs = Object.hasOwn(SUBJECTS, page) && (page !== 'broker' || /^\d{1,9}$/.test(name)) ? SUBJECTS[page].tabs : {};
+  const tab = Object.hasOwn(tabs, parameters.get('tab')) ? parameters.get('tab') : 'overview';
+  const details = tabs[tab], brief = !details && !Object.hasOwn(TABLES, page) && page !== 'autopilot';
   const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : [page]);
-  topic = page !== 'topic' ? null : topic?.name === name ? topic : {name, traffic: []};
+  subject = !details ? null : subject?.kind === page && subject.name === name ? subject : {kind: page, name, history: []};
   cards = names.map(table => table === 'autopilot' ? new AutopilotPanel() : new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
   recordsPanel?.close();
-  recordsPanel = topic && tab === 'records' ? new RecordsPanel(name, parameters) : null;
+  recordsPanel = tab === 'records' ? new RecordsPanel(name, parameters) : null;
   byId('heading').replaceChildren(...details ? heading(page, name, tab) : []);
   byId('cards').replaceChildren(...[...cards, recordsPanel].filter(Boolean).map(card => card.node));
   byId('cards').className = brief ? 'overview' : '';
-  byId('plots').hidden = !brief && !(topic && tab === 'overview');
+  byId('plots').hidden = !brief && !(details && tab === 'overview');
   for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
   scrollTo(0, 0);
   drawPlots();
@@ -133,7 +157,7 @@ function navigate() {
 }
 
 function pressKey(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector('dialog')) return;
   if (event.target.matches('select, input:not([type=checkbox])')) {
     if (event.key !== 'Escape') return;
     event.preventDefault(); // it would clear a search
@@ -149,5 +173,9 @@ function pressKey(event) {
 byId('plots').onpointermove = byId('plots').onpointerleave = followPointer;
 document.onvisibilitychange = refresh;
 document.onkeydown = pressKey;
-window.onhashchange = viewer.onchange = navigate;
+viewer.onchange = navigate;
+window.onhashchange = () => {
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  navigate();
+};
 navigate();

@@ -44,9 +44,9 @@ class Refusal extends Error {
   }
 }
 
-async function request(path, query, identity = viewer.identity()) {
+async function request(path, query, identity = viewer.identity(), options = {}) {
   const url = new URL(`api/v1/${path}?${new URLSearchParams(query)}`, location.origin + location.pathname);
-  const response = await fetch(url, {headers: {'Kraft-Viewer': identity}, signal: AbortSignal.timeout(TIMEOUT_MS)});
+  const response = await fetch(url, {headers: {'Kraft-Viewer': identity}, signal: AbortSignal.timeout(TIMEOUT_MS), ...options});
   if (response.ok) return response;
   if (response.headers.get('Content-Type') !== 'application/json') throw new Refusal('', await response.text());
   const {error, message} = await response.json();
@@ -70,4 +70,5 @@ function duration(ms) {
   const [size, unit] = [[864e5, 'd'], [36e5, 'h'], [6e4, 'min'], [1e3, 's']].find(([size]) => ms >= size) ?? [1, 'ms'];
   return `${Number((ms / size).toFixed(ms < 10 * size ? 1 : 0))} ${unit}`;
 }
+const latency = us => us < 1000 ? `${us} µs` : duration(us / 1000);
 const plural = (number, noun, nouns = `${noun}s`) => `${count(number)} ${number === 1 ? noun : nouns}`;

@@ -101,7 +101,7 @@ class RecordRow {
     return el('div', {class: 'detail'},
       el('div', {class: 'caption'},
         span('soft', el('a', {href: link, class: 'permalink'}, `Partition ${partition}, offset ${offset}`), ...facts.filter(Boolean).map(fact => ` · ${fact}`)),
-        copyButton('Copy link', () => new URL(link, location.origin + location.pathname).href)),
+        ...resendButtons(this.topic, record), copyButton('Copy link', () => new URL(link, location.origin + location.pathname).href)),
       this.problem,
       ...kind === 'unreadable' ? [] : [box('Key', 'key'), ...record.headers_count ? [this.headers(record)] : [], box('Value', 'value')]);
   }

@@ -2,7 +2,7 @@
 // The console's tables: their columns, how values look in them, and the card that loads and draws one.
 
 const PAGE_ROWS = 50, OVERVIEW_ROWS = 8;
-const TREND_POINTS = 30, TREND_POINTS_MIN = 3, TREND_GAP_MS = 15000;
+const TREND_POINTS_MIN = 3;
 
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
@@ -22,7 +22,14 @@ const link = kind => name => el('a', {class: 'name', title: name, href: `#${new 
 const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
 const word = name => name.toLowerCase().replaceAll('_', ' ');
 const command = line => el('code', {class: 'command'}, line);
-const shellWord = word => /^[\w.-]+$/.test(word) ? word : /[\p{C}\\]/u.test(word) ? 'NAME' : `'${word.replaceAll("'", "'\\''")}'`;
+const brokerLink = id => el('a', {href: hashOf({broker: id})}, String(id));
+
+// For bash and zsh. Invisible characters are written as bytes, so that the command shows all that it does.
+function shellWord(word) {
+  const escaped = text => Array.from(new TextEncoder().encode(text), byte => `\\x${byte.toString(16).padStart(2, '0')}`).join('');
+  if (/^[\w.-][\w.:,=@/+-]*$/.test(word)) return word;
+  return `'${word.replace(/(['\\])|[\p{C}\p{Zl}\p{Zp}]+/gu, (text, sign) => sign ? `'\\${sign}'` : `'$'${escaped(text)}''`)}'`;
+}
 
 function bar(part, whole, className) {
   const percent = whole ? Math.min(100, Math.round(100 * part / whole)) : 100, filled = el('i');
@@ -31,8 +38,8 @@ function bar(part, whole, className) {
 }
 
 // `points` are [x from 0 to 100, value]. The vertical axis starts at zero.
-function curve(points) {
-  const top = Math.max(1, ...points.map(point => point[1]));
+function curve(points, peak = 0) {
+  const top = Math.max(1, peak, ...points.map(point => point[1]));
   const at = (x, value) => `${x.toFixed(2)} ${(94 - 88 * value / top).toFixed(1)}`;
   const segment = ([x0, from], [x1, to]) => `C${at(x0 + (x1 - x0) / 3, from)} ${at(x1 - (x1 - x0) / 3, to)} ${at(x1, to)}`;
   const line = points.map((point, i) => i ? segment(points[i - 1], point) : at(...point)).join('');
@@ -40,18 +47,10 @@ function curve(points) {
     svg('path', {class: 'area', d: `M${points[0][0]} 100L${line}V100Z`}), svg('path', {class: 'line', d: `M${line}`})];
   return svg('svg', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', 'aria-hidden': true}, ...paths);
 }
-const trend = values => curve(values.map((value, i) => [100 * i / (values.length - 1), value]));
 
-// The lag of each group as seen by this page: one sample for each round in which the node has collected it.
-const lagHistory = new Map();
-
-function addTrends(rows, time, {topic = ''}) {
-  for (const [key, samples] of lagHistory) if (time - samples.at(-1).time > TREND_GAP_MS) lagHistory.delete(key);
-  for (const row of rows) {
-    const key = `${topic} ${row.group}`, samples = lagHistory.get(key) ?? [];
-    if (row.lag !== null && samples.at(-1)?.time !== time) lagHistory.set(key, [...samples, {time, lag: row.lag}].slice(-TREND_POINTS));
-    row.trend = row.lag !== null && lagHistory.get(key).length >= TREND_POINTS_MIN ? lagHistory.get(key).map(sample => sample.lag) : null;
-  }
+function trend(values) {
+  const points = values.map((value, i) => [100 * i / (values.length - 1), value]).filter(([, value]) => value !== null);
+  return points.length < TREND_POINTS_MIN ? span('soft unknown', '–') : curve(points);
 }
 
 function restart(advice, {restart_offline: offline, restart_under_min_isr: refusing}) {
@@ -85,11 +84,17 @@ const unlisted = rows => `${rows} may be missing: a coordinator has not reported
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
+const CONFIG = [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description ?? ''}, name)], ['Value', 'value', configValue],
+  ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
+const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [])],
+  ['User', 'user', text], ['Host', 'host', text], ['Software', 'software', text]];
+const UNLISTED_CLIENTS = 'Clients may be missing: a broker has not reported them, or has too many to list.';
+const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
 
 const TABLES = {
   brokers: {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
-    columns: [['ID', 'id', String], STATE, ['Address', 'address', text], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
+    columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
       ['Restart', 'restart', restart],
       ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
@@ -103,19 +108,20 @@ const TABLES = {
   },
   topics: {
     title: 'Topics', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
+    actions: () => [actionButton('Create a topic', createTopic, 'primary')],
     columns: [TOPIC, STATE, ['Partitions', 'partitions', count], ['Replicas', 'replication_factor', count], ['Records', 'records', count],
       SIZE, ...TRAFFIC, ['Groups', 'groups', count, false], ['Slowest group', 'slowest_group', link('group')], LAG[0]],
   },
   partitions: {
-    title: 'Partitions', empty: 'There are none to show.', searchable: true, note: (_, {topic}) => !topic && 'unhealthy only',
+    title: 'Partitions', empty: 'There are none to show.', searchable: true, note: (_, {topic, broker}) => !topic && !broker && 'unhealthy only',
     command: ({topic}) => topic ? `topics describe --topic ${shellWord(topic)}` : 'partitions explain --topic NAME --partition N',
-    columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', String], ['Replicas', 'replicas', chips],
+    columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', brokerLink], ['Replicas', 'replicas', chips],
       ['Start offset', 'start_offset', count], ['End offset', 'end_offset', count], SIZE],
   },
   groups: {
     title: 'Groups', empty: 'There are no groups.', searchable: true, partial: unlisted('Groups'),
     columns: [['Group', 'group', link('group')], STATE, ['Protocol', 'protocol', String], ['Coordinator', 'coordinator', String],
-      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'trend', trend]],
+      ['Members', 'members', count], ['Topics', 'topics', count], ...LAG, ['Trend', 'lag_trend', trend]],
   },
   members: {
     title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
@@ -138,8 +144,22 @@ const TABLES = {
   configs: {
     title: 'Config', empty: 'There is no such topic.', searchable: true,
     command: ({topic = 'NAME'}) => `configs alter --topic ${shellWord(topic)} --set KEY=VALUE`,
-    columns: [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description}, name)], ['Value', 'value', configValue],
-      ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]],
+    columns: [...CONFIG, ['', 'name', configButtons]],
+  },
+  'broker-configs': {
+    title: 'Config', empty: 'There are none to show.', searchable: true, columns: CONFIG,
+    command: ({broker = 'ID'}) => `configs describe --broker ${shellWord(broker)}`,
+  },
+  clients: {
+    title: 'Clients', empty: 'No client is connected.', searchable: true, partial: UNLISTED_CLIENTS, command: () => 'clients list',
+    columns: [...CLIENT, ['Brokers', 'brokers', chips], ...TRAFFIC, ['Total in', 'total_in', bytes], ['Total out', 'total_out', bytes],
+      ['Connected', 'age_ms', duration], ['Last request', 'idle_ms', recently]],
+  },
+  writers: {
+    title: 'Writers', path: 'clients', empty: 'No connected or recent client has written to this topic.', partial: UNLISTED_CLIENTS,
+    command: ({topic = 'NAME'}) => `clients list --topic ${shellWord(topic)}`,
+    columns: [...CLIENT, ['State', 'connections', open => span(`state ${open ? 'good' : 'idle'}`, open ? 'connected' : 'has left')], TRAFFIC[0],
+      ['Total in', 'total_in', bytes], ['Records', 'records', count], ['Last write', 'idle_ms', recently]],
   },
   transactions: {
     title: 'Transactions', empty: 'No producer uses a transactional id.', searchable: true, command: () => 'txn list',
@@ -150,8 +170,9 @@ const TABLES = {
   },
   acls: {
     title: 'ACLs', empty: 'There are no ACLs.', searchable: true, command: () => 'acls list',
+    actions: () => [actionButton('Add an ACL', () => editAcl(), 'primary')],
     columns: [['Principal', 'principal', text], ['Permission', 'permission', name => state(word(name))], ['Operation', 'operation', word],
-      ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text]],
+      ['Type', 'resource_type', word], ['Resource', 'resource', text], ['Pattern', 'pattern', word], ['Host', 'host', text], ['', 'principal', aclButtons]],
   },
   moves: {
     title: 'Moves', empty: 'No replica is moving.', command: () => 'rebalance --status',
@@ -168,7 +189,7 @@ const TABLES = {
   disks: {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
     command: () => 'log-dirs',
-    columns: [['Broker', 'broker', String], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Free', 'free', bytes],
+    columns: [['Broker', 'broker', brokerLink], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Free', 'free', bytes],
       ['Used', 'capacity', (capacity, row) => bar(capacity - row.free, capacity, tone(row.state))]],
   },
 };
@@ -191,6 +212,7 @@ class Card {
     this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));
     const head = el('div', {class: 'head'}, el('h2', {}, this.type.title), this.note);
     if (this.type.searchable) head.append(this.searchBox());
+    head.append(...this.type.actions?.() ?? []);
     this.node = el('section', {class: 'card', id: `table-${name}`}, head, this.partial, this.table, this.empty, this.pager);
     this.node.hidden = this.optional = Boolean(this.type.optional && !shared); // beside other tables, it shows only with rows
     if (!brief && this.type.command) this.node.append(el('div', {class: 'foot'}, command(`kraft-admin ${this.type.command(filter)}`)));
@@ -199,7 +221,7 @@ class Card {
   header([label, field, format]) {
     const button = el('button', {}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
     button.onclick = () => this.change({sort: orders[(orders.indexOf(this.query.sort) + 1) % orders.length]});
-    return el('th', {class: alignment(format)}, format === trend ? label : button);
+    return el('th', {class: alignment(format)}, format === trend || !label ? label : button);
   }
 
   turner(label, direction) {
@@ -223,19 +245,19 @@ class Card {
 
   async load() {
     if (this.refused) return;
-    const asked = ++this.asked, answer = await get(this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
+    const asked = ++this.asked, answer = await get(this.type.path ?? this.name, {...this.filter, ...this.query}).catch(error => this.refuse(error));
     if (asked !== this.asked || !answer) return;
-    const {total, rows, complete, collected} = answer;
+    const {total, rows, complete} = answer;
     if (!rows.length && this.query.offset) return this.change({});
-    if (this.name === 'groups') addTrends(rows, collected, this.filter);
     this.draw(total, rows, complete);
   }
 
   // Asking again would not help, and each denial is logged.
   refuse(error) {
+    if (error.code === 'broker_unavailable') return void Object.assign(this.partial, {hidden: false, textContent: error.message});
     if (!viewer.isObstacle(error)) throw error;
     this.refused = true;
-    this.node.replaceChildren(el('div', {class: 'head'}, el('h2', {}, this.type.title)), viewer.obstacle(error, this.type.title));
+    this.node.replaceChildren(el('div', {class: 'head'}, el('h2', {}, this.type.title)), this.shared ? viewer.obstacle(error, this.type.title) : viewer.briefObstacle(error));
   }
 
   draw(total, rows, complete) {

@@ -5,6 +5,7 @@ const viewer = {
   onchange: null, // the user has logged in or out
 
   login: null, // {session, user}
+  ways: null, // what the node offers: the answer of api/v1/viewer
 
   identity() {
     return this.login ? `Session ${this.login.session}` : 'anonymous';
@@ -31,8 +32,34 @@ const viewer = {
   },
 
   draw() {
-    byId('viewer').hidden = !this.login;
-    byId('viewer').replaceChildren(span('name', this.login?.user ?? ''), button('Log out', () => this.logOut(), {class: 'button small'}));
+    byId('viewer').hidden = !this.login && !this.canLogIn();
+    byId('viewer').replaceChildren(span('name', this.login?.user ?? ''),
+      this.login ? button('Log out', () => this.logOut(), {class: 'button small'}) : this.logInButton());
+  },
+
+  async explore() {
+    this.ways = await get('viewer', {});
+    document.body.toggleAttribute('data-actions', this.ways.actions);
+    this.draw();
+  },
+
+  canLogIn() {
+    return Boolean(this.ways?.password_login || this.ways?.token_login);
+  },
+
+  logInButton() {
+    return button('Log in', () => this.withLogin(() => {}), {class: 'button small'});
+  },
+
+  // Goes on at once, or after the viewer has logged in.
+  withLogin(proceed) {
+    if (this.login || !this.canLogIn()) return proceed();
+    const dialog = showDialog('Log in', el('p', {}, 'Use a SASL user of this cluster. Its rights then apply.'), this.form(this.ways, () => {
+      dialog.close();
+      proceed();
+    }));
+    dialog.className = 'narrow';
+    return dialog.querySelector('input').focus();
   },
 
   async logOut() {
@@ -48,7 +75,7 @@ const viewer = {
     this.onchange();
   },
 
-  form({password_login: byPassword, token_login: byToken}) {
+  form({password_login: byPassword, token_login: byToken}, done = () => {}) {
     const field = (label, name, type, autocomplete) =>
       el('label', {}, label, el('input', {class: 'field', name, type, autocomplete, spellcheck: false, ...byPassword && byToken ? {} : {required: ''}}));
     const problem = el('p', {class: 'critical', role: 'alert'}), submit = el('button', {class: 'button primary'}, 'Log in');
@@ -58,7 +85,7 @@ const viewer = {
     form.onsubmit = async event => {
       event.preventDefault();
       submit.disabled = true;
-      await this.logIn(Object.fromEntries(new FormData(form))).catch(error => {
+      await this.logIn(Object.fromEntries(new FormData(form))).then(done, error => {
         problem.textContent = error.code === 'malformed' ? 'Enter a user name and a password.' : explain(error);
         form.querySelector('[type=password]').select();
       });
@@ -68,6 +95,13 @@ const viewer = {
   },
 
   isObstacle: error => ['login_required', 'login_impossible', 'denied', 'records_off', 'no_authorizer'].includes(error.code),
+
+  // One line, for a card among others.
+  briefObstacle(error) {
+    if (error.code !== 'login_required') return el('p', {class: 'empty'}, error.message);
+    if (this.login) this.remember(null);
+    return el('p', {class: 'empty'}, 'This needs a login.\u2003', this.logInButton());
+  },
 
   // What to show in place of `subject`.
   obstacle(error, subject) {

@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The console's actions and its pages for clients and brokers in Chromium. The commands that it shows are run too."""
+import json
+import os
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import guarded
+import kraft
+import monitoring
+import pytest
+import replicated
+import sasl
+import txn_wire
+import viewing
+import wire
+from browser import ENTER, ESCAPE, Browser
+from monitoring import AWKWARD, until
+
+pytestmark = [pytest.mark.extended, pytest.mark.timeout(600),
+              pytest.mark.skipif(not shutil.which('chromedriver'), reason='chromedriver is not installed; run deploy/setup.sh extended')]
+
+
+class Console(Browser):
+    def __init__(self, start, node):
+        super().__init__(start)
+        self.node = node
+        self.emulate(1400, 'light')
+
+    def visit(self, fragment):
+        self.call('/url', url=f'http://{kraft.HOST}:{self.node.http_port}/#{fragment}')
+
+    def press(self, label, within='body'):
+        find = '[...document.querySelectorAll(`${arguments[1]} button`)].find(b => b.textContent === arguments[0] && b.checkVisibility() && !b.disabled)'
+        until(f'the button {label}', lambda: self.evaluate(f'(b => b && (b.click(), true))({find})', label, within))
+
+    def open(self, label, within='main'):
+        self.press(label, within)
+        until('the dialog', lambda: self.texts('dialog'))
+
+    def enter(self, selector, value):
+        self.evaluate('Object.assign([...document.querySelectorAll(`dialog ${arguments[0]}`)].at(-1), {value: arguments[1]})'
+                      '.dispatchEvent(new Event("input", {bubbles: true}))', selector, value)
+
+    def can_submit(self):
+        return self.evaluate('!document.querySelector("dialog .primary").disabled')
+
+    def submit(self, label, picture=None):
+        """Returns the command that the dialog showed."""
+        until('a complete form', self.can_submit)
+        command, = self.texts('dialog .command')
+        if picture:
+            self.picture(picture)
+        self.press(label, 'dialog')
+        until('the outcome', lambda: not self.texts('dialog') or self.problem())
+        return command
+
+    def problem(self):
+        return ''.join(self.texts('dialog [role=alert]:not([hidden])'))
+
+    def shell(self, command):
+        environment = {'PATH': f'{Path(kraft.tool("kraft-admin")).parent}:{os.environ["PATH"]}', 'KRAFT_BOOTSTRAP_SERVER': self.node.address}
+        subprocess.run(['bash', '-c', command], env=environment, stdin=subprocess.DEVNULL, check=True, timeout=60)
+
+    def picture(self, name):
+        Path(kraft.BUILD, 'test-logs').mkdir(exist_ok=True)
+        self.screenshot(Path(kraft.BUILD, 'test-logs', f'console-{name}.png'))
+        assert not self.texts('img') and self.evaluate('document.title') != '1'
+
+    def errors(self):
+        """Refusals are logged too, as failed loads."""
+        return [line for line in self.call('/se/log', type='browser') if line['source'] != 'network']
+
+
+def records(node, topic):
+    lines = kraft.admin(node.address, 'consume', topic, '--from-beginning', '--exit-eof', '--format', 'json').stdout.split('\n')
+    return [[record[part] for part in ('key', 'value', 'headers')] for record in map(json.loads, filter(None, lines))]
+
+
+def own_configs(node, topic):
+    return {row['name']: row['value'] for row in monitoring.rows(node, 'configs', topic=topic, limit=500) if row['source'] == 'topic'}
+
+
+def test_topics_and_records(cluster, background):
+    node = monitoring.single(cluster, viewing.ACTIONS_ON)
+    with Console(background, node) as page:
+        page.visit('topics')
+        page.open('Create a topic')
+        assert not page.can_submit()
+        page.type('-orders\t1')
+        page.press('Add a config')
+        page.type('retention.ms\t7d')
+        create = page.submit('Create', 'create')
+        until('its page', lambda: page.texts('h2 bdi') == ['-orders'] and own_configs(node, '-orders') == {'retention.ms': '604800000'})
+
+        page.open('Delete')
+        assert not page.can_submit()
+        page.type('-orders')
+        delete = page.submit('Delete the topic', 'delete')
+        until('the list', lambda: page.texts('#table-topics .empty:not([hidden])') == ['There are no topics yet.'])
+        page.shell(create)
+        until('the same topic', lambda: own_configs(node, '-orders') == {'retention.ms': '604800000'})
+        page.shell(delete)
+        page.shell(create.replace('-orders', 'orders'))
+
+        page.visit('topic=orders&tab=config')
+        page.open('Edit', '#table-configs tr:has([data-row*="max.message.bytes"])')
+        page.enter('[autofocus]', 'plenty')
+        page.submit('Save')
+        assert 'plenty' in page.problem()
+        page.enter('[autofocus]', '2MB')
+        page.press('×', 'dialog')
+        command = page.submit('Save', 'configure')
+        assert own_configs(node, 'orders') == {'max.message.bytes': '2000000'}
+        page.shell(command)
+
+        page.visit('topic=orders&tab=records')
+        for value in ('{"order": 1, "note": "it\'s $HOME \\\\ `id` %s!"}', AWKWARD.replace('\r', '')):
+            page.open('Send a record')
+            page.enter('[name=key]', "-k 'é'")
+            page.enter('[name=value]', value)
+            page.press('Add a header')
+            page.type('source\t<b>web</b>')
+            page.shell(page.submit('Send', 'send'))
+            assert records(node, 'orders')[-2:] == [["-k 'é'", value, [{'key': 'source', 'value': '<b>web</b>'}]]] * 2
+
+        framed = b'\0\0\0\0\7{"total": 1}'
+        replicated.Brokers([node]).produce('orders', viewing.batch([(b'\xff\r\n', framed, [(b'raw', b'a\r\nb'), (b'none', None)])], time=int(time.time() * 1000)))
+        page.visit('topic=orders&tab=records&partition=0&from=offset&at=4&open=1')
+        page.open('Edit and send again')
+        page.enter('[name=value]', '{"total": 2}')
+        page.shell(page.submit('Send', 'resend'))
+        original, edited, copy = records(node, 'orders')[4:]
+        assert edited == copy == [original[0], original[1].replace('1}', '2}'), original[2]]
+        page.picture('sent')
+
+        page.emulate(360, 'dark')
+        page.open('Send a record')
+        page.picture('send-360')
+        assert page.fits()
+        page.type(ESCAPE)
+        page.emulate(1400, 'dark')
+        page.open('Empty')
+        page.type('orders')
+        page.shell(page.submit('Delete all records', 'empty'))
+        assert records(node, 'orders') == []
+        page.open('Add partitions')
+        page.shell(page.submit('Add').replace('--partitions 2', '--partitions 3'))
+        until('three partitions', lambda: len(replicated.partitions(node, 'orders')) == 3)
+        assert page.errors() == []
+
+
+def test_groups_clients_and_brokers(cluster, background):
+    brokers = monitoring.trio(cluster, settings={**viewing.ACTIONS_ON, 'kraft.http.transaction.warning.ms': 1000})
+    brokers.create_topic('orders', [[1, 2], [2, 3], [3, 1]])
+    for partition in range(3):
+        brokers.produce('orders', wire.batch([b'v'] * 100, time=int(time.time() * 1000)), partition)
+
+    def offsets():
+        return [row['committed'] for row in monitoring.rows(brokers[1], 'offsets', group=AWKWARD)]
+    monitoring.commit(brokers.nodes, AWKWARD, 'orders', 60, 3)
+    with Console(background, brokers[1]) as page:
+        page.visit('groups')
+        until('the group', lambda: page.texts('#table-groups a'))
+        page.click('#table-groups a')
+        page.open('Reset offsets')
+        for target in ('time', 'latest', 'offset', 'earliest'):
+            page.enter('[name=to]', target)
+            until('the preview', page.can_submit)
+            page.shell(page.texts('dialog .command')[0] + ' --dry-run')
+        page.enter('[name=to]', 'shift')
+        page.enter('[name=amount]', '-25')
+        until('the effect', lambda: page.texts('.effect') == ['The group reads 75 records again. Its lag will be 195.'])
+        assert offsets() == [60] * 3
+        page.shell(page.submit('Reset', 'reset'))
+        until('both shifts', lambda: offsets() == [10] * 3)
+        page.picture('group')
+        page.open('Delete')
+        command = page.submit('Delete the group', 'delete-group')
+        until('no group', lambda: not offsets())
+        monitoring.commit(brokers.nodes, AWKWARD, 'orders', 60, 3)
+        page.shell(command)
+
+        monitoring.add_awkward_group(brokers.nodes, 'orders')
+        background(kraft.tool('kraft-admin'), 'consume', 'orders', '--client-id', AWKWARD, '--bootstrap-server', brokers.bootstrap)
+        producer = txn_wire.Producer(brokers.nodes, '<b>billing')
+        assert producer.send('orders', 'undecided') == wire.NONE
+        page.visit('clients')
+        until('the client', lambda: AWKWARD in page.texts('#table-clients td') and page.texts('h1')[0].startswith('Transaction <b>billing has blocked'))
+        page.picture('clients')
+        assert page.fits()
+        page.visit('topic=orders')
+        until('the writer', lambda: 'wire' in page.texts('#table-writers td') and len(page.texts('.plot .area')) == 4)
+        page.picture('writers')
+        page.click('#table-partitions td[data-label="Leader"] a')
+        until('the broker', lambda: page.texts('h2 bdi') == ['1'] and page.texts('#table-partitions td') and page.texts('.produce_p99_us .lower'))
+        page.picture('broker')
+        page.click('.tabs a:last-child')
+        until('its configs', lambda: 'kraft.http.actions' in page.texts('#table-broker-configs td'))
+        page.picture('broker-config')
+        assert page.errors() == []
+
+
+def test_logins_and_acls(cluster, background):
+    node = sasl.add_listeners(monitoring.enable(cluster.add(1), viewing.ACTIONS_ON), {
+        **guarded.AUTHORIZER, 'super.users': 'User:ANONYMOUS;User:root', 'sasl.enabled.mechanisms': 'PLAIN',
+        'listener.name.users.plain.sasl.jaas.config': guarded.jaas(['root', 'bob'])}, USERS='SASL_PLAINTEXT')
+    node.format(cluster.cluster_id, '--standalone')
+    replicated.Brokers([node.start()]).create_topic('orders', [[1]])
+
+    def acls():
+        return [(acl['principal'], acl['operation']) for acl in guarded.acls(node, 'list')]
+    with Console(background, node) as page:
+        page.visit('topic=orders')
+        page.open('Delete')
+        page.picture('login-first')
+        page.type(f'bob\tpassword{ENTER}')
+        until('the question', lambda: page.texts('dialog h2') == ['Delete the topic'])
+        page.type('orders')
+        page.submit('Delete the topic')
+        assert page.problem() == 'User:bob does not have the right Delete on this topic.' and replicated.partitions(node, 'orders')
+        page.picture('action-denied')
+        page.type(ESCAPE)
+        page.press('Log out')
+        page.open('Log in', 'header')
+        page.type(f'root\tpassword{ENTER}')
+        until('the login', lambda: page.texts('#viewer .name') == ['root'])
+
+        page.visit('acls')
+        page.open('Add an ACL')
+        principal = "User:<img src=x> o'brien"
+        page.type(principal[5:])
+        page.enter('[name=resource]', '*')
+        add = page.submit('Add', 'add-acl')
+        assert acls() == [(principal, 'READ')]
+        page.open('Edit')
+        page.enter('[name=operation]', 'DESCRIBE_CONFIGS')
+        edit = page.submit('Replace')
+        assert acls() == [(principal, 'DESCRIBE_CONFIGS')]
+        until('the new row', lambda: 'describe configs' in page.texts('#table-acls td'))
+        page.open('Remove')
+        remove = page.submit('Remove', 'remove-acl')
+        assert acls() == []
+        for command, expected in ((add, [(principal, 'READ')]), (edit, [(principal, 'DESCRIBE_CONFIGS')]), (remove, [])):
+            page.shell(command)
+            until(command, lambda expected=expected: acls() == expected)
+        assert page.errors() == []
