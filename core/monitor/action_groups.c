@@ -133,7 +133,7 @@ static void commit(struct action *a)
     action_then(a, report_moves);
 }
 
-static action_step ask_leaders;
+static void ask_leaders(struct action *a);
 
 static void take_bounds(struct action *a)
 {
