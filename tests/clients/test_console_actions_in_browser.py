@@ -127,7 +127,8 @@ def test_topics_and_records(cluster, background):
             assert records(node, 'orders')[-2:] == [["-k 'é'", value, [{'key': 'source', 'value': '<b>web</b>'}]]] * 2
 
         framed = b'\0\0\0\0\7{"total": 1}'
-        replicated.Brokers([node]).produce('orders', viewing.batch([(b'\xff\r\n', framed, [(b'raw', b'a\r\nb'), (b'none', None)])], time=int(time.time() * 1000)))
+        awkward = (b'\xff\r\n', framed, [(b'raw', b'a\r\nb'), (b'none', None)])
+        replicated.Brokers([node]).produce('orders', viewing.batch([awkward], time=int(time.time() * 1000)))
         page.visit('topic=orders&tab=records&partition=0&from=offset&at=4&open=1')
         page.open('Edit and send again')
         page.enter('[name=value]', '{"total": 2}')

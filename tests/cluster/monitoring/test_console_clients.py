@@ -102,7 +102,8 @@ def test_a_client_is_one_row_across_brokers_and_its_writes_are_counted(brokers):
 
 
 def test_a_broker_has_its_own_rows(brokers):
-    assert [row['id'] for row in monitoring.rows(brokers[1], 'brokers', broker=2)] == [row['broker'] for row in monitoring.rows(brokers[1], 'disks', broker=2)] == [2]
+    assert [row['id'] for row in monitoring.rows(brokers[1], 'brokers', broker=2)] == [2]
+    assert [row['broker'] for row in monitoring.rows(brokers[1], 'disks', broker=2)] == [2]
     assert [(row['topic'], row['partition']) for row in monitoring.rows(brokers[1], 'partitions', broker=3)][:2] == [('orders', 1), ('other', 1)]
 
 
