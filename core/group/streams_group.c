@@ -79,6 +79,8 @@ struct partition_set streams_partitions(const struct streams_member *m, enum tas
     const struct streams_group *c = streams_group_of(&m->base);
     const struct partition_set *tasks = &m->base.current.assigned;
     struct partition_set set = {0};
+    struct hmap seen; // a topology may name an input thousands of times
+    hmap_init_for_peers(&seen, HMAP_SLICE);
     for (int32_t first = 0, end = 0; first < tasks->count; first = end) {
         struct uuid key = tasks->items[first].topic;
         while (end < tasks->count && uuid_equal(tasks->items[end].topic, key))
@@ -87,13 +89,15 @@ struct partition_set streams_partitions(const struct streams_member *m, enum tas
         for (int32_t i = 0; task_role_of(key) == role && i < subtopology_inputs(s); i++) {
             struct slice name = subtopology_input(s, i);
             const struct image_topic *t = image_topic_named(c->base.group->shard->image, name);
-            if (!t || topology_reader_of(c->topology, name) != task_subtopology(key))
+            if (!t || topology_reader_of(c->topology, name) != task_subtopology(key) ||
+                hmap_put(&seen, name, &set))
                 continue;
             for (int32_t k = first; k < end && tasks->items[k].index < topic_partition_count(t); k++)
                 partition_set_add(
                     &set, (struct assigned_partition){.topic = topic_id(t), .index = tasks->items[k].index});
         }
     }
+    hmap_fini(&seen);
     partition_set_sort(&set);
     return set;
 }

@@ -15,6 +15,7 @@
 #define WAITING_INTERVAL_MS 250     // between the heartbeats of a waiting member
 #define CREATE_PAUSE_MS 1000        // between two attempts of a group to create its internal topics
 #define CREATE_PARTITIONS_MAX 10000 // in one attempt; Kafka's controller takes no more in a request
+#define TAGS_BYTES_MAX (64 << 10)   // of a member, which must fit in a journal batch
 
 typedef struct kp_streams_group_heartbeat_request heartbeat_request;
 typedef struct kp_streams_group_heartbeat_response heartbeat_response;
@@ -43,6 +44,14 @@ static bool may_describe(const struct shard_call *call,
     return may;
 }
 
+static size_t tags_bytes(const heartbeat_request *in)
+{
+    size_t bytes = 0;
+    for (int32_t i = 0; i < in->client_tags_count; i++)
+        bytes += FOOTPRINT_ENTRY_BYTES + in->client_tags[i].key.len + in->client_tags[i].value.len;
+    return bytes;
+}
+
 static const char *find_problem(const heartbeat_request *in)
 {
     const char *problem = consumer_check_identity(in->group_id, identity_of(in), in->rack_id);
@@ -51,6 +60,8 @@ static const char *find_problem(const heartbeat_request *in)
         return problem;
     if (reports != (in->standby_tasks_count >= 0) || reports != (in->warmup_tasks_count >= 0))
         return "A member must report its active, standby and warm-up tasks together.";
+    if (tags_bytes(in) > TAGS_BYTES_MAX)
+        return "The client tags take more than 64 KiB; set fewer or shorter ones.";
     if (in->member_epoch != EPOCH_JOIN)
         return in->topology ? "Only a joining member may send a topology." : NULL;
     if (in->rebalance_timeout_ms < 0)

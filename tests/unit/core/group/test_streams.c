@@ -21,6 +21,8 @@ static struct {
     struct slice sources[2];
     info repartition, changelog;
     struct kp_streams_group_heartbeat_request_key_value config;
+    struct kp_streams_group_heartbeat_request_key_value *tags; // of every thread
+    int32_t tags_count;
 } app;
 
 struct thread {
@@ -36,6 +38,7 @@ struct thread {
 static int setup(void **state)
 {
     fixture_setup(state);
+    app.tags_count = 0;
     app.sources[0] = SLICE_LIT("t");
     app.sources[1] = SLICE_LIT("u");
     app.config = (__typeof__(app.config)){.key = SLICE_LIT("cleanup.policy"), .value = SLICE_LIT("compact")};
@@ -105,6 +108,8 @@ static int16_t step(struct fixture *f, struct thread *t)
                                                     .topology = t->epoch == 0 ? &app.topology : NULL,
                                                     .process_id = slice_str(t->process ? t->process : t->id),
                                                     .user_endpoint = t->host ? &endpoint : NULL,
+                                                    .client_tags = app.tags,
+                                                    .client_tags_count = app.tags_count,
                                                     .task_offsets = offsets,
                                                     .shutdown_application = t->shuts_down};
     for (int p = 0; p < 8; p++)
@@ -285,6 +290,35 @@ static void invalid_and_oversized_topologies_leave_nothing(void **state)
     ((struct fixture *)*state)->shard->budget = &share;
     app.repartition.partitions = 10000;
     assert_refused(state, KE_GROUP_MAX_SIZE_REACHED);
+}
+
+static void tags_that_would_overflow_the_journal_are_refused(void **state)
+{
+    static char text[INT16_MAX];
+    static struct kp_streams_group_heartbeat_request_key_value tags[1100];
+    for (size_t i = 0; i < sizeof tags / sizeof *tags; i++)
+        tags[i] = (__typeof__(*tags)){.key = SLICE_LIT("zone"), .value = slice_of(text, sizeof text)};
+    app.tags = tags;
+    app.tags_count = sizeof tags / sizeof *tags;
+    assert_refused(state, KE_INVALID_REQUEST);
+    app.tags_count = 1;
+    assert_int_equal(step(*state, &(struct thread){.id = "a"}), KE_NONE);
+}
+
+static void a_repeated_input_does_not_multiply_the_partitions(void **state)
+{
+    struct fixture *f = *state;
+    static struct slice same[1000];
+    for (size_t i = 0; i < sizeof same / sizeof *same; i++)
+        same[i] = SLICE_LIT("t");
+    app.parts[1].source_topics = same;
+    app.parts[1].source_topics_count = sizeof same / sizeof *same;
+    stabilize(f, &(struct thread){.id = "a"}, 1);
+    struct list *members = &group_find(f->shard, GROUP)->streams->base.roster.members;
+    struct partition_set set = streams_partitions(streams_member_at(list_first(members)), TASK_ACTIVE);
+    assert_int_equal(set.count, 2 * PARTITIONS);
+    assert_in_range(set.cap, set.count, 2 * set.count);
+    partition_set_free(&set);
 }
 
 static void a_group_keeps_its_topology(void **state)
@@ -490,6 +524,8 @@ int main(void)
         READY(a_task_changes_its_role_without_being_closed),
         READY(tasks_return_to_the_disks_that_have_their_state),
         READY(a_static_member_keeps_its_tasks_and_the_group_its_epoch),
+        READY(tags_that_would_overflow_the_journal_are_refused),
+        READY(a_repeated_input_does_not_multiply_the_partitions),
         READY(members_learn_of_endpoints_and_of_a_shutdown),
         READY(an_empty_group_converts_both_ways_across_compaction_and_failover),
         READY(a_shadowed_streams_group_is_dropped_for_good),
