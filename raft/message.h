@@ -5,19 +5,23 @@
 // Every frame (int32 length, then bytes) begins with one byte, its kind. Integers are big-endian. The dialler
 // sends HELLO; the other side answers WELCOME or REFUSED; only then do other kinds pass, both ways.
 //
-//   HELLO, WELCOME     u16 protocol, text16 cluster id, i32 node id, 16 directory id, u64 Raft id, u64 Raft
-//   id expected at the other end
-//                      (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced, 4 imported, 8 recovered),
-//                      u64 snapshot epoch if imported, u64 generation if recovered
-//   REFUSED            u8 reason (enum refuse_reason), text16 words
-//   APPEND             u64 term, u64 prev index, u64 prev term, u64 leader commit, u32 entries, then the
-//   batches APPEND_RESULT      u8 version, u64 term, u64 rejected, u64 last index, u16 features, u16 capacity
-//   VOTE               u8 version, u64 term, u64 candidate, u64 last index, u64 last term, u8 flags (1
-//   disrupt, 2 pre-vote) VOTE_RESULT        u8 version, u64 term, u8 flags (1 granted, 2 pre-vote), u16
-//   features, u16 capacity INSTALL            u64 term, u64 last index, u64 last term, u64 configuration
-//   index, manifest, configuration (voter_set_encode) TIMEOUT_NOW        u64 term, u64 last index, u64 last
-//   term SNAPSHOT_READ      i64 end offset, i32 epoch, u64 position, u32 most bytes SNAPSHOT_DATA      i64
-//   end offset, i32 epoch, u64 position, u64 size of the file (0: it is not here), then the bytes
+// - 1 HELLO, 2 WELCOME: u16 protocol (1), text16 cluster id, i32 node id, 16 directory id, u64 Raft id,
+//   u64 Raft id expected at the other end (0 = any), u8 flags (1 dynamic quorum, 2 disk was replaced,
+//   4 imported, 8 recovered), u64 snapshot epoch if imported, u64 generation if recovered
+// - 3 REFUSED: u8 reason (enum refuse_reason), text16 words
+// - 4 APPEND: u64 term, u64 prev index, u64 prev term, u64 leader commit, u32 entries, then the batches
+// - 5 APPEND_RESULT: u8 version, u64 term, u64 rejected, u64 last index, u16 features, u16 capacity
+// - 6 VOTE: u8 version, u64 term, u64 candidate, u64 last index, u64 last term, u8 flags (1 disrupt,
+//   2 pre-vote)
+// - 7 VOTE_RESULT: u8 version, u64 term, u8 flags (1 granted, 2 pre-vote), u16 features, u16 capacity
+// - 8 INSTALL: u64 term, u64 last index, u64 last term, u64 configuration index, manifest (i64 end offset,
+//   i32 epoch, u64 size of the file to fetch with SNAPSHOT_READ), configuration (voter_set_encode)
+// - 9 TIMEOUT_NOW: u64 term, u64 last index, u64 last term
+// - 10 SNAPSHOT_READ: i64 end offset, i32 epoch, u64 position, u32 most bytes
+// - 11 SNAPSHOT_DATA: i64 end offset, i32 epoch, u64 position, u64 size of the file (0: it is not here), then
+//   the bytes
+//
+// A text16 is a u16 length and bytes.
 #ifndef KRAFT_RAFT_MESSAGE_H
 #define KRAFT_RAFT_MESSAGE_H
 

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Voter sets: lookup, libraft's form, and the two encodings (whole, and as a KRAFT_VOTERS record).
+//
+// Whole, a configuration is a u32 count and for each server: u64 Raft id, u8 role (0 standby, 1 voter,
+// 2 spare), i32 node id, 16 directory id, 2 + 2 lowest and highest kraft.version, u8 number of endpoints.
+// Each endpoint is u16 + name, u16 + host, u16 port. Integers are big-endian.
 #include "raft/voter_set.h"
 
 #include <stdio.h>
