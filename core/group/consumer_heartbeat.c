@@ -6,6 +6,8 @@
 
 #define CLIENT_MADE_IDS_FROM 1 // version from which the client chooses its member id (KIP-1082)
 
+#define SUBSCRIPTION_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 2) // it is stored as one record
+
 typedef struct kp_consumer_group_heartbeat_request heartbeat_request;
 typedef struct kp_consumer_group_heartbeat_response heartbeat_response;
 
@@ -27,6 +29,9 @@ static const char *find_problem(const heartbeat_request *in, int16_t version)
     if (version < CLIENT_MADE_IDS_FROM && who.epoch == EPOCH_JOIN)
         who.id = SLICE_NULL;
     const char *problem = consumer_check_identity(in->group_id, who, in->rack_id);
+    int32_t count = in->subscribed_topic_names_count;
+    if (count > 0 && name_set_bytes(in->subscribed_topic_names, count) > SUBSCRIPTION_BYTES_MAX)
+        return "The subscription is larger than 16 MiB; subscribe to fewer topics.";
     if (problem || in->member_epoch != EPOCH_JOIN)
         return problem;
     if (in->rebalance_timeout_ms < 0)

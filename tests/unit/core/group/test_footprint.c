@@ -101,6 +101,23 @@ static void stored_groups_load_and_take_members_above_the_limit(void **state)
     assert_int_equal(beat(f, &(struct client){.id = SLICE_LIT("b")}), KE_NONE);
 }
 
+static void a_subscription_that_would_overflow_the_journal_is_refused(void **state)
+{
+    static char text[INT16_MAX];
+    static struct slice names[1100];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        names[i] = slice_of(text, sizeof text - i);
+    struct kp_consumer_group_heartbeat_request in = {.group_id = GROUP,
+                                                     .member_id = SLICE_LIT("a"),
+                                                     .member_epoch = 1,
+                                                     .subscribed_topic_names = names,
+                                                     .subscribed_topic_names_count =
+                                                         sizeof names / sizeof *names};
+    assert_int_equal(group_check_consumer_heartbeat(new_call(*state, 1), &in), KE_INVALID_REQUEST);
+    in.subscribed_topic_names_count = 100;
+    assert_int_equal(group_check_consumer_heartbeat(new_call(*state, 1), &in), KE_NONE);
+}
+
 static void a_large_assignment_waits_for_room(void **state)
 {
     struct fixture *f = *state;
@@ -198,6 +215,7 @@ int main(void)
         GROUP_TEST(a_full_coordinator_serves_its_members),
         GROUP_TEST(stored_groups_load_and_take_members_above_the_limit),
         GROUP_TEST(a_large_assignment_waits_for_room),
+        GROUP_TEST(a_subscription_that_would_overflow_the_journal_is_refused),
         GROUP_TEST(the_hash_follows_subscriptions_without_a_recount),
         GROUP_TEST(the_stored_hash_is_that_of_earlier_releases),
         GROUP_TEST(the_user_that_creates_most_groups_is_refused_first),
