@@ -71,6 +71,9 @@ static void remove_cb(void *data, unsigned thread)
             return;
         }
         if (remove_doomed(d)) {
+            if (d->dir != NULL) {
+                replica_dir_of(r->manager->env, d->dir)->releasing -= d->bytes;
+            }
             replica_doomed_free(d);
         } else {
             doom(r->manager, d, REMOVAL_AGAIN_MS);

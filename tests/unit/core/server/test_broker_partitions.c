@@ -258,6 +258,8 @@ static void the_files_of_a_deleted_topic_do_not_wait_for_those_of_later_ones(voi
     struct client *c = fixture_connect(&f, 0);
     (void)client_produce(c, "t", 0, 1, fixture_batch(&f, 7, -1, -1), NULL);
     fixture_change(&f, remove_t);
+    int64_t log_bytes = f.broker.env.dirs[0].releasing;
+    assert_true(log_bytes > 0);
     fixture_change(&f, create_t_again);
     (void)client_produce(c, "t", 0, 1, fixture_batch(&f, 7, -1, -1), NULL);
     world_run(f.world, 40000);
@@ -265,6 +267,7 @@ static void the_files_of_a_deleted_topic_do_not_wait_for_those_of_later_ones(voi
     world_run(f.world, 25000); // past file.delete.delay.ms of the first, not of the second
     vfs_faulty_peek_names(world_host_disk(f.host), "/data", false, count_deleted, &left);
     assert_int_equal(left, 1);
+    assert_int_equal(f.broker.env.dirs[0].releasing, log_bytes); // the load report counts only the second
 }
 
 static void a_changed_topic_configuration_holds_at_once(void **unused)
