@@ -88,7 +88,11 @@ static void check_answer(struct lm_life *f, int k, const struct question *q, con
 static log_offset ask(struct lm_life *f, int k, const struct question *q, const log_offset *bases,
                       unsigned count)
 {
-    struct plog_read_args args = {q->offset, q->bound, q->max_bytes, q->min_one, q->nowait, NULL};
+    struct plog_read_args args = {.offset = q->offset,
+                                  .bound = q->bound,
+                                  .max_bytes = q->max_bytes,
+                                  .min_one = q->min_one,
+                                  .nowait = q->nowait};
     struct plog_range got;
     struct errmsg msg = {""};
     int rc = 0;

@@ -215,7 +215,10 @@ static void read_rotten(struct lm_life *f, int k, const struct plog_recovery *re
              (long long)b->end, (long long)at, (long long)end);
     for (int tries = 0; tries < 40 && end > at; tries++) {
         log_offset offset = at + (log_offset)lm_random(f->run, (uint64_t)(end - at));
-        struct plog_read_args args = {offset, end, 1 + (size_t)lm_random(f->run, 2000), true, false, NULL};
+        struct plog_read_args args = {.offset = offset,
+                                      .bound = end,
+                                      .max_bytes = 1 + (size_t)lm_random(f->run, 2000),
+                                      .min_one = true};
         struct plog_range got;
         rc = plog_read(log, &args, &got, &msg);
         if (rc || !got.file)

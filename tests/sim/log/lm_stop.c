@@ -163,7 +163,7 @@ static void read_found(struct lm_life *f, int k, struct found *out, unsigned at,
     log_offset from = plog_start_offset(log), end = plog_end_offset(log), next = -1;
     bool parted = false;
     while (from < end) {
-        struct plog_read_args args = {from, end, 3000, true, false, NULL};
+        struct plog_read_args args = {.offset = from, .bound = end, .max_bytes = 3000, .min_one = true};
         struct plog_range r;
         struct errmsg msg = {""};
         int rc = plog_read(log, &args, &r, &msg);
