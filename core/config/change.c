@@ -94,6 +94,7 @@ static int check_topic(const struct config_chain *chain, struct errmsg *msg)
 }
 
 // A group key lies within the broker's group.TYPE.min.X and group.TYPE.max.X, where there are such.
+// The bound of TYPE.num.X lacks the "num".
 static int check_group_bound(const struct config_chain *chain, const struct config_key *key,
                              struct slice value, bool lower, struct errmsg *msg)
 {
@@ -102,7 +103,7 @@ static int check_group_bound(const struct config_chain *chain, const struct conf
     int64_t n;
     if (!dot || !config_read_long(value, &n) ||
         snprintf(name, sizeof name, "group.%.*s.%s.%s", (int)(dot - key->name), key->name,
-                 lower ? "min" : "max", dot + 1) >= (int)sizeof name ||
+                 lower ? "min" : "max", dot + (strncmp(dot, ".num.", 5) == 0 ? 5 : 1)) >= (int)sizeof name ||
         !config_find(CONFIG_KIND_BROKER, slice_str(name))) {
         return 0;
     }

@@ -217,6 +217,9 @@ static void entries_are_judged_together(void **state)
     struct errmsg msg;
     assert_int_equal(config_check_resource(CONFIG_KIND_GROUP, false, session, 1, &chain, &msg), ERR_INVALID);
     assert_non_null(strstr(msg.text, "group.consumer.max.session.timeout.ms"));
+    struct config_pair standbys[] = {{SLICE_LIT("streams.num.standby.replicas"), SLICE_LIT("9")}};
+    assert_int_equal(config_check_resource(CONFIG_KIND_GROUP, false, standbys, 1, &chain, &msg), ERR_INVALID);
+    assert_non_null(strstr(msg.text, "group.streams.max.standby.replicas"));
     session[0].value = SLICE_LIT("50000");
     assert_int_equal(config_check_resource(CONFIG_KIND_GROUP, false, session, 1, &chain, NULL), 0);
 }
