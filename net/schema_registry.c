@@ -44,20 +44,21 @@ static void set_login(struct http_client_request *http, const struct config_valu
 }
 
 // The body of an error is not repeated: the console shows these messages to every viewer.
+// ERR_REFUSED is a failure that may concern only this schema.
 static int explain(int err, long status, struct errmsg *msg)
 {
     if (status == 404)
         return err_set(msg, ERR_NOTFOUND, "the registry does not have it");
     if (status == 401 || status == 403)
         return err_set(
-            msg, ERR_LOGIN,
+            msg, status == 403 ? ERR_REFUSED : ERR_LOGIN,
             "the registry refuses access (HTTP status %ld): check basic.auth.user.info or bearer.auth.token",
             status);
     if (status == 422 || (status == 200 && err == ERR_TOO_LARGE))
         return err_set(msg, ERR_INVALID, "the registry cannot deliver it, or it is over %u MiB",
                        SCHEMA_RESPONSE_BYTES_MAX >> 20);
     err_prefix(msg, "the registry cannot be asked");
-    return ERR_IO;
+    return status == 500 ? ERR_REFUSED : ERR_IO;
 }
 
 static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)

@@ -213,8 +213,8 @@ static int load(struct registry *r, struct entry *e, struct errmsg *msg)
     if (r->system->clock() >= r->outage_end) {
         r->deadline = r->system->clock() + LOADING_US;
         int err = schema_load(e->id, get_cb, r, &e->schema, msg);
-        e->expires = r->system->clock() + MISSING_US;
-        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID)
+        e->expires = r->system->clock() + (err == ERR_REFUSED ? OUTAGE_US : MISSING_US);
+        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID || err == ERR_REFUSED)
             return err;
         r->outage_end = r->system->clock() + OUTAGE_US;
         r->outage_err = err;

@@ -36,6 +36,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         registry.answering.wait()
         if registry.authorization and self.headers['Authorization'] != registry.authorization:
             return self.reply(401, {'error_code': 401})
+        if self.path in registry.failures:
+            return self.reply(registry.failures[self.path], {})
         if registry.redirect:
             return self.reply(307, {}, [('Location', registry.redirect + self.path)])
         wanted = {'ids': {'id': names[0]}, 'guids': {'guid': names[0]}}.get(kind, {'subject': kind, 'version': names[-1]})
@@ -54,6 +56,7 @@ class Registry(http.server.ThreadingHTTPServer):
         self.url = f'{"https" if identity else "http"}://{kraft.HOST}:{self.server_port}'
         self.schemas, self.asked, self.authorization, self.redirect = [], [], None, None
         self.texts = {}  # .proto files by subject, which are served unless the descriptor is asked for
+        self.failures = {}  # HTTP statuses by path
         self.answering = threading.Event()
         self.answering.set()
         if identity:

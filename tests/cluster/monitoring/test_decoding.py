@@ -155,6 +155,14 @@ def test_a_failing_registry_ends_a_filter_before_its_group_moves_on(site):
         assert consume(site.node, 'orders', *options, f'{registry.url},{site.registry.url}').stdout == '0\n'
 
 
+def test_a_schema_that_is_refused_does_not_hide_the_others(site):
+    site.registry.failures = {'/schemas/ids/403': 403, '/schemas/ids/500': 500}
+    fill(site.node, 'refused', (403).to_bytes(5, 'big'), (500).to_bytes(5, 'big'), site.registry.avro('boolean') + b'\1')
+    denied, failed, good = both(site, 'refused')
+    assert 'HTTP status 403' in denied[2] and 'HTTP status 500' in failed[2]
+    assert good == ('avro', True, None)
+
+
 def test_a_slow_registry_blocks_nothing(cluster, site):
     with Registry() as registry:
         node = monitoring.single(cluster, {**SETTINGS, PREFIX + 'url': registry.url})
