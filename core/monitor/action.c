@@ -123,6 +123,10 @@ static void note_error(struct action *a, const json_t *error)
     case KE_NON_EMPTY_GROUP:
         text = "The group has members. Stop them first.";
         break;
+    case KE_POLICY_VIOLATION:
+        if (a->type->start == action_empty_topic)
+            text = "A topic can be emptied only if its cleanup.policy includes delete.";
+        break;
     case KE_REQUEST_TIMED_OUT:
     case KE_NOT_ENOUGH_REPLICAS_AFTER_APPEND:
         text = "The cluster has not confirmed the change. It may still take effect.";

@@ -105,6 +105,11 @@ def test_a_topic_is_created_configured_emptied_and_deleted(site):
     assert site.nodes[0].log_tail(2000).count('action=create_topic topic=life outcome=done') == 1  # not the dry run
 
 
+def test_a_compacted_topic_is_not_emptied_and_the_refusal_says_why(site):
+    site.brokers.create_topic('compacted', [[1]], {'cleanup.policy': 'compact'})
+    until('the reason', lambda: 'cleanup.policy includes delete' in site.root.act('empty_topic', topic='compacted')['message'])
+
+
 def test_a_record_arrives_exactly_and_where_java_would_put_it(site):
     site.brokers.create_topic('letters', [[1], [2], [3]])
     binary = {'base64': base64.b64encode(bytes(range(256))).decode()}
