@@ -116,7 +116,7 @@ static void take_step(struct autopilot_host *h, const struct quorum_description 
         member = m->voter.id == noted_id ? m : member;
     if (noted_id >= 0 && (!member || !member->is_voter)) {
         const struct controller_observer *o = find_observer(cn, noted_id, UUID_ZERO);
-        if (o && !member)
+        if (o) // an addition that was cut off leaves a member without a vote
             add_observer(h, o);
         return;
     }

@@ -460,13 +460,18 @@ static const char *why_keep(const struct applying *a, const struct delta_partiti
     if (generation_of(a->delta->from) != generation_of(a->image)) {
         return "log is not in the recovered metadata, kept aside as stray";
     }
+    if (d->after == NULL || autopilot_mode(a->image) == AUTOPILOT_ADVISE) {
+        return NULL;
+    }
+    // A fenced broker may be reading old metadata, which does not tell how the partition is now.
+    const struct image_broker *self = image_broker(a->image, a->m->env->settings->id);
+    bool away = self != NULL && self->fenced && !broker_list_has(PARTITION_LIST(d->before, adding), self->id);
     bool unseen =
-        d->after != NULL && autopilot_mode(a->image) != AUTOPILOT_ADVISE &&
         broker_list_missing(PARTITION_LIST(d->after, replicas), PARTITION_LIST(d->before, replicas)) > 0;
-    return unseen && (d->after->isr_count < d->after->replicas_count - d->after->adding_count ||
-                      autopilot_unclean_epoch(a->image, topic_id(d->topic)) > d->before->epoch)
-               ? "log was replaced while this broker was away, kept aside as stray"
-               : NULL;
+    bool at_risk = d->after->isr_count < d->after->replicas_count - d->after->adding_count ||
+                   autopilot_unclean_epoch(a->image, topic_id(d->topic)) > d->before->epoch;
+    return away || (unseen && at_risk) ? "log was replaced while this broker was away, kept aside as stray"
+                                       : NULL;
 }
 
 static void remove_partition(struct applying *a, const struct delta_partition *d)

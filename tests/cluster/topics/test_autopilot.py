@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import shutil
+import signal
 import subprocess
 import time
 import urllib.request
@@ -105,6 +106,24 @@ def test_a_dead_broker_is_replaced_and_its_old_copies_are_deleted_when_it_return
     assert brokers.wait_leader('lone').id == 15
 
 
+@pytest.mark.slow
+def test_a_broker_that_was_cut_off_deletes_its_replaced_copies_only_when_told(cluster):
+    brokers = replicated.start(cluster, brokers=4, extra={**QUICK, 'kraft.autopilot.dead.after.ms': 1000, 'broker.session.timeout.ms': 4000})
+    create_events(brokers, 1, 3, 100_000, ids=[11, 12, 14])
+    brokers[14].signal(signal.SIGSTOP)
+    try:
+        wait_in_sync(brokers, 3, without=14)
+        kraft.admin(brokers[11].address, 'autopilot', 'pause')
+        for turn in range(40):  # more metadata than one fetch carries, so that it first sees an old state
+            kraft.admin(brokers[11].address, 'configs', 'alter', '--topic', 'events', '--set',
+                        'leader.replication.throttled.replicas=' + ','.join(f'{p}:{100 + turn}' for p in range(1000, 4300)))
+    finally:
+        brokers[14].signal(signal.SIGCONT)
+    kraft.wait_for('the stray', lambda: folders(brokers[14], 'events-*-stray'), 30, 0.1)
+    run(brokers, 'autopilot resume')
+    kraft.wait_for('deletion of the old copy', lambda: not folders(brokers[14]), 60, 0.1)
+
+
 @pytest.mark.extended
 def test_healing_outlives_the_active_controller_and_keeps_to_its_throttle(cluster):
     rate = 400_000
@@ -137,9 +156,9 @@ def test_a_rolling_restart_and_a_flapping_broker_move_nothing_and_leaders_return
             node.start()
             wait_status(brokers, 'return', lambda s, node=node: column(s, 'up')[node.id])
             wait_in_sync(brokers, 3)
-    load.assert_nothing_lost()
     status = wait_status(brokers, 'even leaders', lambda s: set(column(s, 'leaders').values()) == {2} and not s['waits'])
     assert placement(brokers) == before and len(status['history']) == 1
+    load.assert_nothing_lost()  # last, because its consumer creates the offsets topic, which has leaders too
 
 
 @pytest.mark.slow
