@@ -40,6 +40,7 @@ class AutopilotPanel {
   }
 
   static table(heads, rows) {
+    for (const row of rows) heads.forEach((head, i) => row.cells[i].setAttribute('data-label', head));
     return el('div', {class: 'scroll'}, el('table', {}, el('thead', {}, el('tr', {}, ...heads.map(head => el('th', {}, head)))), el('tbody', {}, ...rows)));
   }
 
