@@ -131,14 +131,3 @@ uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, uint64_t len_b)
     }
     return crc_a ^ crc_b;
 }
-
-bool crc32c_differs_by_one_bit(uint32_t computed, uint32_t stored, uint64_t len)
-{
-    uint32_t syndrome = computed ^ stored, of_bit = 1;
-    bool found = __builtin_popcount(syndrome) == 1;
-    for (uint64_t bit = 0; bit < 8 * len && !found; bit++) { // counted from the end
-        of_bit = (of_bit >> 1) ^ (0x82f63b78 & (0U - (of_bit & 1)));
-        found = of_bit == syndrome;
-    }
-    return found;
-}

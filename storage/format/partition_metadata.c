@@ -32,8 +32,10 @@ int partition_metadata_read(struct vfs *fs, const char *dir, struct uuid *topic_
     char *text;
     size_t len;
     int rc = small_file_read(fs, path, &text, &len, msg);
+    if (rc == ERR_IO) // a bad sector fails again
+        rc = small_file_read(fs, path, &text, &len, msg);
     if (rc)
-        return rc;
+        return rc == ERR_IO ? ERR_CORRUPT : rc;
     rc = partition_metadata_parse(slice_of(text, len), topic_id, msg);
     mem_free(text);
     if (rc)

@@ -110,6 +110,8 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
     log_dir__path(d, file, path);
     *sum = 0;
     int rc = small_file_read(d->fs, path, &text, &len, &why);
+    if (rc == ERR_IO) // a bad sector fails again
+        rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc == 0 && len == 0 && strcmp(file, CHECKPOINT_CLEANER) == 0) { // Kafka's, until its first compaction
         mem_free(text);
         return 0;
@@ -120,12 +122,13 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
         d->used_by_others |= rc == 0 && checkpoint_lacks_checksum(slice_of(text, len));
         mem_free(text);
-        if (rc)
-            (void)err_set(&d->warning, rc, "%s cannot be read (%s): treating it as empty", path, why.text);
-        *bad = rc != 0;
-        return 0;
+    } else if (rc != ERR_IO) {
+        return rc == ERR_NOTFOUND ? 0 : rc;
     }
-    return rc == ERR_NOTFOUND ? 0 : rc;
+    if (rc)
+        (void)err_set(&d->warning, rc, "%s cannot be read (%s): treating it as empty", path, why.text);
+    *bad = rc != 0;
+    return 0;
 }
 
 int log_dir__read_checkpoints(struct log_dir *d, struct manifest_sums *sums)

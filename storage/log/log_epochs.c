@@ -115,8 +115,7 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
         // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
         l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
     }
-    l->epochs.dirty = l->epochs.dirty || rc == ERR_IO;
-    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT && rc != ERR_IO)
+    if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;
     l->checksums.epochs = 0; // a damaged file must not be trusted at the next load either
     rc = plog__rebuild_epochs(log, upto, msg);

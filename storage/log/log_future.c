@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "core/base/chunk.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
@@ -59,14 +58,11 @@ int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *
 }
 
 // The log start may lie inside the first batch, or in a gap before it.
-static int extend(struct partition_log *future, struct slice batches, log_offset log_start, time_ms now,
-                  struct errmsg *msg)
+int plog_future_extend(struct partition_log *future, struct slice batches, log_offset log_start, time_ms now,
+                       struct errmsg *msg)
 {
-    size_t whole = 0;
-    int rc = batch_check_run(batches, 0, &whole, msg);
-    if (rc || whole != batches.len)
-        return rc ? rc : err_set(msg, ERR_CORRUPT, "the source log ends inside a batch");
-    log_offset first = whole > 0 && batch_base_offset(batches.data) < log_start
+    int rc = 0;
+    log_offset first = batches.len > 0 && batch_base_offset(batches.data) < log_start
                            ? batch_base_offset(batches.data)
                            : log_start;
     if (plog_end_offset(future) < first || (future->size == 0 && plog_end_offset(future) != first))
@@ -74,21 +70,6 @@ static int extend(struct partition_log *future, struct slice batches, log_offset
     if (rc == 0)
         rc = plog_append_copied(future, batches, now, msg);
     return rc ? rc : plog_advance_start(future, log_start, msg);
-}
-
-int plog_future_extend(struct partition_log *future, const struct plog_range *range, log_offset log_start,
-                       time_ms now, struct errmsg *msg)
-{
-    if (range->len == 0)
-        return extend(future, SLICE_LIT(""), log_start, now, msg);
-    struct chunk *buffer = chunk_alloc(range->len);
-    int rc = plog_range_copy(range, buffer->data);
-    if (rc)
-        (void)err_set(msg, rc, "cannot read the source log: %s", err_text(rc));
-    else
-        rc = extend(future, slice_of(buffer->data, range->len), log_start, now, msg);
-    chunk_unref(buffer);
-    return rc;
 }
 
 void plog_future_copy_state(struct partition_log *future, const struct partition_log *source)

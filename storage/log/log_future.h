@@ -12,9 +12,9 @@
 struct partition_log *plog_future_new(const struct partition_log *source, struct log_dir *dir);
 // Creates its directory durably, in place of what an interrupted move left there.
 int plog_future_begin(struct partition_log *future, time_ms now, struct errmsg *msg);
-// Verifies and appends a range of the source (may be empty), and takes over the source's log start.
-int plog_future_extend(struct partition_log *future, const struct plog_range *range, log_offset log_start,
-                       time_ms now, struct errmsg *msg);
+// Appends verified batches of the source (may be none), and takes over the source's log start.
+int plog_future_extend(struct partition_log *future, struct slice batches, log_offset log_start, time_ms now,
+                       struct errmsg *msg);
 // Takes over what batches do not tell: epochs without records, the remote prefix, the high watermark and the
 // settings. With the source's lock; does not block.
 void plog_future_copy_state(struct partition_log *future, const struct partition_log *source);

@@ -149,7 +149,8 @@ void plog__free(struct partition_log *log);
 void plog__place(const struct partition_log *log, char dir[LAYOUT_PATH_BYTES], struct segment_place *at);
 // The .log of a segment, counted; its path is made only where it must be opened.
 int plog__open(struct partition_log *log, struct segment *s, struct vfs_file **out, struct errmsg *msg);
-// A file of the partition's directory by its name; see small_file.h. No lock.
+// A file of the partition's directory by its name; see small_file.h. One that cannot be read is damaged, and
+// reads as empty. No lock.
 int plog__read_file(const struct partition_log *log, const char *name, char **out, size_t *len,
                     struct errmsg *msg);
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,

@@ -213,6 +213,17 @@ static int take_snapshot(struct recovery *r, log_offset next_base, struct errmsg
     return rc == ERR_NOSPACE ? 0 : rc;
 }
 
+// On a full disk the indexes are left to the first read. Without its .index, a segment gets all of them anew.
+static int leave_unindexed(struct recovery *r, struct segment *s, struct errmsg *msg)
+{
+    char name[LAYOUT_PATH_BYTES];
+    unsigned i = plog__segment_index(r->log, s->base);
+    if (r->aborted.count || s->has_aborted)
+        plog__distrust_aborted(r->log, i, i + 1);
+    (void)snprintf(name, sizeof name, "%020lld%s", (long long)s->base, layout_suffix[LAYOUT_INDEX]);
+    return plog__remove_file(r->log, name, msg);
+}
+
 static int finish_closed(struct recovery *r, struct segment *s, log_offset next_base, struct errmsg *msg)
 {
     sparse_index_close(s->index, s->base);
@@ -226,6 +237,8 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
     }
     if (rc == 0 && (r->aborted.count || s->has_aborted))
         rc = plog__store_aborted(r->log, s, &r->aborted, msg);
+    if (rc == ERR_NOSPACE)
+        rc = leave_unindexed(r, s, msg);
     if (rc == 0)
         rc = take_snapshot(r, next_base, msg);
     segment_index_drop(s);

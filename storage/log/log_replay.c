@@ -79,7 +79,7 @@ static int load_snapshot(struct replay *r, log_offset at, struct errmsg *msg)
         rc = producer_states_decode(r->states, slice_of(data, len), &why);
         mem_free(data);
     }
-    if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND || rc == ERR_IO) {
+    if (rc == ERR_CORRUPT || rc == ERR_NOTFOUND) {
         (void)plog__snapshot_remove(r->log, at);
         return ERR_NOTFOUND;
     }

@@ -20,8 +20,16 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
 {
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
-    return rc ? rc
-              : file_cache_read_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, out, len, msg);
+    if (rc)
+        return rc;
+    rc = ERR_IO;
+    for (int tries = 0; tries < 2 && rc == ERR_IO; tries++)
+        rc = file_cache_read_small(log_dir__files(log->dir), log_dir_fs(log->dir), path, out, len, msg);
+    if (rc != ERR_IO)
+        return rc;
+    *out = mem_zalloc(1);
+    *len = 0;
+    return 0;
 }
 
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,

@@ -158,7 +158,12 @@ int segment_write_file(const struct segment_place *at, log_offset base, enum lay
         return rc;
     struct iovec iov = {(void *)(uintptr_t)bytes.data, bytes.len};
     uint64_t size = 0;
-    if (bytes.len)
+    uint8_t last;
+    size_t got;
+    // A part of an unreadable block cannot be written.
+    if (bytes.len && at->fs->ops->pread(f, &last, 1, bytes.len - 1, &got) == ERR_IO)
+        rc = at->fs->ops->truncate(f, 0);
+    if (rc == 0 && bytes.len)
         rc = at->fs->ops->pwritev(f, &iov, 1, 0);
     if (rc == 0)
         rc = at->fs->ops->size(f, &size);

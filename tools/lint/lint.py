@@ -80,6 +80,26 @@ BANNED_IN_ROOMS = re.compile(CALL % (
 MUTABLE_STATIC = re.compile(r'^(static\s+)(?!const\b|inline\b|_Thread_local\s+const)[\w\s\*]*?\b\w+(\[[^\]]*\])*\s*(=|;)')
 ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/chunk.c', 'core/base/hmap.c', 'core/base/cpu_yield.c',
                         'core/base/lock_check.c'}
+# Batches are taken from segments through storage/log/segment_reader.h. These calls get at a file's bytes without it,
+# and each may be used only in the files listed with it.
+RAW_READS = {
+    r'\bbatch_scan_\w+\s*\(': {
+        'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c',
+        'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
+        'storage/log/log_foreign.c', 'storage/log/log_convert.c', 'storage/log/log_convert_survey.c',  # formats that are no log yet
+        'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
+    r'\bplog_range_copy\s*\(': {
+        'storage/log/log.h', 'storage/log/log_read.c',
+        # what partition_read returns has been verified, or has stayed in memory since it was written
+        'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c',
+        'core/server/partition/read_guard.c'},
+    r'->pread\s*\(|\brope\.read\s*\(': {
+        'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
+        'storage/log/log_salvage.c', 'storage/log/log_patch.c',  # copy bytes without taking them for batches
+        'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
+        'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
+        'storage/remote/directory_store.c'},
+}
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
 def strip(text):
@@ -145,6 +165,12 @@ class Lint:
             if path not in ALLOWED_STATIC_FILES and MUTABLE_STATIC.match(line) and '(' not in line.split('=')[0]:
                 self.fail(path, number, 'mutable static: all of a node hangs from one struct')
 
+    def raw_reads(self, path: str, code: str) -> None:
+        for call, allowed in RAW_READS.items():
+            m = None if path in allowed else re.search(call, code)
+            if m:
+                self.fail(path, code.count('\n', 0, m.start()) + 1, 'unverified read: use storage/log/segment_reader.h or log_verify.h')
+
     def locks(self, path, code):
         for m in UNASSERTED_LOCK.finditer(code):
             self.fail(path, code.count('\n', 0, m.start()) + 1, f'{m.group(1)}() must begin with MUST_HOLD(its mutex)')
@@ -181,6 +207,8 @@ class Lint:
         self.calls(path, code, room)
         if room:
             self.locks(path, code)
+        if room and room not in ('raft', 'net'):  # the controllers' log has a format and a reader of its own
+            self.raw_reads(path, code)
 
 def tracked():
     """Files of the tree: what git tracks or would add; without git, all of it."""

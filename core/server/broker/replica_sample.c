@@ -2,10 +2,12 @@
 // Reads sizes, offsets and record ages from the local replicas.
 #include "core/server/broker/replica_sample.h"
 
+#include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
+#include "storage/log/log_verify.h"
 
 #define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
 #define READS_MAX 16     // to get past cold pages and transaction markers
@@ -85,10 +87,10 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
     return bytes;
 }
 
-// Sets *end and finds the batch at `offset`. ERR_AGAIN: `range`, an index or the whole log must be read from
-// disk first.
+// Sets *end, finds the batch at `offset` and prepares to verify it. ERR_AGAIN: `range`, an index or the whole
+// log must be read from disk first.
 static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
-                  struct plog_range *range, struct plog_lack *lack)
+                  struct plog_range *range, struct plog_lack *lack, struct plog_verify **verify)
 {
     if (!lock_soon(b, p))
         return ERR_BUSY;
@@ -106,6 +108,8 @@ static int locate(struct broker *b, struct partition *p, log_offset offset, bool
         err = 0;
         if (args.offset < args.bound)
             err = plog_is_loaded(p->log) ? plog_read(p->log, &args, range, &ignored) : ERR_AGAIN;
+        if (err == 0 && range->len > 0)
+            err = plog_verify_begin(p->log, range, args.offset, lack, verify, &ignored);
     }
     mutex_unlock(&p->lock);
     return err;
@@ -128,9 +132,9 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
     bool read_ahead = false; // some file systems, such as overlayfs, never report pages as cached
     for (int i = 0; again && i < READS_MAX; i++) {
         struct plog_range range = {0};
-        uint8_t header[BATCH_HEADER_BYTES];
+        struct plog_verify *verify = NULL;
         struct plog_lack lack = {0};
-        int err = locate(b, p, offset, read_ahead, &end, &range, &lack);
+        int err = locate(b, p, offset, read_ahead, &end, &range, &lack, &verify);
         read_ahead = err == ERR_AGAIN && range.file;
         again = false;
         if (lack.kind != PLOG_LACKS_NOTHING) {
@@ -138,14 +142,18 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
             again = plog_load_index(&owner, lack);
         } else if (err == ERR_AGAIN) {
             again = range.file ? plog_range_readahead(&range) == 0 : partition_load(p) == KE_NONE;
-        } else if (err == 0 && range.len < sizeof header) {
+        } else if (err == 0 && !verify) {
             *age_ms = 0;
-        } else if (err == 0 &&
-                   range.file->rope.read(&range.file->rope, header, sizeof header, range.pos) == 0) {
-            again = batch_is_control(header);
-            offset = range.next_offset;
-            *age_ms = again ? -1 : age_of(header, node_wall(b->node));
+        } else if (err == 0) {
+            uint8_t *batch = mem_alloc(range.len);
+            if (plog_verify_run(verify, batch) == 0) {
+                again = batch_is_control(batch);
+                offset = batch_next_offset(batch);
+                *age_ms = again ? -1 : age_of(batch, node_wall(b->node));
+            }
+            mem_free(batch);
         }
+        plog_verify_free(verify);
         plog_range_release(&range);
     }
     return end;

@@ -22,6 +22,7 @@
 #include "core/replica/follower.h"
 #include "core/server/controller_client/kafka_probe.h"
 #include "raft/quorum_state.h"
+#include "storage/log/log_verify.h"
 
 #define FETCH_WAIT_MS 500         // long poll, as Kafka's observers
 #define FETCH_BYTES (1024 * 1024) // of one answer (a larger batch comes whole)
@@ -129,17 +130,14 @@ void metadata_follower__publish(struct metadata_follower *mf)
     mf->opts.on_image(mf->opts.data, mf->image, image_offset(mf->image));
 }
 
-// A clean start has looked at no batch yet, and a wrong one would make a wrong image. Offsets are dense in
-// this log, unlike in others: the first batch holds `at` (or begins there), each one begins where the one
-// before ends. No checksum covers them.
-static bool is_whole(const uint8_t *bytes, size_t len, log_offset at)
+// Offsets are dense in this log, unlike in others: the first batch holds `at`, and each one begins where the
+// one before ends.
+static bool is_dense(struct slice batches, log_offset at)
 {
-    size_t whole = 0;
-    if (len < BATCH_HEADER_BYTES || batch_base_offset(bytes) > at || batch_next_offset(bytes) <= at ||
-        batch_check_run(slice_of(bytes, len), batch_base_offset(bytes), &whole, NULL) != 0 || whole != len)
+    if (batches.len == 0 || batch_base_offset(batches.data) > at)
         return false;
-    log_offset next = batch_base_offset(bytes);
-    for (struct batch_iter it = batch_iter_of(slice_of(bytes, len)); batch_iter_next(&it);) {
+    log_offset next = batch_base_offset(batches.data);
+    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);) {
         if (batch_base_offset(it.batch) != next)
             return false;
         next = batch_next_offset(it.batch);
@@ -155,23 +153,15 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
                        "it begins at offset %lld and no snapshot covers the earlier offsets",
                        (long long)plog_start_offset(mf->plog));
     while (at < end) {
-        struct plog_range range;
+        struct slice batches;
         struct plog_read_args args = {.offset = at, .bound = end, .max_bytes = READ_BYTES, .min_one = true};
-        int err = plog_read(mf->plog, &args, &range, msg);
+        int err = plog_read_verified(mf->plog, &args, NULL, &batches, msg);
         if (err != 0)
             return err;
-        bool whole = false; // nothing there: the end was read from a batch whose offset is wrong
-        if (range.file) {
-            uint8_t *buf = mem_alloc(range.len);
-            err = plog_range_copy(&range, buf);
-            whole = err == 0 && is_whole(buf, range.len, at);
-            if (whole)
-                metadata_follower__replay(mf, slice_of(buf, range.len));
-            plog_range_release(&range);
-            mem_free(buf);
-        }
-        if (err != 0 && err != ERR_CORRUPT)
-            return err_set(msg, err, "the metadata log cannot be read: %s", err_text(err));
+        bool whole = is_dense(batches, at);
+        if (whole)
+            metadata_follower__replay(mf, batches);
+        mem_free((void *)(uintptr_t)batches.data);
         if (!whole)
             return err_set(msg, ERR_CORRUPT, "it is damaged at offset %lld or after it", (long long)at);
         at = image_offset(mf->image) + 1;

@@ -57,71 +57,32 @@ static int replay_records(struct load *l, const uint8_t *batch)
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
-static int replay_batch(struct load *l, const uint8_t *batch)
-{
-    int err = batch_check_crc(batch, &l->why);
-    return err != 0 ? err : replay_records(l, batch);
-}
-
-static int replay_range(struct load *l, const struct plog_range *range)
-{
-    uint8_t *bytes = mem_alloc(range->len);
-    int err = plog_range_copy(range, bytes);
-    struct batch_iter it = batch_iter_of(slice_of(bytes, range->len));
-    while (err == 0 && batch_iter_next(&it)) {
-        l->next = batch_base_offset(it.batch);
-        err = replay_batch(l, it.batch);
-    }
-    mem_free(bytes);
-    if (err == 0 && it.rest.len > 0)
-        err = ERR_CORRUPT;
-    if (err == 0)
-        l->next = range->next_offset;
-    return err;
-}
-
-// Updates the bounds and, if `range` is given, finds the next batches.
-static int locate(struct load *l, struct plog_range *range)
+// Updates the bounds and, if `batches` is given, reads the next ones.
+static int read_next(struct load *l, struct slice *batches)
 {
     struct plog_read_args args = {.offset = l->next, .max_bytes = READ_BYTES, .min_one = true};
-    int err = partition_read_as_leader(l->partition, l->epoch, &args, range, &l->why);
+    int err = partition_read_as_leader(l->partition, l->epoch, &args, batches, &l->why);
     l->next = args.offset;
     l->end = args.bound;
     return err;
 }
 
-// A flipped bit in a base offset passes the checksum, and would make the load skip records. The range's next
-// offset can come from the header behind it, so the check goes by offsets, not by the range's length.
-static int verify_range(struct load *l, const struct plog_range *range)
-{
-    struct plog_check_args args = {.from = l->next,
-                                   .bound = range->next_offset > l->next ? range->next_offset : l->end,
-                                   .max_bytes = UINT64_MAX};
-    struct plog_check_result result;
-    int err = partition_verify_read(l->partition, args, &result, &l->why);
-    if (err != 0 || !result.damaged)
-        return err;
-    l->next = result.damage.from;
-    return err_set(&l->why, ERR_CORRUPT, "the log is damaged");
-}
-
 static int replay_log(struct load *l)
 {
-    int err = locate(l, NULL);
+    int err = read_next(l, NULL);
     if (err == 0 && l->end > 0 && partition_load(l->partition) != KE_NONE)
         return ERR_IO;
     while (err == 0 && l->next < l->end && l->term == l->host->term) {
-        struct plog_range range = {0};
+        struct slice batches = SLICE_NULL;
         partition_preload_index(l->partition, l->next);
-        err = locate(l, &range);
-        if (err != 0 || !range.file)
+        err = read_next(l, &batches);
+        if (batches.len == 0)
             break;
-        err = verify_range(l, &range);
-        if (err == 0)
-            err = replay_range(l, &range);
-        else if (err == ERR_AGAIN) // the cleaner has replaced a segment: read the range again
-            err = 0;
-        plog_range_release(&range);
+        for (struct batch_iter it = batch_iter_of(batches); err == 0 && batch_iter_next(&it);) {
+            err = replay_records(l, it.batch);
+            l->next = err ? batch_base_offset(it.batch) : batch_next_offset(it.batch);
+        }
+        mem_free((void *)(uintptr_t)batches.data);
     }
     return err;
 }

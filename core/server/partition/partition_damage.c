@@ -267,16 +267,6 @@ int partition_verify(struct partition *p, const struct plog_check_args *args, st
     return err;
 }
 
-int partition_verify_read(struct partition *p, struct plog_check_args args, struct plog_check_result *out,
-                          struct errmsg *msg)
-{
-    for (;; args.from = out->next) {
-        int err = partition_verify(p, &args, out, msg);
-        if (err != 0 || out->damaged || out->digest != 0 || out->next <= args.from)
-            return err;
-    }
-}
-
 // ---- suspicions -----------------------------------------------------------------------------------------
 
 void partition_suspect_locked(struct partition *p, log_offset from, log_offset bound)

@@ -24,9 +24,6 @@ struct damage_stats damage_stats(struct broker_env *env); // any thread
 // call it on a pool, with no lock held.
 int partition_verify(struct partition *p, const struct plog_check_args *args, struct plog_check_result *out,
                      struct errmsg *msg);
-// The same for what a read from args.from returns: goes on past segments that have no batch for it.
-int partition_verify_read(struct partition *p, struct plog_check_args args, struct plog_check_result *out,
-                          struct errmsg *msg);
 
 // Reading the offsets [from, bound) failed: has them verified in the background. Any thread.
 void partition_suspect(struct partition *p, log_offset from, log_offset bound);

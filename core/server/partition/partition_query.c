@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
+#include "storage/log/log_verify.h"
 #include "storage/log/log_visit.h"
 
 static struct partition_snapshot snapshot_locked(const struct partition *p, int16_t error)
@@ -128,15 +129,15 @@ int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, 
 }
 
 int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plog_read_args *args,
-                             struct plog_range *range, struct errmsg *why)
+                             struct slice *batches, struct errmsg *why)
 {
     mutex_lock(&p->lock);
     int err = partition_check_locked(p, epoch, true) == KE_NONE ? 0 : ERR_NOTLEADER;
     args->bound = p->state.log_end;
     if (args->offset < p->state.log_start)
         args->offset = p->state.log_start;
-    if (err == 0 && range)
-        err = plog_read(p->log, args, range, why);
+    if (err == 0 && batches)
+        err = plog_read_verified(p->log, args, &p->lock, batches, why);
     mutex_unlock(&p->lock);
     return err;
 }

@@ -58,10 +58,10 @@ int partition_save_log_start(struct partition *p);
 int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, bool leader_only,
                                leader_epoch epoch, leader_epoch *found, log_offset *end);
 
-// Reads up to the log end as the leader of `epoch`, with the errors of plog_read or ERR_NOTLEADER. Raises
-// args->offset to the log start and sets args->bound; without `range` it does only that. Blocks.
+// Reads up to the log end as the leader of `epoch`, as plog_read_verified does. Also ERR_NOTLEADER. Raises
+// args->offset to the log start and sets args->bound; without `batches` it does only that. Blocks.
 int partition_read_as_leader(struct partition *p, leader_epoch epoch, struct plog_read_args *args,
-                             struct plog_range *range, struct errmsg *why);
+                             struct slice *batches, struct errmsg *why);
 
 // For a reader that follows a leader's log by itself. True if the replica has led without a break since the
 // epoch `since` (-1: any). Only then is *last_stable set, and `watch` armed to wake `waiter`. Both may be

@@ -23,6 +23,7 @@
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
 #include "storage/remote/footer.h"
+#include "storage/log/log_verify.h"
 
 struct attempt {
     struct partition *p;         // whose
@@ -82,18 +83,14 @@ static int reclaim_locked(struct attempt *a)
 }
 
 // Damage or compaction can leave an epoch history that is wrong, and a restart would drop a good log for it.
+// A verified batch has the epoch that the history says.
 static bool batch_contradicts(struct partition *p, const struct remote_head *head)
 {
     struct plog_read_args args = {.offset = head->end - 1, .bound = p->state.log_end, .min_one = true};
-    struct plog_range range = {0};
-    uint8_t header[BATCH_HEADER_BYTES];
-    bool contradicts = false;
-    if (plog_read(p->log, &args, &range, NULL) == 0 && range.len >= sizeof header) {
-        struct plog_range first = {.file = range.file, .pos = range.pos, .len = sizeof header};
-        contradicts = plog_range_copy(&first, header) == 0 && batch_base_offset(header) < head->end &&
-                      batch_leader_epoch(header) == plog_epoch_of(p->log, head->end - 1);
-    }
-    plog_range_release(&range);
+    struct slice batch;
+    bool contradicts = plog_read_verified(p->log, &args, NULL, &batch, NULL) == 0 && batch.len > 0 &&
+                       batch_base_offset(batch.data) < head->end && batch_leader_epoch(batch.data) >= 0;
+    mem_free((void *)(uintptr_t)batch.data);
     return contradicts;
 }
 

@@ -90,6 +90,9 @@ static void report(struct dir_recovery *d, const char *name, const struct plog_r
     else if (r->scanned && (before < RECOVERED_LINES_MAX || r->indexes_rebuilt > 0))
         log_info(log, "log", "log recovered", "log=%s end_offset=%lld indexes_rebuilt=%u", name,
                  (long long)r->end_offset, r->indexes_rebuilt);
+    if (r->dropped)
+        log_error(log, "log", "no space to keep the truncated records", "log=%s end_offset=%lld", name,
+                  (long long)r->end_offset);
     if (r->metadata_missing)
         log_warn(log, "log", "partition.metadata was missing", "log=%s", name);
 }

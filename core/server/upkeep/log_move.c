@@ -6,6 +6,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_future.h"
+#include "storage/log/log_verify.h"
 #include "storage/log/log_write_back.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_prepare.h"
@@ -14,12 +15,12 @@
 
 // The next batches of the source.
 struct piece {
-    struct plog_range range; // empty at the end of the source
-    log_offset log_start;    // of the source
-    log_offset log_end;      // of the source
+    struct slice batches; // by mem_alloc; none at the end of the source
+    log_offset log_start; // of the source
+    log_offset log_end;   // of the source
 };
 
-// Releases the lock if the copy must start behind the remote prefix of a tiered log.
+// Releases the lock for the disk work.
 static int read_piece_locked(struct log_move *move, size_t max_bytes, struct piece *out, struct errmsg *why)
 {
     MUST_HOLD(&move->partition->lock);
@@ -36,17 +37,18 @@ static int read_piece_locked(struct log_move *move, size_t max_bytes, struct pie
                                   .bound = out->log_end,
                                   .max_bytes = max_bytes,
                                   .min_one = true};
-    return plog_read(source, &args, &out->range, why);
+    return plog_read_verified(source, &args, &p->lock, &out->batches, why);
 }
 
 static int write_piece(struct log_move *move, struct piece *piece, struct errmsg *why)
 {
     struct replica_manager *m = move->manager;
-    int err = plog_future_extend(move->future, &piece->range, piece->log_start, node_wall(m->env->node), why);
-    throttle_charge(&m->env->throttles[THROTTLE_LOG_DIRS], (int64_t)piece->range.len);
-    move->unwritten += piece->range.len;
-    move->caught_up = piece->range.len == 0 || plog_end_offset(move->future) == piece->log_end;
-    plog_range_release(&piece->range);
+    int err =
+        plog_future_extend(move->future, piece->batches, piece->log_start, node_wall(m->env->node), why);
+    throttle_charge(&m->env->throttles[THROTTLE_LOG_DIRS], (int64_t)piece->batches.len);
+    move->unwritten += piece->batches.len;
+    move->caught_up = piece->batches.len == 0 || plog_end_offset(move->future) == piece->log_end;
+    mem_free((void *)(uintptr_t)piece->batches.data);
     return err;
 }
 
@@ -60,25 +62,40 @@ static bool is_steady_locked(const struct log_move *move)
            move->progress.target == plog_dir(move->future) && !plog_is_being_compacted(p->log);
 }
 
-// Checks the next piece, including the header fields that no checksum covers. ERR_AGAIN: the move waits for a
-// repair.
-static int verify_source(struct log_move *move, size_t max_bytes, struct errmsg *why)
+// Damage ahead of the copy makes the move wait for a repair (ERR_AGAIN), or fail if there will be none.
+static int check_source(struct log_move *move, struct errmsg *why)
 {
     struct partition *p = move->partition;
-    struct plog_check_args args = {
-        .from = plog_end_offset(move->future), .bound = INT64_MAX, .max_bytes = max_bytes};
-    struct plog_check_result result;
     struct plog_damage d;
-    if (partition_verify_read(p, args, &result, NULL) == ERR_AGAIN) // copying reports any other failure
-        return ERR_AGAIN;
     mutex_lock(&p->lock);
-    bool damaged = partition_next_damage_locked(p, args.from, &d);
+    bool damaged = partition_next_damage_locked(p, plog_end_offset(move->future), &d);
     bool waits = damaged && partition_expects_repair_locked(p);
     mutex_unlock(&p->lock);
     if (!damaged || waits)
         return waits ? ERR_AGAIN : 0;
     return err_set(why, ERR_CORRUPT, "offsets %lld to %lld are damaged, and no replica has a good copy",
                    (long long)d.from, (long long)d.to - 1);
+}
+
+// Records the damage that a read has met, and leaves it to the next step. A check that finds none may have
+// corrected an index, so the read gets a second chance.
+static int find_damage(struct log_move *move, size_t max_bytes)
+{
+    struct plog_check_args args = {.from = plog_end_offset(move->future),
+                                   .bound = INT64_MAX,
+                                   .max_bytes = max_bytes + LAST_STEP_BYTES_MAX};
+    struct plog_check_result result;
+    for (uint64_t read = 0;
+         read < args.max_bytes && partition_verify(move->partition, &args, &result, NULL) == 0 &&
+         result.next > args.from;
+         read += result.bytes) {
+        if (result.damaged)
+            return ERR_AGAIN;
+        args.from = result.next;
+    }
+    bool again = !move->read_failed;
+    move->read_failed = true;
+    return again ? ERR_AGAIN : ERR_CORRUPT;
 }
 
 // Copies at the pace of the target disk, so that the sync before the switch finds little to do.
@@ -263,9 +280,13 @@ enum log_move_status log_move_step(struct log_move *move, size_t max_bytes)
     struct errmsg why = {""};
     int err = prepare(move, &why);
     if (err == 0 && move->future && max_bytes > 0)
-        err = verify_source(move, max_bytes, &why);
-    if (err == 0 && move->future && max_bytes > 0)
+        err = check_source(move, &why);
+    if (err == 0 && move->future && max_bytes > 0) {
+        partition_preload_index(p, plog_end_offset(move->future));
         err = move->caught_up ? try_switch(move, &why) : copy_some(move, max_bytes, &why);
+        move->read_failed &= err != 0;
+        err = err == ERR_CORRUPT ? find_damage(move, max_bytes) : err;
+    }
     bool failed = err != 0 && err != ERR_AGAIN;
     mutex_lock(&p->lock);
     move->progress.copied_end = move->future ? plog_end_offset(move->future) : 0;

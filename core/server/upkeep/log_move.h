@@ -19,6 +19,7 @@ struct log_move {
     struct partition_log *future;    // NULL before the first step
     uint64_t unwritten;              // bytes at its end that were not handed to the disk
     bool caught_up;                  // the last step reached the end of the source
+    bool read_failed;                // in the last step that read, and a check found no damage
 };
 
 enum log_move_status {

@@ -23,6 +23,7 @@ import wire
 VICTIM, OTHERS = 11, (12, 13)
 MEMORY = '/dev/shm'
 SEGMENT_MS = 300000
+BLOCK = 4096
 SETTINGS = {**replicated.SETTINGS, 'log.cleaner.backoff.ms': 100, 'log.flush.offset.checkpoint.interval.ms': 100,
             'replica.high.watermark.checkpoint.interval.ms': 100, 'broker.session.timeout.ms': 2000, 'transaction.state.log.num.partitions': 1,
             'log.flush.scheduler.interval.ms': 50, 'log.roll.ms': SEGMENT_MS, 'log.index.interval.bytes': 50, 'min.insync.replicas': 2}
@@ -92,7 +93,24 @@ def stale(path, old):
         shutil.copy(old, path)
 
 
+def overwrite_block(path, block):
+    """The files are smaller than a block, so nothing of them is left."""
+    if path.exists():
+        with path.open('r+b') as f:
+            f.write(block.ljust(BLOCK, b'\0')[:min(BLOCK, path.stat().st_size)])
+
+
+def zeroed(path, old):
+    overwrite_block(path, b'')
+
+
+def foreign(path, old):
+    """Intact batches of another segment."""
+    overwrite_block(path, max(other for other in path.parent.glob('*.log') if other != path).read_bytes())
+
+
 FAULTS = [deleted, cut_short, flipped, stale]
+BLOCK_FAULTS = [zeroed, foreign]  # of segments; the unit tests have garbage, read errors and the other files
 
 
 def pick(directory, old_directory, pattern, which):
@@ -226,6 +244,7 @@ def apply_faults(victim, files, cells):
 @pytest.mark.parametrize('files', [PARTITION_FILES, DIRECTORY_FILES], ids=['partition', 'directory'])
 def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one(cluster, files, role, end):
     cells = [(kind, fault) for kind in files for fault in FAULTS if not (kind in LEFTOVERS and fault is deleted)]
+    cells += [(kind, fault) for kind in files if kind.endswith('segment') for fault in BLOCK_FAULTS]
     brokers = start_cluster(cluster, 1 if files is PARTITION_FILES else len(cells))
     victim, others = brokers[VICTIM], [brokers[i] for i in OTHERS]
     for topic, configs in TOPICS.items():

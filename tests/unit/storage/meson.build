@@ -3,6 +3,7 @@ storage_fixture_lib = static_library('storage_fixture', files('compaction_fixtur
   include_directories: root_inc, dependencies: [faulty_disk_dep, cmocka_dep])
 foreach t : [
     'aside',
+    'blocks',
     'compaction',
     'compaction_pairs',
     'damage',

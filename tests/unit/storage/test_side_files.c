@@ -197,8 +197,22 @@ static void list_side_files(struct world *w, const char *dir, struct paths *p)
     vfs_faulty_peek_names(w->store.disk, dir, false, note_side_file, p);
 }
 
-// Faults: the file is removed, put back as it was earlier, cut at a byte, or has a bit of a byte flipped.
-enum { REMOVED, STALE, FIRST_BYTE_FAULT };
+// Faults: the file is removed or put back as it was earlier. Its block is zeroed, garbage, one of another
+// file or unreadable. It is cut at a byte, or has a bit of a byte flipped.
+enum { REMOVED, STALE, ZEROS, GARBAGE, FOREIGN, UNREADABLE, FIRST_BYTE_FAULT };
+
+static void spoil_block(struct world *w, const char *path, size_t fault)
+{
+    uint8_t block[4096] = {0};
+    struct slice other = vfs_faulty_peek(w->store.disk, DIR "/00000000000000000000.log", false);
+    size_t len = vfs_faulty_peek(w->store.disk, path, false).len;
+    for (size_t i = 0; fault != ZEROS && i < sizeof block; i++)
+        block[i] = fault == GARBAGE ? (uint8_t)(i * 151 + 7) : other.data[i % other.len];
+    if (len > 0 && fault == UNREADABLE)
+        assert_int_equal(vfs_faulty_lose_block(w->store.disk, path, 0), 0);
+    else if (len > 0)
+        assert_int_equal(vfs_faulty_overwrite(w->store.disk, path, 0, slice_of(block, len)), 0);
+}
 
 static void apply_fault(struct world *w, const char *path, struct slice old, size_t fault)
 {
@@ -206,12 +220,15 @@ static void apply_fault(struct world *w, const char *path, struct slice old, siz
         remove_file(w, path);
     } else if (fault == STALE) {
         put_file(w, path, old);
+    } else if (fault < FIRST_BYTE_FAULT) {
+        spoil_block(w, path, fault);
     } else if (fault % 2) {
-        assert_int_equal(
-            vfs_faulty_corrupt(w->store.disk, path, fault / 2 - 1, (uint8_t)(1 << fault / 2 % 3)), 0);
+        assert_int_equal(vfs_faulty_corrupt(w->store.disk, path, (fault - FIRST_BYTE_FAULT) / 2,
+                                            (uint8_t)(1 << fault / 2 % 3)),
+                         0);
     } else {
         struct slice now = copy_file(w, path);
-        put_file(w, path, slice_of(now.data, fault / 2 - 1));
+        put_file(w, path, slice_of(now.data, (fault - FIRST_BYTE_FAULT) / 2));
         batch_free(now);
     }
 }

@@ -322,7 +322,7 @@ static void a_request_does_bounded_work(void **state)
     assert_int_equal(verify(c, 0, INT64_MAX, INT32_MAX).damage_count, 1);
     result known = verify(c, 0, 0, 0);
     assert_int_equal(known.damage_count, 1);
-    assert_int_equal(known.damage[0].end_offset, RECORDS);
+    assert_int_equal(known.damage[0].end_offset, 3 * RECORDS); // the first extent
     fixture_stop(&f);
 }
 

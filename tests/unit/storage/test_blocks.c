@@ -1,0 +1,260 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whole blocks of a segment go bad: no reader gets their bytes, and the log keeps everything around them.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/log/log_verify.h"
+#include "tests/unit/storage/damage_fixture.h"
+
+#define BLOCK 4096U
+#define COUNT 240          // batches of one record, in two segments
+#define SECOND (COUNT / 2) // base offset of the active one
+#define VALUE_BYTES 210    // no block ends in the first bytes of a batch, which are equal in all logs
+#define LOST_MAX 56        // batches in three extents
+
+enum fault { ZEROS, GARBAGE, SAME_LAYOUT, OTHER_LAYOUT, UNREADABLE, FAULTS };
+enum stop { NONE, CLEAN, AFTER_SYNC_POINT, STOPS };
+
+static void append(struct replica *r, struct partition_log *log, int count, struct batch_spec spec)
+{
+    for (int i = 0; i < count; i++) {
+        spec.base = plog_end_offset(log);
+        spec.sequence = (int32_t)spec.base;
+        store_append_ok(&r->store, log, &spec);
+    }
+}
+
+static struct partition_log *create(struct replica *r, const char *topic, int value_bytes, uint8_t fill)
+{
+    struct partition_log *log = store_create(&r->store, topic);
+    struct batch_spec spec = {.value_bytes = value_bytes, .fill = fill, .producer = 1};
+    append(r, log, SECOND, spec);
+    assert_int_equal(plog_roll(log, r->store.now, NULL), 0);
+    append(r, log, COUNT - SECOND, spec);
+    return log;
+}
+
+static void init(struct replica *r)
+{
+    store_init(&r->store, 1);
+    owner_init(&r->locks, create(r, "t", VALUE_BYTES, 't'));
+    r->owner = (struct plog_owner){&r->locks.io_lock, &r->locks.lock, &r->locks.log};
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    r->batch_bytes = batch_size(r->source.data);
+}
+
+// A clean stop leaves the files of a sync point. Five more batches follow it, and are not flushed.
+static void stop(struct replica *r, enum stop how)
+{
+    if (how == NONE)
+        return;
+    go_down(r, STOPPED);
+    if (how == CLEAN)
+        return;
+    come_up(r, STOPPED);
+    append(r, r->locks.log, 5, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't', .producer = 1});
+    mem_free((void *)(uintptr_t)r->source.data);
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    go_down(r, KILLED);
+}
+
+static void start(struct replica *r, enum stop how)
+{
+    come_up(r, how == NONE ? RUNNING : how == CLEAN ? STOPPED : KILLED);
+    assert_int_equal(plog_load(r->locks.log, NULL), 0);
+}
+
+// The block in the same place of another topic's segment, whose offsets are the same or higher.
+static void copy_foreign_block(uint8_t *block, log_offset base, uint64_t pos, int value_bytes)
+{
+    struct replica other;
+    store_init(&other.store, 2);
+    plog_drop(create(&other, "t", value_bytes, 'u'));
+    struct slice file = vfs_faulty_peek(other.store.disk, segment_path(base, ".log"), false);
+    if (pos < file.len)
+        memcpy(block, file.data + pos, file.len - pos < BLOCK ? file.len - pos : BLOCK);
+    store_fini(&other.store);
+}
+
+static void spoil(struct replica *r, log_offset base, uint64_t pos, enum fault fault)
+{
+    uint8_t block[BLOCK] = {0};
+    for (size_t i = 0; fault == GARBAGE && i < BLOCK; i++)
+        block[i] = (uint8_t)(i * 151 + pos / BLOCK);
+    if (fault == SAME_LAYOUT || fault == OTHER_LAYOUT)
+        copy_foreign_block(block, base, pos, fault == SAME_LAYOUT ? VALUE_BYTES : 170);
+    const char *path = segment_path(base, ".log");
+    uint64_t left = vfs_faulty_peek(r->store.disk, path, false).len - pos;
+    assert_int_equal(fault == UNREADABLE ? vfs_faulty_lose_block(r->store.disk, path, pos)
+                                         : vfs_faulty_overwrite(r->store.disk, path, pos,
+                                                                slice_of(block, left < BLOCK ? left : BLOCK)),
+                     0);
+}
+
+// Reads at each offset. Returns how many cannot be read; the others must give the bytes that were written.
+static int count_unreadable(struct replica *r, size_t max_bytes)
+{
+    int unreadable = 0;
+    for (log_offset at = 0; at < (log_offset)(r->source.len / r->batch_bytes); at++) {
+        struct plog_read_args args = {
+            .offset = at, .bound = plog_end_offset(r->locks.log), .max_bytes = max_bytes, .min_one = true};
+        struct slice got;
+        int rc = plog_read_verified(r->locks.log, &args, NULL, &got, NULL);
+        unreadable += rc != 0;
+        assert_true(rc ? rc == ERR_CORRUPT || rc == ERR_IO : got.len > 0);
+        if (rc == 0)
+            assert_memory_equal(got.data, r->source.data + (size_t)at * r->batch_bytes, got.len);
+        mem_free((void *)(uintptr_t)got.data);
+    }
+    return unreadable;
+}
+
+static void lose_one_block(log_offset base, uint64_t pos, enum fault fault, enum stop how)
+{
+    struct replica r;
+    init(&r);
+    stop(&r, how);
+    log_offset end = (log_offset)(r.source.len / r.batch_bytes);
+    spoil(&r, base, pos, fault);
+    start(&r, how);
+    assert_int_equal(plog_end_offset(r.locks.log), end);
+    assert_true(count_unreadable(&r, 3000) > 0);
+    (void)check_all(&r, 5000);
+    struct plog_damage damage = only_damage(&r);
+    log_offset first = base + (log_offset)(pos / r.batch_bytes);
+    assert_in_range(first, damage.from, damage.to - 1);
+    assert_in_range(damage.to - damage.from, 1, LOST_MAX);
+    assert_int_equal(count_unreadable(&r, 3000), damage.to - damage.from);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void a_bad_block_costs_its_extents_and_is_never_read(void **state)
+{
+    static const uint64_t blocks[] = {0, 3, 6};
+    for (enum fault fault = 0; fault < FAULTS; fault++)
+        for (enum stop how = 0; how < STOPS; how++)
+            for (size_t i = 0; i < 2 * sizeof blocks / sizeof *blocks; i++)
+                lose_one_block(i % 2 ? SECOND : 0, blocks[i / 2] * BLOCK, fault, how);
+}
+
+static void a_bad_last_block_of_a_stopped_log_is_not_cut_off(void **state)
+{
+    static const enum fault faults[] = {ZEROS, GARBAGE, OTHER_LAYOUT, UNREADABLE};
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        struct replica r;
+        init(&r);
+        stop(&r, CLEAN);
+        spoil(&r, SECOND, (r.source.len / 2 - 1) / BLOCK * BLOCK, faults[i]);
+        for (enum restart how = STOPPED; how <= KILLED; how++) {
+            come_up(&r, STOPPED);
+            assert_int_equal(plog_load(r.locks.log, NULL), 0);
+            go_down(&r, how);
+        }
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), COUNT);
+        append(&r, r.locks.log, 1, (struct batch_spec){0});
+        assert_int_equal(only_damage(&r).to, COUNT);
+        assert_in_range(count_unreadable(&r, 1), 1, LOST_MAX);
+        replica_fini(&r);
+    }
+}
+
+// The producer's batches are damaged, so only the snapshot knows its sequence.
+static void recovery_replays_nothing_below_a_sync_point(void **state)
+{
+    struct replica r;
+    init(&r);
+    stop(&r, CLEAN);
+    come_up(&r, STOPPED);
+    append(&r, r.locks.log, 5, (struct batch_spec){0});
+    go_down(&r, KILLED);
+    for (uint64_t pos = 0; pos < r.source.len / 2 - 2 * (uint64_t)BLOCK; pos += BLOCK)
+        spoil(&r, SECOND, pos, UNREADABLE);
+    for (int kills = 0; kills < 2; kills++) {
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), COUNT + 5);
+        assert_int_equal(plog_recovery_point(r.locks.log), COUNT);
+        assert_false(plog_damage_hides_producers(r.locks.log));
+        const struct producer_entry *e = producer_states_find(plog_producers(r.locks.log), 0);
+        assert_int_equal(e->batches[e->batches_count - 1].last_sequence, COUNT - 1);
+        assert_int_equal(log_dir_checkpoint(r.store.dir, NULL), 0);
+        go_down(&r, KILLED);
+    }
+    come_up(&r, KILLED);
+    replica_fini(&r);
+}
+
+// Nothing was flushed, so recovery cuts the log, and rewrites the indexes that the power failure took.
+static void a_log_opens_with_a_bad_block_on_a_full_disk(void **state)
+{
+    for (enum fault fault = 0; fault < FAULTS; fault++) {
+        for (log_offset base = 0; base < COUNT; base += SECOND) {
+            struct replica r;
+            init(&r);
+            go_down(&r, KILLED);
+            spoil(&r, base, 3 * (uint64_t)BLOCK, fault);
+            vfs_faulty_replace(r.store.disk, segment_path(0, ".index"), SLICE_NULL);
+            store_open_dir(&r.store);
+            vfs_faulty_fail(r.store.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, true, false);
+            struct plog_recovery report;
+            r.locks.log = store_reopen(&r.store, "t", false, &report);
+            assert_true(report.cut && report.dropped);
+            log_offset end = base + (log_offset)(3 * (size_t)BLOCK / r.batch_bytes);
+            assert_int_equal(plog_end_offset(r.locks.log), end);
+            r.source.len = (size_t)end * r.batch_bytes;
+            assert_int_equal(count_unreadable(&r, 3000), 0);
+            replica_fini(&r);
+        }
+    }
+}
+
+static void what_follows_a_bad_sector_is_kept_aside(void **state)
+{
+    struct replica r;
+    init(&r);
+    go_down(&r, KILLED);
+    spoil(&r, SECOND, BLOCK, UNREADABLE);
+    come_up(&r, KILLED);
+    log_offset end = plog_end_offset(r.locks.log);
+    struct slice kept = vfs_faulty_peek(r.store.disk, segment_path(end, ".cutoff"), false);
+    assert_int_equal(kept.len, (size_t)(COUNT - end) * r.batch_bytes);
+    assert_memory_equal(kept.data + kept.len - BLOCK, r.source.data + r.source.len - BLOCK, BLOCK);
+    replica_fini(&r);
+}
+
+// Old releases of Apache Kafka index other offsets of a batch, and nothing records a checksum for theirs.
+static void a_wrong_index_without_a_checksum_is_no_damage(void **state)
+{
+    for (uint64_t byte = 8; byte < 16; byte++) {
+        struct replica r;
+        init(&r);
+        stop(&r, CLEAN);
+        vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+        assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(0, ".index"), byte, 1), 0);
+        start(&r, CLEAN);
+        (void)check_all(&r, 5000);
+        assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(count_unreadable(&r, 3000), 0);
+        replica_fini(&r);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_bad_block_costs_its_extents_and_is_never_read),
+        cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
+        cmocka_unit_test(recovery_replays_nothing_below_a_sync_point),
+        cmocka_unit_test(a_log_opens_with_a_bad_block_on_a_full_disk),
+        cmocka_unit_test(what_follows_a_bad_sector_is_kept_aside),
+        cmocka_unit_test(a_wrong_index_without_a_checksum_is_no_damage),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
