@@ -84,7 +84,13 @@ static int write_end(const struct segment_place *at, const struct file_end *e, s
     if (rc)
         return rc;
     uint64_t size = 0;
-    rc = at->fs->ops->size(file, &size);
+    uint8_t last;
+    size_t got;
+    // A part of an unreadable block cannot be written.
+    if (e->pos == 0 && e->len > 0 && at->fs->ops->pread(file, &last, 1, e->len - 1, &got) == ERR_IO)
+        rc = at->fs->ops->truncate(file, 0);
+    if (rc == 0)
+        rc = at->fs->ops->size(file, &size);
     if (rc == 0 && e->len > 0)
         rc = at->fs->ops->pwritev(file, &(struct iovec){e->data, e->len}, 1, e->pos);
     if (rc == 0 && size > e->pos + e->len)

@@ -91,14 +91,13 @@ RAW_READS = {
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
         # what partition_read returns has been verified, or has stayed in memory since it was written
-        'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c',
-        'core/server/partition/read_guard.c'},
+        'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
         'storage/log/log_salvage.c', 'storage/log/log_patch.c',  # copy bytes without taking them for batches
         'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
-        'storage/remote/directory_store.c'},
+        'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},
 }
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 

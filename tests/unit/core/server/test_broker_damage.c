@@ -49,15 +49,6 @@ static void configure(struct record_list *l, const char *name, const char *value
     c->value = slice_str(value);
 }
 
-static void configure(struct record_list *l, const char *name, const char *value)
-{
-    struct kp_config_record *c = &record_list_add(l, METADATA_CONFIG, 0)->body.config;
-    c->resource_type = CONFIG_RESOURCE_TOPIC;
-    c->resource_name = SLICE_LIT(TOPIC);
-    c->name = slice_str(name);
-    c->value = slice_str(value);
-}
-
 static void add_topic(struct record_list *l)
 {
     static int32_t replicas[] = {1, OTHER};
