@@ -79,6 +79,7 @@ enum sim_note_kind {
     NOTE_WELL,    // everything is well, and nothing is done any more that changes that
     NOTE_OUTCOME, // client, node: a request of a client has its outcome: `request`; only when all is calm
     NOTE_TOLD,    // client, node: a broker answered what it knows of the cluster: `told`
+    NOTE_ASKED,   // client: it sends a request, which is the `answer` of `told`
     NOTE_IDLE,    // nobody has asked for anything for SIM_IDLE_MS, and there was no fault
     NOTE_REST,    // node: it serves, and no client is left: what it holds is `held`
     NOTE_LOG,     // node wrote a log line: level in error, `text`

@@ -16,6 +16,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_broker_epochs,
     &check_producer_ids,
     // records
+    &check_produced_bytes,
     &check_acked_is_durable,
     &check_committed_prefix,
     &check_offsets_dense,

@@ -289,6 +289,8 @@ void wire_send(struct wire *w, const struct wire_request *q)
     call->sent_us = world_now(w->sim->world);
     call->life = sim_cluster_node(w->sim->cluster, q->node)->life;
     call->had = sim_node_answers_from(sim_cluster_node(w->sim->cluster, q->node));
+    struct sim_told asked = {q->api, q->body, -1};
+    sim_note(w->sim, &(struct sim_note){.kind = NOTE_ASKED, .client = w->client, .told = &asked});
     encode(w, call);
     call->q.body = NULL;
     if (c->last)

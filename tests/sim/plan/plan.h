@@ -109,7 +109,22 @@ enum plan_kind {
         PLAN_KINDS_COUNT,
 };
 enum plan_port { PLAN_PORT_OF_BROKER = 1, PLAN_PORT_OUTBOUND = 2 }; // bits; 0: to the node's controller port
-enum plan_damage { PLAN_DAMAGE_FLIP, PLAN_DAMAGE_CUT, PLAN_DAMAGE_DELETE, PLAN_DAMAGE_STALE };
+enum plan_damage {
+    PLAN_DAMAGE_FLIP,
+    PLAN_DAMAGE_CUT,
+    PLAN_DAMAGE_DELETE,
+    PLAN_DAMAGE_STALE,
+    // One block of 4 KiB:
+    PLAN_DAMAGE_ZEROS,
+    PLAN_DAMAGE_GARBAGE,
+    PLAN_DAMAGE_FOREIGN, // it gets a block of another file
+    PLAN_DAMAGE_UNREADABLE,
+};
+// Whether the file keeps its size, so that it can happen under a running broker.
+static inline bool plan_damage_is_in_place(int64_t how)
+{
+    return how == PLAN_DAMAGE_FLIP || how >= PLAN_DAMAGE_ZEROS;
+}
 enum plan_damage_time { PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_KILLED, PLAN_DAMAGE_STOPPED }; // down for for_ms
 const char *plan_kind_word(enum plan_kind k);
 const char *plan_kind_what(enum plan_kind k); // what its numbers mean

@@ -243,13 +243,17 @@ static void scale_down_and_up(struct plan_maker *m, uint64_t at)
     crash_during_move(m, at);
 }
 
-// Every replica of a partition gets a flipped bit of its own, at the same time.
+// Every replica of a partition gets a flipped bit or a bad block of its own, at the same time.
 static void damage_of_all(struct plan_maker *m, uint64_t at)
 {
     int64_t when = (int64_t)between(m, PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_STOPPED);
-    for (int i = 0; i < (int)plan_nodes(m->p); i++)
+    for (int i = 0; i < (int)plan_nodes(m->p); i++) {
+        int64_t how = plan_chance(&m->random, 40)
+                          ? PLAN_DAMAGE_FLIP
+                          : (int64_t)between(m, PLAN_DAMAGE_ZEROS, PLAN_DAMAGE_UNREADABLE);
         if (plan_is_broker(m->p, i))
-            add(m, at, plan_scaled(&m->random, 50, 3000), PLAN_DAMAGE, i, PLAN_DAMAGE_FLIP, when);
+            add(m, at, plan_scaled(&m->random, 50, 3000), PLAN_DAMAGE, i, how, when);
+    }
 }
 
 // All brokers die, and the one that needed repair returns last.
@@ -259,7 +263,7 @@ static void damaged_one_returns_last(struct plan_maker *m, uint64_t at)
     for (int i = 0; i < (int)plan_nodes(m->p); i++)
         if (i != last && plan_is_broker(m->p, i))
             add(m, at, plan_scaled(&m->random, 50, 2000), PLAN_CRASH, i, 0, 0);
-    add(m, at, 2500, PLAN_DAMAGE, last, (int64_t)between(m, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_STALE),
+    add(m, at, 2500, PLAN_DAMAGE, last, (int64_t)between(m, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_UNREADABLE),
         PLAN_DAMAGE_KILLED);
 }
 

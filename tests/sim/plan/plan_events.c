@@ -146,10 +146,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->b = plan_chance(r, 30) && !plan_is_replicated(p) ? 1 + (e->a % 4 == 0) : 0;
         break;
     case PLAN_DAMAGE:
-        e->a = plan_chance(r, 40) ? PLAN_DAMAGE_FLIP
-                                  : (int64_t)plan_between(r, PLAN_DAMAGE_CUT, PLAN_DAMAGE_STALE);
-        e->b = (int64_t)plan_between(r, e->a == PLAN_DAMAGE_FLIP ? PLAN_DAMAGE_RUNNING : PLAN_DAMAGE_KILLED,
-                                     PLAN_DAMAGE_STOPPED);
+        e->a = plan_chance(r, 15) ? PLAN_DAMAGE_FLIP
+                                  : (int64_t)plan_between(r, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_UNREADABLE);
+        e->b = (int64_t)plan_between(
+            r, plan_damage_is_in_place(e->a) ? PLAN_DAMAGE_RUNNING : PLAN_DAMAGE_KILLED, PLAN_DAMAGE_STOPPED);
         break;
     case PLAN_VOTER_DAMAGE:
         e->a = (int64_t)plan_between(r, PLAN_DAMAGE_FLIP, PLAN_DAMAGE_DELETE);

@@ -20,6 +20,7 @@
 #define STALE_MS 2500 // age of a stale file
 #define FILES_MAX 512 // of a directory, to draw from
 #define PATH_BYTES 160
+#define BLOCK_BYTES 4096U
 
 // A file that an event has chosen.
 struct run_damage {
@@ -75,6 +76,20 @@ static struct ledger_partition *draw_partition(struct run *r, const struct run_d
     return NULL;
 }
 
+// Leaves `path` as it is if the directory has no such file.
+static void draw_file(struct run *r, const struct sim_node *n, const char *dir, bool segment,
+                      char path[PATH_BYTES])
+{
+    struct names *names = calloc(1, sizeof *names);
+    MUST(names != NULL);
+    names->segments = segment;
+    vfs_faulty_peek_names(world_host_disk(n->host), dir, false, collect, names);
+    if (names->count)
+        (void)snprintf(path, PATH_BYTES, "%.80s/%s", dir,
+                       names->list[plan_between(&r->random, 0, names->count - 1)]);
+    free(names);
+}
+
 static bool choose_file(struct run *r, struct run_damage *d)
 {
     static const char *const of_directory[] = {"recovery-point-offset-checkpoint",
@@ -90,14 +105,7 @@ static bool choose_file(struct run *r, struct run_damage *d)
     d->partition = draw_partition(r, d);
     if (!d->partition || !disk_log_dir(d->node, d->partition, dir, sizeof dir))
         return false;
-    struct names *names = calloc(1, sizeof *names);
-    MUST(names != NULL);
-    names->segments = running || plan_chance(&r->random, 65);
-    vfs_faulty_peek_names(world_host_disk(d->node->host), dir, false, collect, names);
-    if (names->count)
-        (void)snprintf(d->path, sizeof d->path, "%s/%s", dir,
-                       names->list[plan_between(&r->random, 0, names->count - 1)]);
-    free(names);
+    draw_file(r, d->node, dir, running || plan_chance(&r->random, 65), d->path);
     return d->path[0] != 0;
 }
 
@@ -134,14 +142,15 @@ void run_damage_prepare(struct run *r, const struct plan_event *e)
 }
 
 // ---- the copies on other replicas -------------------------------------------------------------------------
-static struct slice batch_on(struct sim_node *n, const struct ledger_partition *p, log_offset offset,
-                             bool durable)
+// Also finds a batch behind damage.
+static struct slice batch_on(struct sim_node *n, const struct ledger_partition *p, log_offset offset)
 {
     char dir[PATH_BYTES];
     struct disk_log_cursor cursor = {0};
-    return disk_log_dir(n, p, dir, sizeof dir)
-               ? disk_log_find(world_host_disk(n->host), dir, offset, durable, &cursor)
-               : SLICE_NULL;
+    if (!disk_log_dir(n, p, dir, sizeof dir))
+        return SLICE_NULL;
+    struct slice batch = disk_log_find(world_host_disk(n->host), dir, offset, false, &cursor);
+    return slice_is_null(batch) ? disk_log_search(world_host_disk(n->host), dir, offset, &cursor) : batch;
 }
 
 // After a power failure, recovery may cut the log in front of the copy. A reassignment deletes it.
@@ -163,10 +172,10 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
         const struct partition *p = sim_node_replica(n, d->partition->topic_id, d->partition->partition);
         committed |= p && p->state.high_watermark >= batch_next_offset(batch.data);
         if (n == d->node || !keeps_its_log(r, n, ip) ||
-            !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), false), batch))
+            !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data)), batch))
             continue;
         vfs_faulty_write_back(world_host_disk(n->host));
-        copies += slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data), true), batch);
+        copies++;
     }
     return copies > 0 && (committed || copies == ip->replicas_count - 1);
 }
@@ -192,7 +201,7 @@ static bool hides_a_damaged_gap(struct run *r, const struct run_damage *d, log_o
 {
     for (const struct run_damage *o = r->damages; o; o = o->next) {
         log_offset at = o->node != d->node && o->partition == d->partition ? first_unhealed(r, o) : -1;
-        if (at >= known_below && slice_is_null(batch_on(d->node, d->partition, at, false)))
+        if (at >= known_below && slice_is_null(batch_on(d->node, d->partition, at)))
             return true;
     }
     return false;
@@ -207,9 +216,6 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
         size_t pos = (size_t)(it.batch - file.data);
         if (pos >= to || pos + it.size <= from)
             continue;
-        // Consumers get the offset and epoch in a header unverified, and the checkers would believe them.
-        if (d->event->a == PLAN_DAMAGE_FLIP && (from - pos < 8 || (from - pos >= 12 && from - pos < 16)))
-            return false;
         if (!has_copy(r, d, slice_of(it.batch, it.size)))
             return false;
         if (from >= pos + BATCH_CRC_START)
@@ -228,6 +234,36 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
 }
 
 // ---- the damage -------------------------------------------------------------------------------------------
+// A block of any segment on the same disk, which has intact batches of another place.
+static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_t block[BLOCK_BYTES])
+{
+    struct sim_ledger *ledger = sim_checks_ledger(r->sim.checks);
+    size_t count = sim_ledger_count(ledger), first = (size_t)plan_between(&r->random, 0, count);
+    char dir[PATH_BYTES], path[PATH_BYTES] = "";
+    for (size_t i = 0; i < count && !path[0]; i++)
+        if (disk_log_dir(d->node, sim_ledger_at(ledger, (first + i) % count), dir, sizeof dir))
+            draw_file(r, d->node, dir, true, path);
+    struct slice file = path[0] ? vfs_faulty_peek(world_host_disk(d->node->host), path, false) : SLICE_NULL;
+    if (file.len == 0)
+        return;
+    size_t from = (size_t)plan_between(&r->random, 0, (file.len - 1) / BLOCK_BYTES) * BLOCK_BYTES;
+    memcpy(block, file.data + from, file.len - from < BLOCK_BYTES ? file.len - from : BLOCK_BYTES);
+}
+
+static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
+{
+    struct vfs_faulty *disk = world_host_disk(d->node->host);
+    uint8_t block[BLOCK_BYTES] = {0};
+    for (size_t i = 0; d->event->a == PLAN_DAMAGE_GARBAGE && i < sizeof block; i++)
+        block[i] = (uint8_t)plan_between(&r->random, 0, UINT8_MAX);
+    if (d->event->a == PLAN_DAMAGE_FOREIGN)
+        draw_foreign_block(r, d, block);
+    if (d->event->a == PLAN_DAMAGE_UNREADABLE)
+        (void)vfs_faulty_lose_block(disk, d->path, pos);
+    else
+        (void)vfs_faulty_overwrite(disk, d->path, pos, slice_of(block, sizeof block));
+}
+
 static const char *inflict(struct run *r, struct run_damage *d)
 {
     struct vfs_faulty *disk = world_host_disk(d->node->host);
@@ -244,7 +280,12 @@ static const char *inflict(struct run *r, struct run_damage *d)
         if (is_segment && (from >= file.len || memcmp(file.data, d->old, from) != 0))
             return "the segment has not just grown";
     }
-    if (is_segment && !is_expendable(r, d, file, from, how == PLAN_DAMAGE_FLIP ? from + 1 : file.len))
+    size_t to = how == PLAN_DAMAGE_FLIP ? from + 1 : file.len;
+    if (how >= PLAN_DAMAGE_ZEROS) {
+        from -= from % BLOCK_BYTES;
+        to = from + BLOCK_BYTES;
+    }
+    if (is_segment && !is_expendable(r, d, file, from, to))
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
@@ -253,6 +294,8 @@ static const char *inflict(struct run *r, struct run_damage *d)
                            d->node->id, DAMAGE_OLD_DISK);
     if (how == PLAN_DAMAGE_FLIP)
         (void)vfs_faulty_corrupt(disk, d->path, from, (uint8_t)(1U << plan_between(&r->random, 0, 7)));
+    else if (how >= PLAN_DAMAGE_ZEROS)
+        spoil_block(r, d, from);
     else if (how == PLAN_DAMAGE_STALE)
         vfs_faulty_replace(disk, d->path, slice_of(d->old, d->old_len));
     else
@@ -290,16 +333,6 @@ void run_damage_before_start(struct run *r, struct sim_node *n)
 }
 
 // ---- afterwards -------------------------------------------------------------------------------------------
-// Also finds a batch behind damage that stays, because it lies below the log start.
-static struct slice intact_batch(const struct run_damage *d, log_offset offset)
-{
-    char dir[PATH_BYTES];
-    struct slice batch = batch_on(d->node, d->partition, offset, false);
-    return slice_is_null(batch) && disk_log_dir(d->node, d->partition, dir, sizeof dir)
-               ? disk_log_search(world_host_disk(d->node->host), dir, offset, &(struct disk_log_cursor){0})
-               : batch;
-}
-
 // The first damaged offset that the replica still lacks; -1 if there is none.
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
 {
@@ -309,7 +342,7 @@ static log_offset first_unhealed(struct run *r, const struct run_damage *d)
     const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;
     while (at <= d->last) {
-        struct slice batch = intact_batch(d, at);
+        struct slice batch = batch_on(d->node, d->partition, at);
         if (slice_is_null(batch))
             return at;
         at = batch_next_offset(batch.data);

@@ -277,6 +277,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_WELL:
     case NOTE_OUTCOME:
     case NOTE_TOLD:
+    case NOTE_ASKED:
         break;
     }
     bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;
@@ -286,7 +287,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
 void sim_note(struct sim *s, const struct sim_note *n)
 {
     struct run *r = run_of(s);
-    if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD) // the trace has the frames
+    if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD && n->kind != NOTE_ASKED) // the trace has the frames
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))
         return;
