@@ -292,6 +292,10 @@ static const char *inflict(struct run *r, struct run_damage *d)
     if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
         replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
                            d->node->id, DAMAGE_OLD_DISK);
+    if (d->event->b == PLAN_DAMAGE_RUNNING) { // it is the disk that fails, not the memory
+        vfs_faulty_write_back(disk);
+        vfs_faulty_evict_block(disk, d->path, from);
+    }
     if (how == PLAN_DAMAGE_FLIP)
         (void)vfs_faulty_corrupt(disk, d->path, from, (uint8_t)(1U << plan_between(&r->random, 0, 7)));
     else if (how >= PLAN_DAMAGE_ZEROS)
