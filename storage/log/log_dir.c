@@ -346,6 +346,10 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
     int rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc == ERR_NOTFOUND)
         return 0;
+    if (rc == ERR_IO) { // the logs tell the same, only more slowly
+        (void)err_set(&d->warning, rc, "%s", why.text);
+        return small_file_remove(d->fs, path, msg);
+    }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
     if (d->was_clean && !d->checkpoint_bad) {
