@@ -355,10 +355,12 @@ static bool step_over(struct segment_reader *r, uint64_t limit)
     if (batch_scan_header(&r->scan, &b, &size) != 0 || r->scan.pos + size >= limit ||
         r->next >= INT64_MAX - batch_last_offset_delta(b))
         return false;
-    log_offset next = r->next + batch_last_offset_delta(b) + 1;
+    log_offset from = r->next;
     struct verdict v;
-    return is_good_at(r, r->scan.pos + size, &v) &&
-           (v.first == next || (v.first > next && (r->sparse || r->compacted)));
+    r->next += batch_last_offset_delta(b) + 1; // so the batch there does not look like one behind a gap
+    bool good = is_good_at(r, r->scan.pos + size, &v) && (v.first == r->next || r->sparse || r->compacted);
+    r->next = from;
+    return good;
 }
 
 static void find_end(struct segment_reader *r)
