@@ -52,10 +52,18 @@ static void forget(struct request_loop *l, struct departed *d)
     mem_free(d);
 }
 
-void client_usage_forget_departed(struct request_loop *l)
+void client_usage_forget_all(struct request_loop *l)
 {
     while (l->clients.departed_count > 0)
         forget(l, oldest_departed(l));
+    LIST_FOR_EACH(it, &l->clients.connected)
+    {
+        struct client_usage *u = LIST_ENTRY(it, struct client_usage, link);
+        free_usage(l, u);
+        hmap_init(&u->topics, HMAP_UUID);
+        u->client_id = u->software = NULL;
+        u->recent = NULL;
+    }
 }
 
 void client_usage_close(struct request_conn *c)

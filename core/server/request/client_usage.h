@@ -44,7 +44,7 @@ void client_usage_close(struct request_conn *c); // while c->ctx is still valid
 void client_usage_set_id(struct client_usage *u, struct slice client_id);
 void client_usage_set_software(struct client_usage *u, struct slice name, struct slice version);
 void client_usage_add_write(struct request_conn *c, struct uuid topic, int64_t bytes, int32_t records);
-void client_usage_forget_departed(struct request_loop *l);
+void client_usage_forget_all(struct request_loop *l); // open connections start afresh
 
 struct usage_query {
     broker_id broker;

@@ -298,7 +298,7 @@ void request_loop_fini(struct request_loop *l)
         mem_free(rq);
     }
     l->free_count = 0;
-    client_usage_forget_departed(l);
+    client_usage_forget_all(l);
 }
 
 // ---- answering ------------------------------------------------------------------------------------------
