@@ -424,7 +424,7 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
         (void)read_old(p, p->held, p->image_bytes, p->hole->pos);
         p->next = p->hole->from;
     }
-    while (p->written < p->image_bytes) {
+    while (p->held && p->written < p->image_bytes) {
         uint8_t *own = p->held + p->written;
         size_t room = p->image_bytes - (size_t)p->written;
         bool good = is_next(p, own, room);
