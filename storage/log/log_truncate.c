@@ -3,10 +3,12 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_witness.h"
+#include "storage/small_file.h"
 
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
 static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
@@ -59,6 +61,25 @@ static bool producers_reach(struct partition_log *log, log_offset offset)
     return false;
 }
 
+// A cut inside damage also removes the damage in front of it. While all reads fail, that is the whole
+// segment, which may be intact.
+static bool disk_reads_nothing(const struct segment_place *at)
+{
+    char path[LAYOUT_PATH_BYTES], *data = NULL;
+    size_t len;
+    bool failed = true;
+    const char *const names[] = {PARTITION_METADATA_NAME, EPOCH_CACHE_NAME, CHECKSUMS_NAME};
+    unsigned errors = 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names && failed; i++) {
+        int rc = layout_join(path, at->dir, names[i]) ? small_file_read(at->fs, path, &data, &len, NULL)
+                                                      : ERR_NOTFOUND;
+        errors += rc == ERR_IO;
+        failed = rc != 0;
+    }
+    mem_free(data);
+    return failed && errors > 0;
+}
+
 static int cut_active(struct partition_log *log, const struct segment_place *at, log_offset offset,
                       log_offset *end, struct errmsg *msg)
 {
@@ -66,6 +87,8 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     struct vfs_file *file;
     struct plog_found found;
     int rc = plog__find(log, log->loaded->count - 1, offset, &found, msg);
+    if (rc == 0 && found.damaged && disk_reads_nothing(at))
+        return err_set(msg, ERR_IO, "no file of %s can be read", at->dir);
     if (rc == 0 && found.base >= 0 && found.base < plog__load(&log->start))
         return ERR_RANGE; // nothing from the log start on would be left
     if (rc == 0)
