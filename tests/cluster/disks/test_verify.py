@@ -66,8 +66,8 @@ def test_damage_in_closed_and_active_segments_is_shown_and_repaired(brokers):
     done = verify(brokers[1], '--topic', 'hit')
     first = int(active.stem)
     assert done.returncode == 0, done.stdout
-    assert 'hit-0 on broker 1: damage at offsets 0-0 (00000000000000000000.log, byte 0), repaired' in done.stdout
-    assert f'hit-0 on broker 2: damage at offsets {first}-{first} ({active.name}, byte 0), repaired' in done.stdout
+    assert 'hit-0 on broker 1: damage at offsets 0-2 (00000000000000000000.log, byte 0), repaired' in done.stdout
+    assert f'hit-0 on broker 2: damage at offsets {first}-{BATCHES - 1} ({active.name}, byte 0), repaired' in done.stdout
     assert f'offsets 0-{BATCHES - 1}: equal' in done.stdout
     assert brokers.wait_equal('hit', [1, 2, 3]) == stored
 
@@ -131,7 +131,7 @@ def test_damage_without_a_copy_and_a_stopped_broker_fail_the_command(cluster):
     assert Metrics(one).values('kraft_damaged_replicas') == [1]
     until('the console', lambda: any(p.startswith('A replica on broker 1 is damaged') for p in problems(one)))
     explained = kraft.admin(one.address, 'partitions', 'explain', '--topic', 'alone', '--partition', '0').stdout
-    assert 'alone-0 is damaged' in explained and 'replica 1: damaged at offsets 0-0' in explained
+    assert 'alone-0 is damaged' in explained and 'replica 1: damaged at offsets 0-2' in explained
 
 
 def test_describing_needs_describe_and_reading_needs_alter(cluster):
