@@ -187,14 +187,14 @@ static int end(struct check *c, const struct plog_owner *owner, struct errmsg *m
     mutex_lock(owner->io_lock);
     mutex_lock(owner->lock);
     struct partition_log *log = *owner->log;
-    int rc = 0;
-    if (!log || !log->loaded)
-        rc = err_set(msg, ERR_CANCELED, "the log is not loaded");
-    else if (log != c->log || log->loaded->generation != c->generation)
-        rc = err_set(msg, ERR_AGAIN, "the log has changed");
+    int rc = log && log->loaded ? 0 : ERR_CANCELED;
+    if (rc == 0 && (log != c->log || log->loaded->generation != c->generation))
+        rc = ERR_AGAIN;
     unsigned i = rc ? 0 : plog__segment_index(log, c->reader.base);
     if (rc == 0 && log->loaded->segments[i]->base != c->reader.base)
-        rc = err_set(msg, ERR_AGAIN, "the log has changed");
+        rc = ERR_AGAIN;
+    if (rc)
+        (void)err_set(msg, rc, "%s", rc == ERR_AGAIN ? "the log has changed" : "the log is not loaded");
     if (rc == 0 && (c->found || c->passed.to > 0) && plog__index_misled(log, i, &c->reader, owner->lock))
         rc = ERR_BUSY;
     bool changed = rc == 0 && record(c, log, i);

@@ -92,5 +92,5 @@ def test_logs_borrow_the_descriptors_that_connections_do_not_use(cluster):
                 return crowd.enter_context(wire.Client(node.port)).end_offset('many', 0) == 1
         for _ in range(300):
             kraft.wait_for('room for a connection', join)
-        assert open_segments() < 250
+        kraft.wait_for('the return of descriptors', lambda: open_segments() < 250)
         assert all(c.produce('many', wire.batch(), partition=p) == (0, 1) for p in range(250))

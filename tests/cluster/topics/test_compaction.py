@@ -99,7 +99,7 @@ def test_an_uncleanable_partition_is_reported_and_retried_and_stops_no_other(clu
         segment.write(b'damage')
         alter(node, TOPIC, 'bad', 'cleanup.policy', 'compact')
         [found] = kraft.wait_for('an uncleanable partition', lambda: uncleanable(node), step=0.1)
-        assert found['topic'] == 'bad' and '00000000000000000000.log at byte 0' in found['reason']
+        assert found['topic'] == 'bad' and '00000000000000000000.log is damaged at byte 0' in found['reason']
         assert 'broker 1 cannot compact bad-0' in kraft.admin(node.address, 'log-dirs').stdout
         create(node, 'good')
         wait_compacted(node, 'good', write(node, 'good', {}))

@@ -133,7 +133,7 @@ def test_old_messages_that_the_inspection_misses_are_named_and_kept(cluster):
     (folder / f'{3:020}.snapshot').write_bytes(snapshot)
     node.start()
     kraft.admin(node.address, 'configs', 'alter', '--topic', 't', '--set', 'cleanup.policy=compact')
-    kraft.wait_for('failed compaction', lambda: 'the segment holds messages in the format v0 or v1' in node.log_tail(100))
+    kraft.wait_for('failed compaction', lambda: re.search('compact.*t-0.*v0 or v1.*kraft-format adopt', node.log_tail(100)))
     node.stop()
     assert (folder / f'{0:020}.log').read_bytes() == data
     assert 'Converted 1 partition.' in legacy.adopt(node.config)
