@@ -80,8 +80,9 @@ static bool disk_reads_nothing(const struct segment_place *at)
     return failed && errors > 0;
 }
 
+// `exact`: fails rather than remove damage below `offset`.
 static int cut_active(struct partition_log *log, const struct segment_place *at, log_offset offset,
-                      log_offset *end, struct errmsg *msg)
+                      bool exact, log_offset *end, struct errmsg *msg)
 {
     struct segment *s = plog__active(log);
     struct vfs_file *file;
@@ -89,6 +90,10 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     int rc = plog__find(log, log->loaded->count - 1, offset, &found, msg);
     if (rc == 0 && found.damaged && disk_reads_nothing(at))
         return err_set(msg, ERR_IO, "no file of %s can be read", at->dir);
+    const struct batch_hole *hole = plog__hole_from(s, offset - 1);
+    if (rc == 0 && exact && ((found.damaged && found.base < offset) || (hole && hole->from < offset)))
+        return err_set(msg, ERR_IO, "cannot undo the append: %s is damaged in front of offset %lld", at->dir,
+                       (long long)offset);
     if (rc == 0 && found.base >= 0 && found.base < plog__load(&log->start))
         return ERR_RANGE; // nothing from the log start on would be left
     if (rc == 0)
@@ -126,7 +131,8 @@ static void forget_cut_holes(struct partition_log *log)
         (void)plog__holes_store(log, NULL);
 }
 
-static int cut_back(struct partition_log *log, log_offset offset, struct plog_keep *keep, struct errmsg *msg)
+static int cut_back(struct partition_log *log, log_offset offset, bool exact, struct plog_keep *keep,
+                    struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     char dir[LAYOUT_PATH_BYTES];
@@ -156,7 +162,7 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     if (rc == ERR_CORRUPT && plog__holes_discover(log, l->count - 1, NULL))
         rc = make_active(log, &at, closed, msg);
     if (rc == 0)
-        rc = cut_active(log, &at, offset, &end, msg);
+        rc = cut_active(log, &at, offset, exact, &end, msg);
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);
@@ -174,9 +180,10 @@ static int cut_back(struct partition_log *log, log_offset offset, struct plog_ke
     return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
 }
 
+// The records below `offset` may be acknowledged, and unlike a follower the caller does not fetch them again.
 int plog__cut_back(struct partition_log *log, log_offset offset, struct errmsg *msg)
 {
-    return cut_back(log, offset, NULL, msg);
+    return cut_back(log, offset, true, NULL, msg);
 }
 
 int plog_truncate_to(struct partition_log *log, log_offset offset, struct errmsg *msg)
@@ -202,7 +209,7 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     if (l->count == 0 || !plog__survives_cut(log, offset))
         return plog__truncate_fully(log, offset, keep, msg);
     l->compaction_canceled = true;
-    rc = cut_back(log, offset, keep, msg);
+    rc = cut_back(log, offset, false, keep, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, plog__load(&log->end), msg);
     if (rc == ERR_RANGE)
