@@ -9,6 +9,7 @@
 #include <string.h>
 #include "core/record/batch.h"
 #include "storage/layout.h"
+#include "storage/log/log_damage.h"
 #include "tests/sim/log/lm_life.h"
 
 #define SEGMENTS_MAX 256u
@@ -180,6 +181,15 @@ static void check_bytes(struct wreck *w, bool same, const char *when)
 }
 
 // ---- the start --------------------------------------------------------------------------------------------
+// The loss spans the recovery point: what was synced stays as a hole to repair, and the rest is cut.
+static bool ends_in_reported_hole(const struct wreck *w)
+{
+    struct partition_log *log = w->f->logs[w->k];
+    struct plog_damage hole;
+    return plog_damage_list(log, &hole, 1) == 1 && hole.from <= w->end && w->end < hole.to &&
+           hole.to == plog_end_offset(log) && hole.to == plog_recovery_point(log);
+}
+
 // Opens the log as its owner does; what is refused is given up in a second try. ERR_IO: the machine stopped.
 static int enter(struct wreck *w)
 {
@@ -218,7 +228,8 @@ static int enter(struct wreck *w)
              "log %d ends at %lld, all below %lld was promised, and it opens", w->k, (long long)end,
              (long long)promised);
     LM_CHECK(f->run, "recovery-is-a-prefix",
-             end == w->end || end == all, // no start reads what lies below its point
+             end == w->end || end == all || // no start reads what lies below its point
+                 ends_in_reported_hole(w),
              "log %d is whole up to %lld of %lld, it ends at %lld", w->k, (long long)w->end, (long long)all,
              (long long)end);
     return 0;
