@@ -32,6 +32,7 @@ struct run_damage {
     uint8_t *old;     // the stale contents; malloc'd
     size_t old_len;   // of them
     bool due;         // is to be done before the node's next start
+    bool ends_file;   // the damaged bytes reach past the end of the file
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
 };
@@ -160,6 +161,19 @@ static bool keeps_its_log(struct run *r, const struct sim_node *n, const struct 
            !broker_list_has(PARTITION_LIST(ip, removing), n->id);
 }
 
+static log_offset first_unhealed(struct run *r, const struct run_damage *d);
+
+// What is appended to an unreadable block looks intact from outside, but the node cannot read it either.
+static bool has_unreadable_tail(struct run *r, const struct sim_node *n, const struct ledger_partition *p,
+                                log_offset offset)
+{
+    for (const struct run_damage *o = r->damages; o; o = o->next)
+        if (o->node == n && o->partition == p && o->event->a == PLAN_DAMAGE_UNREADABLE && o->ends_file &&
+            offset > o->last && first_unhealed(r, o) >= 0)
+            return true;
+    return false;
+}
+
 // The other replicas' page caches are written back, as the kernel would do in a while. Only committed batches
 // are patched, so any other must be on all replicas: then none of them has to fetch it.
 static bool has_copy(struct run *r, const struct run_damage *d, struct slice batch)
@@ -172,6 +186,7 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
         const struct partition *p = sim_node_replica(n, d->partition->topic_id, d->partition->partition);
         committed |= p && p->state.high_watermark >= batch_next_offset(batch.data);
         if (n == d->node || !keeps_its_log(r, n, ip) ||
+            has_unreadable_tail(r, n, d->partition, batch_base_offset(batch.data)) ||
             !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data)), batch))
             continue;
         vfs_faulty_write_back(world_host_disk(n->host));
@@ -179,8 +194,6 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
     }
     return copies > 0 && (committed || copies == ip->replicas_count - 1);
 }
-
-static log_offset first_unhealed(struct run *r, const struct run_damage *d);
 
 // Recovery cuts a log at damage above its recovery point, with what another replica's repair needs behind it.
 static bool may_cut_a_source(struct run *r, const struct run_damage *d, log_offset offset)
@@ -228,6 +241,7 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
     if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_internal(d->partition->topic) &&
         hides_a_damaged_gap(r, d, known_below))
         return false;
+    d->ends_file = to > file.len;
     d->first = first;
     d->last = last;
     return true;

@@ -93,6 +93,7 @@ static void change(struct cluster *k, const json_t *vector)
     struct partition_change b;
     partition_change__init(&b, cluster_op(k), image_topic_named(k->img, SLICE_LIT("t")), 0,
                            cluster_part(k, "t", 0));
+    b.intact = true; // Kafka drops replicas without waiting for that
     if (!text_is(vector, "election", "ONLINE"))
         b.election = text_is(vector, "election", "UNCLEAN") ? ELECTION_UNCLEAN : ELECTION_PREFERRED;
     read_ids(k, vector, "target_isr", &b.isr, &b.isr_count);

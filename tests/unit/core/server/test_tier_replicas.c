@@ -825,8 +825,10 @@ static void a_wrong_epoch_history_costs_a_leader_no_record(void **state)
     assert_int_equal(WITH_LOCK(p, partition_fit_locked(p, &head)), REMOTE_DIVERGED);
     tier_delete_records(1); // its commit has the leader compare its log with the head
     tier_run(SETTLE_MS);
-    assert_true(tier_leader() == s && p->state.log_end == 5 && tier_local_start() == 1);
+    assert_true(tier_leader() == s && p->state.log_end == 5 && tier_log_start() == 1);
+    assert_int_equal(tier_local_start(), 4); // batch 3 counts as damaged, and is left to the store
     assert_int_equal(find_files(s, "cutoff").count, 0);
+    check_readable(1, 5);
 }
 
 #define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
