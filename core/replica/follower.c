@@ -90,6 +90,11 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
         return step(FOLLOWER_ASK_END);
     if (r->error == KE_OFFSET_MOVED_TO_TIERED_STORAGE)
         return step(FOLLOWER_REALIGN);
+    // A damaged leader has found no divergence, and needs this replica to know what is committed.
+    if (r->error == KE_CORRUPT_MESSAGE && !r->stock_leader && r->high_watermark > at->high_watermark &&
+        at->log_end > at->high_watermark)
+        return (struct follower_action){
+            .step = FOLLOWER_APPEND, .high_watermark = r->high_watermark, .log_start = at->log_start};
     if (r->error != KE_NONE)
         return on_error(r->error, why);
     if (r->diverging_epoch >= 0) {

@@ -81,6 +81,8 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
     if (err == ERR_CORRUPT || err == ERR_IO) {
         partition_suspect_locked(p, args->offset, bound);
         refuse(out, partition_damage_error_locked(p));
+        if (args->replica >= 0) // it can help with the repair only below its own high watermark
+            out->high_watermark = p->state.high_watermark;
     } else {
         refuse(out, (int16_t)error_map(err));
     }

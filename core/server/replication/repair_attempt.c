@@ -337,9 +337,11 @@ static bool use_next_epoch(struct repair_attempt *a)
 }
 
 // A damaged range is wider than the bad batches in it, so ranges can overlap although every batch has a copy.
+// Likewise, a source that ends inside the range may have all that is bad in it.
 static bool begin_mending(struct repair_attempt *a)
 {
-    if (a->mending || !a->source_damaged || a->damage.missing)
+    bool partial = a->bytes > 0 && plog_patch_may_restore(a->patch);
+    if (a->mending || !(a->source_damaged || partial) || a->damage.missing)
         return false;
     a->mending = true;
     a->diverged = false;

@@ -48,6 +48,20 @@ static void gaps_are_accepted_and_a_partial_batch_is_dropped(void **state)
     assert_int_equal(decide(&at, &all).records.len, 2 * BATCH_HEADER_BYTES);
 }
 
+static void a_damaged_leader_still_tells_what_is_committed(void **state)
+{
+    struct follower_response response = {
+        .error = KE_CORRUPT_MESSAGE, .high_watermark = 8, .diverging_epoch = -1};
+    struct follower_position from = at;
+    struct follower_action a = follower_on_fetch(&from, &response, NULL);
+    assert_true(a.step == FOLLOWER_APPEND && a.records.len == 0 && a.high_watermark == 8);
+    from.high_watermark = 8;
+    assert_int_equal(follower_on_fetch(&from, &response, NULL).step, FOLLOWER_RETRY);
+    from.high_watermark = from.log_end;
+    response.high_watermark = 20;
+    assert_int_equal(follower_on_fetch(&from, &response, NULL).step, FOLLOWER_RETRY);
+}
+
 static void a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first(void **state)
 {
     const struct {
@@ -218,6 +232,7 @@ static void a_log_start_above_the_leaders_needs_expired_records_in_between(void 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_damaged_leader_still_tells_what_is_committed),
         cmocka_unit_test(gaps_are_accepted_and_a_partial_batch_is_dropped),
         cmocka_unit_test(a_gap_or_a_new_epoch_needs_a_successor_unless_it_comes_first),
         cmocka_unit_test(no_flipped_bit_in_a_later_batch_is_appended),
