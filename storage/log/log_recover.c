@@ -25,6 +25,7 @@ struct recovery {
     leader_epoch epoch;       // of it
     struct txn_index aborted; // of the segment being read
     bool sparse;              // offsets are missing inside of a segment: the log was compacted
+    bool index_current;       // the index files of the segment being read list nothing above `replay_from`
     bool bad;                 // the segment ends in something that is no batch
     bool torn;                // namely: less bytes than a batch
     uint64_t end;             // good bytes of the segment
@@ -123,6 +124,7 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
     w->end = w->end <= r->durable ? w->end : -1;
     w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
     w->sparse = r->sparse;
+    r->index_current = false;
     if (r->replay_from <= s->base) {
         w->next = r->next;
         w->epoch = r->epoch;
@@ -131,7 +133,9 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
         return 0;
     }
     segment_reader_approach(w, r->replay_from - 1);
+    unsigned entries = s->index->offsets_count + s->index->times_count;
     sparse_index_truncate(s->index, (uint32_t)(r->replay_from - s->base));
+    r->index_current = entries == s->index->offsets_count + s->index->times_count;
     sparse_index_reopen(s->index, s->base);
     return w->unindexed_from;
 }
@@ -351,6 +355,10 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
         return rc;
     if (i + 1 < l->count)
         return finish_closed(r, s, l->segments[i + 1]->base, msg);
+    // The file may list batches that were cut. A later recovery must not take it for that of a newer
+    // snapshot.
+    if (!r->index_current && segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN)
+        segment_set_checksum(s, LAYOUT_INDEX, CHECKSUM_DISTRUSTED);
     l->aborted = r->aborted; // the active segment's stays in memory
     l->aborted.dirty = l->aborted.count > 0 || s->has_aborted;
     r->aborted = (struct txn_index){NULL, 0, 0, false};

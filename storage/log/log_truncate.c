@@ -114,6 +114,11 @@ static int cut_active(struct partition_log *log, const struct segment_place *at,
     if (rc)
         return err_set(msg, rc, "cannot truncate %s/%020lld.log at offset %lld: %s", at->dir,
                        (long long)s->base, (long long)offset, err_text(rc));
+    // The index file still lists what was cut, so `checksums` must stop vouching for it with the next flush.
+    if (segment_checksum(s, LAYOUT_INDEX) != CHECKSUM_UNKNOWN) {
+        segment_set_checksum(s, LAYOUT_INDEX, CHECKSUM_DISTRUSTED);
+        log->loaded->names_changed++;
+    }
     *end = found.base >= 0 && found.base < offset ? found.base : offset; // a batch is cut off whole
     sparse_index_truncate(s->index, *end <= s->base ? 0 : (uint32_t)(*end - s->base));
     while (s->index->offsets_count && s->index->offsets[s->index->offsets_count - 1].pos >= s->size)
