@@ -26,7 +26,7 @@ LIMITS = [('V1', 'planner_ms', 'V1 planner ms', 1000), ('V1', 'plan_ms', 'V1 reb
 ALTER_PARTITION_REASSIGNMENTS, BROKER_REGISTRATION, BROKER_HEARTBEAT = 45, 62, 63
 NO_TAGS = b'\0'
 FEATURES = {'metadata.version': 100, 'kraft.version': 1, 'eligible.leader.replicas.version': 1, 'group.version': 1,
-            'transaction.version': 2, 'kraft.release': 3}
+            'transaction.version': 2, 'share.version': 2, 'streams.version': 1, 'kraft.release': 4}
 PARTITIONS = 8
 THROTTLE = 50_000_000
 
