@@ -126,6 +126,7 @@ static void take_intact_report(struct controller *c, broker_id sender, const str
 {
     const struct image_partition *p = topic_partition(t, in->partition_index);
     if (!p || p->partition_epoch != in->partition_epoch || !partition_reassigning(p) ||
+        p->leader == LEADER_NONE || !partition_in_isr(p, sender) ||
         !broker_list_has(reassignment__target(c->arena, p), sender) ||
         records->count >= CONTROLLER_RECORDS_MAX)
         return;

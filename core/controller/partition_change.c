@@ -11,6 +11,7 @@
 // (best_log.h) may overrule or delay all this.
 #include <limits.h>
 
+#include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
@@ -253,11 +254,20 @@ static void try_election(struct partition_change *b, struct kp_partition_change_
     }
 }
 
-// ---- reassignment
-// -------------------------------------------------------------------------------------------- Done when
-// every adding replica is in the ISR and at least one target replica is; where the number of replicas
-// shrinks, when all target replicas are in the ISR. A new replica has just copied and checked every batch.
-// Without one, a replica that stays must have verified its log, or the last good copy might go.
+// ---- reassignment ---------------------------------------------------------------------------------------
+// Whether the partition relies on a replica that is to go, because the `staying` in-sync ones are too few.
+static bool needs_a_removed_replica(const struct partition_change *b, int32_t staying)
+{
+    bool has_records = staying < b->isr_count;
+    for (int32_t i = 0; i < b->removing_count; i++)
+        has_records |= contains(b->elr, b->elr_count, b->removing[i]);
+    return has_records && staying < controller__min_isr(b->c, b->topic);
+}
+
+// Done when every new target replica is in the ISR and at least one target replica is. All of them must be if
+// the number of replicas shrinks, or if a cancellation would take away one that is needed. A new replica has
+// just copied and checked every batch. Without one, a replica that stays must have verified its log, or the
+// last good copy might go.
 static void complete_reassignment(struct partition_change *b)
 {
     if (b->removing_count == 0 && b->adding_count == 0)
@@ -274,14 +284,14 @@ static void complete_reassignment(struct partition_change *b)
     // Without ELR the last member stays in the ISR even if it may have lost records.
     if (log_mark_of(b->c->image, b->topic, b->index, isr[0]) != LOG_MARK_NONE)
         return;
-    for (int32_t i = 0; i < b->adding_count; i++)
-        if (!contains(isr, isr_count, b->adding[i]))
+    bool copies = broker_list_missing(BROKER_LIST(b, adding), BROKER_LIST(b, removing)) > 0;
+    bool needs_all =
+        b->adding_count < b->removing_count || (!copies && needs_a_removed_replica(b, isr_count));
+    for (int32_t i = 0; i < replicas_count; i++)
+        if (!contains(isr, isr_count, replicas[i]) &&
+            (needs_all || contains(b->adding, b->adding_count, replicas[i])))
             return;
-    bool shrinks = b->adding_count < b->removing_count;
-    for (int32_t i = 0; shrinks && i < replicas_count; i++)
-        if (!contains(isr, isr_count, replicas[i]))
-            return;
-    if (b->adding_count == 0 && !b->intact && release_cluster_can(b->c->image, CAPABILITY_SHRINK_CHECK, NULL))
+    if (!copies && !b->intact && release_cluster_can(b->c->image, CAPABILITY_SHRINK_CHECK, NULL))
         return;
     b->isr = isr;
     b->isr_count = isr_count;

@@ -3,6 +3,7 @@
 #include "core/controller/reassignment.h"
 
 #include "core/controller/lost_logs.h"
+#include "core/metadata/release.h"
 
 struct slice reassignment__key(struct arena *arena, struct uuid topic, partition_id index)
 {
@@ -36,13 +37,18 @@ static struct broker_list sorted(struct broker_list list)
     return list;
 }
 
-// Replicas that a replaced reassignment was adding and that can go at once. One that the partition has come
-// to depend on stays until the new reassignment completes. Without a leader, any of them may have the best
-// log.
-static struct broker_list abandoned(struct controller *c, const struct image_topic *t,
-                                    const struct image_partition *p, struct broker_list target)
+static bool verifies_logs(const struct controller *c)
 {
-    if (p->leader == LEADER_NONE)
+    return release_cluster_can(c->image, CAPABILITY_SHRINK_CHECK, NULL);
+}
+
+// The abandoned replicas that go at once in a cluster that cannot verify the others. One that the partition
+// has come to depend on stays until the new reassignment completes. Without a leader, any of them may have
+// the best log.
+static struct broker_list dropped_at_once(struct controller *c, const struct image_topic *t,
+                                          const struct image_partition *p, struct broker_list target)
+{
+    if (p->leader == LEADER_NONE || verifies_logs(c))
         return broker_list_create(c->arena, 0);
     struct broker_list unwanted = broker_list_minus(c->arena, PARTITION_LIST(p, adding), target);
     int32_t in_sync = broker_list_missing(PARTITION_LIST(p, isr), unwanted);
@@ -57,15 +63,16 @@ void reassignment__start(struct controller *c, const struct image_topic *t, part
                          struct broker_list target, struct record_list *records)
 {
     const struct image_partition *p = topic_partition(t, index);
-    struct broker_list dropped = abandoned(c, t, p, target);
+    struct broker_list dropped = dropped_at_once(c, t, p, target);
     struct broker_list kept = broker_list_minus(c->arena, PARTITION_LIST(p, replicas), dropped);
     struct broker_list removing = sorted(broker_list_minus(c->arena, kept, target));
-    struct broker_list adding =
-        sorted(broker_list_minus(c->arena, target, reassignment__original(c->arena, p)));
+    struct broker_list replicas = broker_list_union(c->arena, target, removing);
+    struct broker_list adding = sorted(broker_list_minus(c->arena, verifies_logs(c) ? replicas : target,
+                                                         reassignment__original(c->arena, p)));
     struct partition_change b;
     partition_change__init(&b, c, t, index, p);
     b.election = ELECTION_ONLINE;
-    BROKER_LIST_STORE(&b, replicas, broker_list_union(c->arena, target, removing));
+    BROKER_LIST_STORE(&b, replicas, replicas);
     BROKER_LIST_STORE(&b, isr, broker_list_minus(c->arena, PARTITION_LIST(p, isr), dropped));
     BROKER_LIST_STORE(&b, adding, adding);
     BROKER_LIST_STORE(&b, removing, removing);
@@ -86,6 +93,10 @@ struct refusal reassignment__cancel(struct controller *c, const struct image_top
             c, KE_INVALID_REPLICA_ASSIGNMENT,
             "None of the original replicas is in sync, so cancelling could lose records. "
             "Wait until one is, or reassign the partition to them.");
+    if (in_sync && verifies_logs(c)) {
+        reassignment__start(c, t, index, replicas, records);
+        return NO_REFUSAL;
+    }
     if (isr.count == 0)
         isr.ids[isr.count++] = replicas.ids[0];
     struct partition_change b;

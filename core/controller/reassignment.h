@@ -2,6 +2,9 @@
 // Starting, replacing and reverting the reassignment of one partition (KIP-455); private to core/controller.
 //
 // partition_change.c completes a reassignment when its new replicas have joined the ISR.
+//
+// A new replica that a cancellation or another target no longer wants is *abandoned*. It may hold the last
+// good copy of a batch, so it stays until the reassignment completes, listed as both adding and removing.
 #ifndef KRAFT_CONTROLLER_REASSIGNMENT_H
 #define KRAFT_CONTROLLER_REASSIGNMENT_H
 
@@ -19,8 +22,8 @@ struct broker_list reassignment__target(struct arena *arena, const struct image_
 // Reassigns an existing partition to a valid `target`, replacing a running reassignment. Never loses data.
 void reassignment__start(struct controller *c, const struct image_topic *t, partition_id index,
                          struct broker_list target, struct record_list *records);
-// Drops the replicas that a running reassignment adds. If no other replica is in sync this loses data, and
-// is refused unless the topic allows unclean elections.
+// Returns to the original replicas. If none of them is in sync this loses data, and is refused unless the
+// topic allows unclean elections.
 struct refusal reassignment__cancel(struct controller *c, const struct image_topic *t, partition_id index,
                                     struct record_list *records);
 

@@ -133,12 +133,17 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
     bool in_sync = p->leader >= 0 && broker_list_has(BROKER_LIST(p, isr), id);
     json_int_t lag = f && f->log_end_offset >= 0 ? leader->log_end_offset - f->log_end_offset : -1;
     struct finding found = in_sync ? (struct finding){0} : diagnose_broker(arena, p, b);
+    if (broker_list_has(BROKER_LIST(p, adding), id) && broker_list_has(BROKER_LIST(p, removing), id) &&
+        !in_sync)
+        found =
+            (struct finding){"cancelled", "its move was cancelled, and it goes once another copy is verified",
+                             "wait; if this lasts, look for damaged logs with 'kraft-admin health'"};
     if (!in_sync && !found.cause)
         found = diagnose_follower(arena, p, f, lag);
-    const char *move = broker_list_has(BROKER_LIST(p, removing), id) ? "removing" : NULL;
+    const char *move = broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : NULL;
     json_t *replica = json_pack(
         "{s:i, s:b, s:b, s:s?, s:I, s:I, s:s?, s:s?, s:s?, s:s?}", "broker", id, "leader", id == p->leader,
-        "in_sync", in_sync, "move", broker_list_has(BROKER_LIST(p, adding), id) ? "adding" : move, "lag",
+        "in_sync", in_sync, "move", broker_list_has(BROKER_LIST(p, removing), id) ? "removing" : move, "lag",
         id == p->leader ? 0 : lag, "caught_up_age_ms", (json_int_t)(f && !in_sync ? f->caught_up_age_ms : -1),
         "cause", found.cause, "reason", found.reason, "since", in_sync ? NULL : since_text(arena, b, f),
         "remedy", found.remedy);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Verifies a replica that stays while its partition only loses replicas.
+// Verifies a replica that stays while its partition only loses replicas, as after a cancelled move.
 //
 // The controller completes such a reassignment when one of them reports an intact log. Damage that the check
 // finds is repaired first, while the other copies still exist. The report is repeated until the assignment
@@ -70,8 +70,9 @@ static struct task_next check_step(struct task *t)
 static bool awaits_report(const struct image_partition *p, broker_id self)
 {
     struct broker_list removing = PARTITION_LIST(p, removing);
-    bool awaits = p->adding_count == 0 && partition_has_replica(p, self) && !broker_list_has(removing, self);
-    for (int32_t i = 0; awaits && i < p->replicas_count; i++)
+    bool awaits = broker_list_missing(PARTITION_LIST(p, adding), removing) == 0 &&
+                  partition_in_isr(p, self) && !broker_list_has(removing, self);
+    for (int32_t i = 0; awaits && p->adding_count < p->removing_count && i < p->replicas_count; i++)
         awaits = partition_in_isr(p, partition_replicas(p)[i]) ||
                  broker_list_has(removing, partition_replicas(p)[i]);
     return awaits;

@@ -11,6 +11,7 @@ import pytest
 import consumers
 import group_wire
 import kraft
+import messages
 import replicated
 import wire
 
@@ -123,6 +124,27 @@ def test_a_lower_replication_factor_keeps_the_good_copies_until_the_remaining_on
     kraft.admin(brokers[11].address, 'partitions', 'move', 'lowered', '0', '--to', '13', '--change-factor')
     kraft.wait_for('removal of the others', lambda: replicated.partitions(brokers[13], 'lowered')[0] == (13, [13], [13]))
     assert is_stored(brokers, 'lowered', log, [13])
+
+
+def test_a_cancelled_move_keeps_its_copy_until_the_original_replica_is_repaired(brokers):
+    def reassign(replicas):
+        topics = [{'name': 'cancelled', 'partitions': [{'partitionIndex': 0, 'replicas': replicas}]}]
+        connection = messages.Connection(brokers[11].port)
+        answer = connection.call('AlterPartitionReassignments', 0, {'timeoutMs': 10000, 'topics': topics})
+        connection.close()
+        assert answer['responses'][0]['partitions'][0]['errorCode'] == wire.NONE
+
+    log = fill(brokers, 'cancelled', [11])
+    brokers[13].stop()  # the move cannot complete
+    try:
+        reassign([12, 13])
+        brokers.wait_isr('cancelled', [11, 12])
+        flip(brokers[11], 'cancelled', 5)
+        reassign(None)
+        kraft.wait_for('the old replica', lambda: replicated.partitions(brokers[11], 'cancelled')[0] == (11, [11], [11]))
+    finally:
+        brokers[13].start()
+    assert is_stored(brokers, 'cancelled', log, [11])
 
 
 def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):

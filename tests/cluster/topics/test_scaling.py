@@ -201,7 +201,7 @@ def test_waiting_shows_progress_and_why_a_move_is_stuck(cluster):
         assert f'{name} is stuck: broker 12 is down\n' in waiting.stderr
         assert [ask(brokers, 'rebalance --cancel')['state'] for _ in range(2)] == ['cancelled'] * 2
         assert waiting.wait() == 1
-    assert column(brokers, 'replicas') == {11: 2, 12: 0}
+    kraft.wait_for('the old replicas', lambda: column(brokers, 'replicas') == {11: 2, 12: 0})
     assert_no_throttle(brokers)
 
 
@@ -312,7 +312,7 @@ def test_the_stock_tools_reassign_and_read_a_log_with_a_plan(cluster, tmp_path):
         return kafka.tool('reassign.ReassignPartitionsCommand', '--bootstrap-server', brokers.bootstrap, '--reassignment-json-file', plan, *options)
     assert 'Successfully started' in stock('--execute', '--throttle', 1000)
     assert 'Successfully cancelled' in stock('--cancel')
-    assert column(brokers, 'replicas') == {11: 1, 12: 1, 13: 0}
+    kraft.wait_for('the old replicas', lambda: column(brokers, 'replicas') == {11: 1, 12: 1, 13: 0})
     stock('--execute', '--throttle', 100_000_000)
     brokers.wait_isr('events', [11, 13])
     assert 'is completed' in stock('--verify')

@@ -144,6 +144,8 @@ static void a_plan_can_be_paused_resumed_and_cancelled(void **state)
     assert_list(k, "b", replicas, ON(2, 3, 1));
     steer(k, MOVE_PLAN_CANCEL, -1);
     steer(k, MOVE_PLAN_RESUME, -1);
+    assert_list(k, "b", replicas, ON(1, 2, 3));
+    cluster_verify(k, "b");
     assert_list(k, "a", replicas, ON(2, 3));
     assert_list(k, "b", replicas, ON(1, 2));
     assert_int_equal(status(k).state, MOVE_PLAN_CANCELLED);
@@ -181,6 +183,7 @@ static void a_reassignment_by_hand_wins_over_the_plan(void **state)
     reassign(k, "a", CANCEL, true);
     reassign(k, "b", ON(1, 4), true);
     run(k);
+    cluster_verify(k, "a");
     assert_list(k, "a", replicas, ON(1, 2));
     assert_list(k, "b", adding, ON(4));
     assert_int_equal(status(k).moves_skipped, 2);
@@ -196,6 +199,7 @@ static void moves_to_a_dead_broker_wait_until_it_is_unregistered(void **state)
     assert_int_equal(status(k).moves_count, 2);
     assert_true(slice_equal_str(status(k).moves[1].blocked_by, "broker 3 is down"));
     unregister(k, 3);
+    cluster_verify(k, "a");
     assert_list(k, "a", replicas, ON(1, 2));
     assert_false(controller_plan_active(k->img));
 }
@@ -216,6 +220,7 @@ static void a_drained_broker_gets_no_replicas_until_it_is_undrained(void **state
     assert_int_equal(reassign(k, "a", ON(1, 2), true), KE_INVALID_REPLICA_ASSIGNMENT);
     assert_int_equal(cluster_create(k, "wide", 1, 5), KE_INVALID_REPLICATION_FACTOR);
     submit(k, (request){.action = MOVE_PLAN_UNDRAIN, .brokers = (broker_id[]){2}, .brokers_count = 1});
+    cluster_verify(k, "b");
     assert_list(k, "b", replicas, ON(1, 2));
     assert_int_equal(cluster_create(k, "wide", 1, 5), KE_NONE);
 }

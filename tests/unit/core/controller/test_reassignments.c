@@ -50,10 +50,41 @@ static void a_replacement_starts_from_the_original_replicas(void **state)
     struct cluster *k = *state;
     reassign(k, "a", ON(3, 4), true);
     reassign(k, "a", ON(1, 5), true);
-    assert_list(k, "a", replicas, ON(1, 5, 2));
-    assert_list(k, "a", adding, ON(5));
-    assert_list(k, "a", removing, ON(2));
+    assert_list(k, "a", replicas, ON(1, 5, 2, 3, 4));
+    assert_list(k, "a", adding, ON(3, 4, 5));
+    assert_list(k, "a", removing, ON(2, 3, 4));
     assert_int_equal(reassign(k, "a", CANCEL, true), KE_NONE);
+    cluster_verify(k, "a");
+    assert_list(k, "a", replicas, ON(1, 2));
+}
+
+static void a_cancelled_move_keeps_its_replicas_until_an_original_one_is_intact(void **state)
+{
+    struct cluster *k = *state;
+    reassign(k, "a", ON(1, 3), true);
+    cluster_gone(k, 2);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(reassign(k, "a", CANCEL, true), KE_NONE);
+    int32_t epoch = cluster_part(k, "a", 0)->partition_epoch;
+    cluster_report_intact(k, 2, "a", 0, epoch); // it is not in sync
+    cluster_report_intact(k, 3, "a", 0, epoch);
+    assert_list(k, "a", replicas, ON(1, 2, 3));
+    cluster_verify(k, "a");
+    assert_list(k, "a", replicas, ON(1, 2));
+    assert_false(partition_reassigning(cluster_part(k, "a", 0)));
+}
+
+static void a_cancelled_move_keeps_a_replica_that_the_minimum_isr_needs(void **state)
+{
+    struct cluster *k = *state;
+    k->opts.min_insync_replicas = 2;
+    reassign(k, "a", ON(3, 4), true);
+    set_isr(k, "a", ON(1, 3));
+    assert_int_equal(reassign(k, "a", CANCEL, true), KE_NONE);
+    cluster_verify(k, "a");
+    assert_list(k, "a", isr, ON(1, 3));
+    set_isr(k, "a", ON(1, 3, 2));
+    cluster_verify(k, "a");
     assert_list(k, "a", replicas, ON(1, 2));
 }
 
@@ -66,7 +97,7 @@ static void the_only_in_sync_replica_survives_cancel_and_replacement(void **stat
     assert_int_equal(reassign(k, "a", CANCEL, true), KE_INVALID_REPLICA_ASSIGNMENT);
     assert_int_equal(reassign(k, "a", ON(2, 5), true), KE_NONE);
     assert_list(k, "a", isr, ON(3));
-    assert_list(k, "a", removing, ON(1, 3));
+    assert_list(k, "a", removing, ON(1, 3, 4));
     set_isr(k, "a", ON(3, 2, 5));
     assert_list(k, "a", replicas, ON(2, 5));
 }
@@ -159,6 +190,19 @@ static void add_broker_of_an_older_release(struct cluster *k)
     assert_int_equal(cluster_register(k, old), KE_NONE);
 }
 
+static void beside_an_older_release_abandoned_replicas_go_at_once(void **state)
+{
+    struct cluster *k = *state;
+    add_broker_of_an_older_release(k);
+    reassign(k, "a", ON(3, 4), true);
+    reassign(k, "a", ON(1, 5), true);
+    assert_list(k, "a", replicas, ON(1, 5, 2));
+    assert_list(k, "a", adding, ON(5));
+    assert_list(k, "a", removing, ON(2));
+    assert_int_equal(reassign(k, "a", CANCEL, true), KE_NONE);
+    assert_list(k, "a", replicas, ON(1, 2));
+}
+
 // Stops where Kafka is known to be wrong: at a replaced reassignment or an internal error. Returns the steps
 // played.
 static int play_case(const json_t *row, int *differences)
@@ -219,6 +263,9 @@ int main(void)
         moves_test(replicas_are_only_dropped_once_one_that_stays_is_intact),
         moves_test(bad_reassignments_change_nothing),
         moves_test(a_replacement_starts_from_the_original_replicas),
+        moves_test(a_cancelled_move_keeps_its_replicas_until_an_original_one_is_intact),
+        moves_test(a_cancelled_move_keeps_a_replica_that_the_minimum_isr_needs),
+        moves_test(beside_an_older_release_abandoned_replicas_go_at_once),
         moves_test(the_only_in_sync_replica_survives_cancel_and_replacement),
         moves_test(only_running_reassignments_are_listed_and_each_once),
         moves_test(reassignments_match_those_of_kafka),
