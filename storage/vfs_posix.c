@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -24,6 +25,7 @@
 #include "storage/vfs_memory.h"
 
 #define SYS_CACHESTAT 451      // cachestat(2), Linux 6.5; the same number on every architecture
+#define MINCORE_PAGES 4096U    // asked about in one call
 #define IOV_CALL_MAX 1024      // IOV_MAX of Linux
 #define DIRECT_ALIGNMENT 4096U // of the buffer, position and length of a read with O_DIRECT
 #define DIRECT_READ_MAX (1U << 20)
@@ -267,16 +269,34 @@ static bool byte_is_cached(int fd, uint64_t pos)
     return preadv2(fd, &iov, 1, (off_t)pos, RWF_NOWAIT) == 1;
 }
 
+// Without cachestat. The mapping is never touched, so it reads nothing.
+static bool pages_are_resident(int fd, uint64_t first, uint64_t count, uint64_t page)
+{
+    uint8_t *map = mmap(NULL, count * page, PROT_NONE, MAP_SHARED, fd, (off_t)(first * page));
+    if (map == MAP_FAILED)
+        return false;
+    unsigned char resident[MINCORE_PAGES];
+    bool all = true;
+    for (uint64_t at = 0; all && at < count; at += MINCORE_PAGES) {
+        size_t step = count - at < MINCORE_PAGES ? (size_t)(count - at) : MINCORE_PAGES;
+        all = mincore(map + at * page, step * page, resident) == 0;
+        for (size_t i = 0; all && i < step; i++)
+            all = resident[i] & 1;
+    }
+    (void)munmap(map, count * page);
+    return all;
+}
+
 static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct posix_file *p = (struct posix_file *)f;
     if (len == 0)
         return 1;
+    uint64_t page = (uint64_t)getpagesize(), pages = (pos + len - 1) / page - pos / page + 1;
     if (!atomic_load_explicit(&p->no_cachestat, memory_order_relaxed)) {
         struct cachestat_range range = {pos, len};
         struct cachestat_result res;
         if (syscall(SYS_CACHESTAT, f->rope.fd, &range, &res, 0) == 0) {
-            uint64_t page = (uint64_t)getpagesize(), pages = (pos + len - 1) / page - pos / page + 1;
             if (res.nr_cache < pages)
                 return 0;
             // The count includes pages that are still being read. Not every file system has RWF_NOWAIT.
@@ -284,7 +304,9 @@ static int posix_cached(struct vfs_file *f, uint64_t pos, uint64_t len)
         }
         atomic_store_explicit(&p->no_cachestat, true, memory_order_relaxed);
     }
-    return byte_is_cached(f->rope.fd, pos) && byte_is_cached(f->rope.fd, pos + len - 1);
+    if (pages > 2)
+        return pages_are_resident(f->rope.fd, pos / page, pages, page);
+    return byte_is_cached(f->rope.fd, pos) && (pages == 1 || byte_is_cached(f->rope.fd, pos + len - 1));
 }
 
 // readahead(2) only starts the reading, and is cut at the device's read-ahead size. So it is called in steps,

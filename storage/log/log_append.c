@@ -14,6 +14,8 @@
 #include "storage/log/log_witness.h"
 #include "storage/log/log_prepare.h"
 
+#define IDLE_MS 1000 // without appends, after which a segment's last page may have left the cache
+
 // ---- roll -------------------------------------------------------------------------------------------------
 // Each
 // segment rolls a bit earlier than segment.ms, by an amount that its name and base offset fix.
@@ -169,6 +171,16 @@ static int gather(struct iovec *iov, const struct slice *batches, unsigned count
     return n;
 }
 
+// An append makes the kernel read an evicted last page back, which must end the trust in it. A busy log is
+// spared the system call, since its last page stays in memory.
+static void check_last_page(struct log_loaded *l, struct vfs_file *f, uint64_t size, time_ms now)
+{
+    if (size > 0 && (now - l->appended_at >= IDLE_MS || now < l->appended_at - IDLE_MS) &&
+        file_trust_covers(f, size - 1, size, now))
+        (void)file_trust_holds(f, size - 1, size, now);
+    l->appended_at = now;
+}
+
 static int write_run(struct partition_log *log, struct segment *s, const struct slice *batches,
                      unsigned count, time_ms now, struct errmsg *msg)
 {
@@ -176,6 +188,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     int rc = plog__open(log, s, &f, msg);
     if (rc)
         return rc;
+    check_last_page(log->loaded, f, s->size, now);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);

@@ -53,6 +53,7 @@ struct log_loaded {
     struct iovec *iov;                // for long runs; NULL before the first
     unsigned iov_cap;                 // room
     time_ms unflushed_since;          // wall clock of the oldest append that was not flushed; -1 none
+    time_ms appended_at;              // wall clock of the last append; 0 none
     uint64_t generation;              // raised by each truncation
     uint32_t cuts;                    // failed writes whose beginnings were cut off; it only rises
     uint32_t epochs_written;          // writes of the epoch file and those synced with it; it only rises

@@ -5,10 +5,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
+#include <sys/wait.h>
 #include <unistd.h>
+#include <linux/filter.h>
 #include <linux/magic.h>
+#include <linux/seccomp.h>
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "storage/file_cache.h"
@@ -117,6 +121,43 @@ static void bytes_that_were_written_are_read(void **state)
         assert_int_equal(w.fs->ops->readahead(f, 0, 4), 0);
         vfs_file_unref(f);
     }
+}
+
+// Makes this process see a kernel before 6.5.
+static bool hide_cachestat(void)
+{
+    enum { CACHESTAT = 451 };
+    struct sock_filter code[] = {BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+                                 BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHESTAT, 0, 1),
+                                 BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
+                                 BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
+    struct sock_fprog program = {sizeof code / sizeof *code, code};
+    return prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
+           prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
+}
+
+static void a_missing_page_inside_a_range_is_noticed_without_cachestat(void **state)
+{
+    enum { DENSE = 300000, FAR = 64 << 20, UNSUPPORTED = 2 };
+    static char text[DENSE + 1];
+    struct world w;
+    world_init(&w, 0);
+    struct vfs_file *f = must_open(&w, "sparse", VFS_WRITE | VFS_CREATE);
+    assert_int_equal(put(f, memset(text, 'x', DENSE), 0), 0);
+    assert_int_equal(put(f, "x", FAR), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        if (!hide_cachestat())
+            _exit(UNSUPPORTED);
+        _exit(!w.fs->ops->cached(f, 1, DENSE - 1) || w.fs->ops->cached(f, 1, FAR));
+    }
+    int status;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    vfs_file_unref(f);
+    world_fini(&w);
+    if (WIFEXITED(status) && WEXITSTATUS(status) == UNSUPPORTED)
+        skip();
+    assert_int_equal(status, 0);
 }
 
 static void a_background_reader_gets_the_same_bytes(void **state)
@@ -480,6 +521,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_that_were_written_are_read),
+        cmocka_unit_test(a_missing_page_inside_a_range_is_noticed_without_cachestat),
         cmocka_unit_test(a_background_reader_gets_the_same_bytes),
         cmocka_unit_test(more_pieces_than_the_kernel_takes_are_written),
         cmocka_unit_test(errors_are_told_apart),

@@ -37,6 +37,7 @@
 #define REPLICA_STATE_FROM 15       // version with ReplicaState
 #define ANY_REPLICA_FROM 11         // version whose consumers may read from followers
 #define REPORTS_PER_SILENCE 25      // of a session to the failure detector, in kraft.failover.silence.ms
+#define READING_US 1000000          // after which a fetch leaves its other cold partitions to the next one
 #define PASSES_MAX 3                // over its partitions before a fetch lets the loop serve others
 #define EXACT_SLOTS_FROM 64         // more slots than this are allocated at once, not by growing
 #define PRESSED_BYTES_MAX (1 << 20) // of a consumer's response while memory is short
@@ -217,12 +218,14 @@ static void load_log(void *data, size_t slot)
     }
 }
 
+// With many cold partitions on a slow disk, the first ones would leave the cache before the last are read.
 static void read_ahead(void *data, size_t slot)
 {
     const struct fetch_op *op = data;
+    bool in_time = slot <= op->first_cold || node_clock(op->broker->node) < op->reading_since + READING_US;
     const struct fetch_item *item = op->slots[slot].item;
     int64_t max_bytes = item->max_bytes < op->max_bytes ? item->max_bytes : op->max_bytes;
-    if (op->slots[slot].read.cold) {
+    if (op->slots[slot].read.cold && in_time) {
         partition_read_ahead(item->partition, max_bytes > 0 ? (size_t)max_bytes : 0, op->committed,
                              node_wall(op->broker->node), &op->slots[slot].read, &op->slots[slot].verified);
     }
@@ -279,6 +282,8 @@ static void try_fetch(struct fetch_op *op, bool final)
         bool enough = t.urgent || ((final || t.counted >= op->min_bytes) && !awaits_download(op, &t));
         if (t.cold_first || (t.cold > 0 && !enough)) {
             op->waited = true;
+            op->first_cold = t.first_cold;
+            op->reading_since = node_clock(op->broker->node);
             start_reading(op, op->broker->pool_read, t.cold, read_ahead);
             return;
         }

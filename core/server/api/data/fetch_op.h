@@ -25,6 +25,7 @@ struct fetch_tally {
     int32_t throttled_ms; // shortest delay that a replication throttle asks for; 0 none
     uint32_t unloaded;    // logs that have to be loaded first
     uint32_t cold;        // partitions whose records must be read and verified first
+    uint32_t first_cold;  // slot of the first of them
     bool cold_first;      // and no records come before them
     bool downloading;     // a partition waits for the object store
     bool urgent;          // something must be reported without waiting
@@ -63,6 +64,8 @@ struct fetch_op {
     struct waiter waiter;           // woken by the partitions
     struct node_timer timer;        // the deadline
     bool reading;                   // a pool loads or reads for it
+    mono_us reading_since;          // when it began to read cold bytes
+    uint32_t first_cold;            // the slot that it reads however long that takes
     int encode_error;               // of fetch_reply
     bool loaded;                    // loading the logs was tried
     bool waited;                    // cold bytes were read: answer with what there is

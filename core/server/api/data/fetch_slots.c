@@ -184,6 +184,9 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .wakes_on = wakes_on(op, item)};
     partition_read(item->partition, &args, data_plane_wall(data_plane_of(&op->waiter)), &s->read, wl);
     s->current = true;
+    if (t->cold == 0) {
+        t->first_cold = (uint32_t)item->slot;
+    }
     count_read(t, &s->read, limit);
 }
 

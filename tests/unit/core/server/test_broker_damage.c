@@ -276,6 +276,22 @@ static void a_reader_that_gets_no_further_has_the_range_verified(void **state)
     assert_int_equal(fetch(CONSUMER, 3)->records.bytes.len, 3 * batch_bytes);
 }
 
+static void a_page_that_an_append_brings_back_is_not_trusted(void **state)
+{
+    char path[600], byte;
+    struct vfs *fs = f.broker.vfs;
+    struct vfs_file *file;
+    size_t got;
+    flip(2, IN_RECORDS, 0);
+    world_run(f.world, 2000);
+    produce();
+    segment_path(0, path); // the kernel reads a page before it writes a part of it
+    assert_int_equal(fs->ops->open(fs, path, VFS_WRITE, &file, NULL), 0);
+    assert_int_equal(fs->ops->pread(file, &byte, 1, 0, &got), 0);
+    vfs_file_unref(file);
+    assert_int_equal(fetch(CONSUMER, 0)->records.bytes.len, 2 * batch_bytes);
+}
+
 static void a_partition_is_left_alone_after_a_check_that_found_nothing(void **state)
 {
     partition_suspect(partition(), 0, BATCHES);
@@ -753,6 +769,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_reader_that_gets_no_further_has_the_range_verified, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_page_that_an_append_brings_back_is_not_trusted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_partition_is_left_alone_after_a_check_that_found_nothing, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(no_flipped_bit_outside_the_checksum_is_sent_first_to_a_replica, setup,

@@ -269,15 +269,9 @@ static void cold_bytes_are_read_ahead_and_then_sent(void **unused)
     assert_true(out->responses[0].partitions[0].records.bytes.len > 0);
 }
 
-// Whoever reads old records of one partition and new ones of another gets both.
-static void a_cold_partition_does_not_wait_for_a_busy_one(void **unused)
+// The first two partitions of "t", from their starts.
+static struct kp_fetch_response *fetch_both(struct client *c)
 {
-    (void)unused;
-    struct client *c = fixture_connect(&f, 0);
-    (void)client_produce(c, "t", 0, 1, fixture_batch(&f, 3, -1, -1), NULL);
-    (void)client_produce(c, "t", 1, 1, fixture_batch(&f, 3, -1, -1), NULL);
-    vfs_faulty_set_cached(world_host_disk(f.host), false);
-    assert_true(client_fetch_of(c, "t", 1, 0)->records.bytes.len > 0); // this one is in memory now
     struct kp_fetch_request in;
     struct kp_fetch_request_fetch_topic t;
     struct kp_fetch_request_fetch_partition p[2];
@@ -296,9 +290,35 @@ static void a_cold_partition_does_not_wait_for_a_busy_one(void **unused)
         p[i].partition = i;
         p[i].partition_max_bytes = 1 << 20;
     }
-    struct kp_fetch_response *out = client_call(c, KP_API_FETCH, 12, &in);
+    return client_call(c, KP_API_FETCH, 12, &in);
+}
+
+// Whoever reads old records of one partition and new ones of another gets both.
+static void a_cold_partition_does_not_wait_for_a_busy_one(void **unused)
+{
+    (void)unused;
+    struct client *c = fixture_connect(&f, 0);
+    (void)client_produce(c, "t", 0, 1, fixture_batch(&f, 3, -1, -1), NULL);
+    (void)client_produce(c, "t", 1, 1, fixture_batch(&f, 3, -1, -1), NULL);
+    vfs_faulty_set_cached(world_host_disk(f.host), false);
+    assert_true(client_fetch_of(c, "t", 1, 0)->records.bytes.len > 0); // this one is in memory now
+    struct kp_fetch_response *out = fetch_both(c);
     assert_true(out->responses[0].partitions[0].records.bytes.len > 0);
     assert_true(out->responses[0].partitions[1].records.bytes.len > 0);
+}
+
+static void a_slow_disk_gives_the_cold_partitions_that_it_has_read_so_far(void **unused)
+{
+    struct client *c = fixture_connect(&f, 0);
+    (void)client_produce(c, "t", 0, 1, fixture_batch(&f, 3, -1, -1), NULL);
+    (void)client_produce(c, "t", 1, 1, fixture_batch(&f, 3, -1, -1), NULL);
+    vfs_faulty_set_cached(world_host_disk(f.host), false);
+    world_host_set_job_us(f.host, 1500000, 1500000);
+    struct kp_fetch_response *out = fetch_both(c);
+    world_host_set_job_us(f.host, 0, 0);
+    assert_true(out->responses[0].partitions[0].records.bytes.len > 0);
+    assert_int_equal(out->responses[0].partitions[1].records.bytes.len, 0);
+    assert_true(client_fetch_of(c, "t", 1, 0)->records.bytes.len > 0);
 }
 
 // One incremental fetch of t-0.
@@ -542,6 +562,7 @@ int main(void)
         BROKER_TEST(a_fetch_of_a_newer_leader_epoch_is_sent_back),
         BROKER_TEST(cold_bytes_are_read_ahead_and_then_sent),
         BROKER_TEST(a_cold_partition_does_not_wait_for_a_busy_one),
+        BROKER_TEST(a_slow_disk_gives_the_cold_partitions_that_it_has_read_so_far),
         BROKER_TEST(incremental_fetches_without_news_wait_and_tell_nothing),
         BROKER_TEST(an_unknown_topic_id_is_told_at_once),
         BROKER_TEST(a_new_topic_begins_and_ends_at_0),
