@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Small logs of several segments to damage, and `kraft-admin partitions verify`."""
+import os
 from pathlib import Path
 
 import kraft
@@ -31,6 +32,14 @@ def overwrite(path, position, data):
 
 def flip(path):
     overwrite(path, 100, bytes([path.read_bytes()[100] ^ 1]))
+
+
+def lose_block(path, position=0):
+    """Zeroes 4 KiB on the disk, so the file leaves the page cache."""
+    with open(path, 'r+b') as f:
+        os.pwrite(f.fileno(), bytes(4096), position)
+        os.fsync(f.fileno())
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def verify(node, *args):

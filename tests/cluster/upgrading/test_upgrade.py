@@ -18,6 +18,7 @@ import monitoring
 import quorum
 import replicated
 import steady_load
+import verifying
 import wire
 from kraft import start_all
 from releases import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
@@ -302,3 +303,29 @@ def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
         assert sorted(member.records) == sorted(load.acked)
         assert sorted(member.assignments) == [0, 1, 2], 'the group lost its member'
         assert committed_offsets(brokers.bootstrap, group) == ends
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
+    previous = release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    (controller,), (old, new) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
+    controller.program = old.program = previous / 'kraft-server'
+    start_all([controller, old, new])
+    kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(n.port)) == 2 for n in (old, new)))
+    brokers = replicated.Brokers([old, new])
+    logs = {}
+    for leader, follower in (old, new), (new, old):
+        for policy in 'delete', 'compact':
+            for number, blocks in enumerate([{old: 2}, {new: 2}, {old: 1, new: 5}, {old: 2, new: 3}]):
+                topic = f'{policy}-{leader.id}-{number}'
+                brokers.create_topic(topic, [[leader.id, follower.id]], {'cleanup.policy': policy})
+                for i in range(30):
+                    brokers.produce(topic, wire.batch(records=wire.record(0, bytes(952), b'%02d' % i)))
+                logs[topic] = brokers.wait_equal(topic, [old.id, new.id])
+                assert len(logs[topic]) == 30 * 1024  # no batch lies in two blocks
+                for node, block in blocks.items():
+                    verifying.lose_block(verifying.segments(node, topic)[0], block * 4096)
+    verifying.verify(new)
+    kraft.wait_for('repair', lambda: all(replicated.log_bytes(node.data, topic) == log
+                                         for topic, log in logs.items() for node in (old, new)), 90)
