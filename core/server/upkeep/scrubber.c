@@ -10,7 +10,7 @@
 // The thread starts once the broker has a replica.
 //
 // A step reads half a second's allowance, at most 4 MiB plus the batches at both ends, without the
-// partition's locks. It checks the segments that were closed when it reached the replica. A log that has not
+// partition's locks. It checks what was closed or synced when it reached the replica. A log that has not
 // been used since the start is loaded, checked whole and unloaded again, unless it was used meanwhile or is
 // damaged. A load counts as 256 KiB against the rate.
 //
@@ -31,7 +31,7 @@
 
 #define STEP_BYTES_MAX (4 << 20) // read in one step: what a shutdown or a request waits for
 #define STEPS_PER_SECOND 2       // not more, because each step reads the batch in front of it again
-#define SKIPS_PER_STEP 1024      // replicas without a closed segment
+#define SKIPS_PER_STEP 1024      // replicas with nothing to check
 #define STALLED_STEPS_MAX 16     // in a row without progress, before a replica is left for the next pass
 #define IDLE_CHECK_MS 1000       // between passes, new settings are noticed within this time
 #define START_DELAY_MS 30000     // a broker that has just started has more urgent reads
@@ -183,8 +183,8 @@ static struct partition *find_next(struct scrubber *s)
     return NULL;
 }
 
-// Segments that close during the check are left for the next pass, so that a busy log cannot hold it up. A
-// log that is not loaded has not been written since the start, and all of it counts as closed.
+// Newer records are left for the next pass, so that a busy log cannot hold it up. A log that is not loaded
+// has not been written since the start.
 static void begin_replica(struct scrubber *s, struct partition *p)
 {
     s->check.partition = p;
@@ -194,6 +194,7 @@ static void begin_replica(struct scrubber *s, struct partition *p)
     if (p->log != NULL && !log_dir_is_offline(plog_dir(p->log))) {
         s->size = plog_size(p->log);
         log_offset end = plog_is_loaded(p->log) ? plog_active_base(p->log) : plog_end_offset(p->log);
+        end = plog_recovery_point(p->log) > end ? plog_recovery_point(p->log) : end;
         s->bound = end > plog_start_offset(p->log) ? end : 0;
     }
     mutex_unlock(&p->lock);

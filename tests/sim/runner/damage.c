@@ -8,7 +8,6 @@
 #include "core/base/broker_list.h"
 #include "core/base/hash.h"
 #include "core/record/batch.h"
-#include "core/server/partition/partition_damage.h"
 #include "storage/layout.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
@@ -391,29 +390,14 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
     return false;
 }
 
-struct suspicion {
-    struct partition *partition;
-    log_offset offset;
-};
-
-static void suspect(void *data)
-{
-    struct suspicion *s = data;
-    partition_suspect(s->partition, s->offset, s->offset + 1);
-}
-
-// The scrubber leaves the active segment alone, so there the operator verifies. Compacted replicas lack
-// offsets anyway; for them it must be enough that no damage is known.
+// Compacted replicas lack offsets anyway; for them it must be enough that no damage is known.
 const char *run_damage_open(struct run *r)
 {
     for (const struct run_damage *d = r->damages; d; d = d->next) {
         const struct partition *p =
             d->first < 0 ? NULL : sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
-        struct suspicion s = {(struct partition *)(uintptr_t)p, p ? first_unhealed(r, d) : -1};
-        bool lacks = s.offset >= 0 && s.offset < plog_end_offset(p->log) &&
-                     !sim_topic_is_internal(d->partition->topic);
-        if (lacks && (!plog_is_loaded(p->log) || s.offset >= plog_active_base(p->log)))
-            (void)world_call(world_host_node(d->node->host), suspect, &s);
+        log_offset at = p ? first_unhealed(r, d) : -1;
+        bool lacks = at >= 0 && at < plog_end_offset(p->log) && !sim_topic_is_internal(d->partition->topic);
         if (lacks || (p && plog_is_damaged(p->log)))
             return "a damaged segment is not repaired";
     }

@@ -121,6 +121,20 @@ static void it_reads_the_closed_segments_once_per_interval(void **state)
     fixture_stop(&f);
 }
 
+static void it_reads_the_active_segment_up_to_its_sync_point(void **state)
+{
+    (void)start(NULL);
+    f.sync_point_ms = 6000;
+    fixture_restart(&f, false);
+    struct slice batch = fixture_batch(&f, RECORDS, -1, -1);
+    assert_int_equal(client_produce(fixture_connect(&f, 0), "t", 0, -1, batch, NULL), KE_NONE);
+    flip_a_bit(plog_active_base(replica(topic_t, 0)->log));
+    world_run(f.world, FIRST_PASS_MS);
+    assert_int_equal(damage_stats(&f.broker.env).found, 1);
+    f.sync_point_ms = 0;
+    fixture_stop(&f);
+}
+
 static void it_reports_damage_and_goes_on_behind_it(void **state)
 {
     struct client *c = start(NULL);
@@ -353,6 +367,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_reads_the_closed_segments_once_per_interval),
+        cmocka_unit_test(it_reads_the_active_segment_up_to_its_sync_point),
         cmocka_unit_test(it_reports_damage_and_goes_on_behind_it),
         cmocka_unit_test(the_rate_holds_and_can_change_during_a_pass),
         cmocka_unit_test(it_resumes_after_a_stop_and_after_a_crash),
