@@ -25,7 +25,8 @@
 #define GATHER_MS 1                 // one fetch may let thousands of replicas join
 #define RETRY_MS 100                // after any failure or refusal
 #define REQUEST_PARTITIONS_MAX 2000 // keeps the controller's batch of records small
-#define LOG_LINES_PER_SECOND 20     // a restarted broker changes every ISR
+#define UNANSWERED_US 1000000   // after which reports of intact logs are dropped; they are repeated anyway
+#define LOG_LINES_PER_SECOND 20 // a restarted broker changes every ISR
 
 typedef struct kp_alter_partition_request_partition_data partition_request;
 typedef struct kp_alter_partition_response_partition_data partition_response;
@@ -54,6 +55,7 @@ struct isr_proposals {
     struct list waiting, sent;          // struct proposal
     struct hmap sent_by_key;            // the entries of `sent`
     struct channel_request request;     // carries `sent`
+    mono_us sent_at;                    // of that request
     struct node_timer send_timer;       // gathers, and pauses after a failure
     struct node_timer review_timer;     // starts review_job
     struct node_job review_job;         // looks for lagging followers
@@ -132,6 +134,7 @@ static void send_cb(struct node_timer *t)
             mem_free(outdated);
         }
     }
+    q->sent_at = node_now(q->loop);
     if (!list_is_empty(&q->sent))
         controller_channel_send(q->channel, &q->request);
 }
@@ -247,6 +250,10 @@ static void arrive_cb(struct node_task *t)
 {
     struct proposal *p = LIST_ENTRY(t, struct proposal, arrival);
     struct isr_proposals *q = p->owner;
+    if (p->count == 0 && !list_is_empty(&q->sent) && node_now(q->loop) > q->sent_at + UNANSWERED_US) {
+        mem_free(p);
+        return;
+    }
     for (int32_t i = 0; i < p->removed_count && p->reason == ISR_REMOVAL_SILENT; i++)
         failure_detector_removed(q->broker->detector, p->members[p->count + i].id);
     list_add_tail(&q->waiting, &p->link);
