@@ -113,7 +113,7 @@ static inline void flight_join_isr(struct flight *f, partition_id index, broker_
                                                     .topics_count = 1});
 }
 
-// A replica that was there before catches up at once, and a new one at the plan's throttle.
+// A replica that was there before catches up at once, and a new one at the plan's throttle. Logs are intact.
 static inline void flight_replicate(struct flight *f, broker_id id)
 {
     struct flight_broker *b = &f->brokers[id];
@@ -121,10 +121,17 @@ static inline void flight_replicate(struct flight *f, broker_id id)
     b->credit += b->stalls ? 0 : plan_read(f->k.img).throttle;
     for (partition_id i = 0; flight_topic(f) && i < topic_partition_count(flight_topic(f)); i++) {
         const struct image_partition *p = topic_partition(flight_topic(f), i);
+        if (partition_reassigning(p) && partition_in_isr(p, id) &&
+            broker_list_missing(PARTITION_LIST(p, adding), PARTITION_LIST(p, removing)) == 0) {
+            cluster_report_intact(&f->k, id, "t", i, p->partition_epoch);
+            continue;
+        }
         if (!partition_has_replica(p, id) || partition_in_isr(p, id) || p->leader == LEADER_NONE ||
             !image_broker_dir_online(image_broker(f->k.img, id), partition_directory_of(p, id)))
             continue;
         bool adding = broker_list_has(PARTITION_LIST(p, adding), id);
+        if (adding && broker_list_has(PARTITION_LIST(p, removing), id))
+            continue;
         copying = copying || adding;
         if (adding && b->credit < f->parts[i].size)
             continue;

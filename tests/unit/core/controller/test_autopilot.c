@@ -280,8 +280,9 @@ static void an_operators_plan_wins_and_a_cancel_pauses(void **state)
     struct kp_alter_move_plan_request start = {.goal = SLICE_LIT("mine"), .throttle = -1};
     begin_healing(f);
     assert_int_equal(alter_plan(f, start), KE_INVALID_UPDATE_VERSION);
+    fly(f, 1);
     assert_int_equal(image_reassigning_count(f->k.img), 0);
-    fly(f, 20);
+    fly(f, 19);
     assert_int_equal(alter_plan(f, start), KE_NONE);
     fly(f, 30);
     assert_true(controller_plan_active(f->k.img));
