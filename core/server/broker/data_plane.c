@@ -69,6 +69,7 @@ void data_plane_flush(struct data_plane *d)
     if (d->ops_first == NULL) {
         return;
     }
+    d->awaited_at = node_now(d->loop->requests.loop);
     struct wake_list wl = {.count = 0};
     for (unsigned i = 0; i < d->runs_count; i++) {
         struct append_run *r = &d->runs[i];

@@ -38,6 +38,7 @@ struct data_plane {
     struct broker_loop *loop;               // whose
     struct node_hook turn_end;              // flushes
     time_ms wall;                           // wall clock of this turn; 0 not asked yet
+    mono_us awaited_at;                     // of the last append that an acknowledgement may wait for
     struct append_run *runs;                // partitions with batches in this turn; kept for reuse
     unsigned runs_count, runs_cap;          // used, room
     uint32_t buckets[RUN_BUCKETS];          // first run + 1 of each bucket; 0 none

@@ -196,6 +196,8 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     enum follow_result result =
         partition_follow(e->partition, &e->at, a, data_plane_wall(e->fetcher->home->data), &wl, why);
     wake_list_send(&wl);
+    if (!e->fetcher->catches_up && a->records.len > 0)
+        e->fetcher->home->data->awaited_at = node_now(e->fetcher->loop);
     if (list_is_linked(&e->throttle_link))
         throttle_charge(throttle_of(e->fetcher), (int64_t)a->records.len);
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;

@@ -8,6 +8,7 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/server/broker/data_plane.h"
 
 #define VERSION_MIN 13         // topic ids
 #define HIGH_WATERMARK_FROM 18 // the version that carries the follower's high watermark (KIP-1166)
@@ -18,6 +19,7 @@
 // acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
 #define CATCH_UP_BYTES_MIN (512 << 10)
 #define CATCH_UP_BYTES_PER_US 256
+#define IDLE_US 10000000 // without other appends on the loop, after which responses have their full size
 
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
@@ -131,7 +133,7 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
     r->max_bytes = c->replica_fetch_response_max_bytes;
-    if (f->catches_up) {
+    if (f->catches_up && node_now(f->loop) < f->home->data->awaited_at + IDLE_US) {
         uint64_t bytes = f->round_trip * CATCH_UP_BYTES_PER_US;
         bytes = bytes > CATCH_UP_BYTES_MIN ? bytes : CATCH_UP_BYTES_MIN;
         r->max_bytes = bytes < (uint64_t)r->max_bytes ? (int32_t)bytes : r->max_bytes;

@@ -90,25 +90,32 @@ static void a_follower_stops_fetching_at_the_limit_and_catches_up_later(void **s
     nodes_free(&n);
 }
 
-static void a_replica_catches_up_on_its_own_connection_and_then_joins_the_others(void **state)
+// Returns the leader once the restarted follower is in sync for "small" and still far behind in "bulk".
+static struct sim_node *begin_catch_up(struct nodes *n)
 {
-    struct nodes n;
-    nodes_init(&n, 1, 1, 2, false, NULL);
-    nodes_start_all(&n);
-    assert_true(nodes_wait_running(&n, LONG_MS));
-    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
+    nodes_init(n, 1, 1, 2, false, NULL);
+    nodes_start_all(n);
+    assert_true(nodes_wait_running(n, LONG_MS));
+    struct sim_node *leader = nodes_get(n, 11), *follower = nodes_get(n, 12);
     create_replicated_topic(leader, "bulk");
     create_replicated_topic(leader, "small");
-    world_run(n.world, 1000);
+    world_run(n->world, 20000);
     produce(leader, "small", -1, 10);
     node_end(follower);
     for (int i = 0; i < 4 * BATCHES; i++)
         produce(leader, "bulk", -1, BATCH_BYTES);
 
-    world_set_link_us(n.world, leader->host, follower->host, 1000, 1000);
+    world_set_link_us(n->world, leader->host, follower->host, 1000, 1000);
     node_start(follower);
     for (int ms = 0; ms < LONG_MS && isr_count(leader, "small") < 2; ms++)
-        world_run(n.world, 1);
+        world_run(n->world, 1);
+    return leader;
+}
+
+static void a_replica_catches_up_on_its_own_connection_and_then_joins_the_others(void **state)
+{
+    struct nodes n;
+    struct sim_node *leader = begin_catch_up(&n);
     produce(leader, "small", -1, 10);
     assert_int_equal(isr_count(leader, "bulk"), 1);
     struct fetch_sessions *sessions = leader->server->broker.sessions;
@@ -122,10 +129,29 @@ static void a_replica_catches_up_on_its_own_connection_and_then_joins_the_others
     nodes_free(&n);
 }
 
+static int catch_up_ms(bool other_writes)
+{
+    struct nodes n;
+    struct sim_node *leader = begin_catch_up(&n);
+    if (other_writes)
+        produce(leader, "small", -1, 10);
+    int ms = 0;
+    for (; ms < LONG_MS && isr_count(leader, "bulk") < 2; ms++)
+        world_run(n.world, 1);
+    nodes_free(&n);
+    return ms;
+}
+
+static void a_catch_up_takes_larger_responses_while_nothing_else_is_written(void **state)
+{
+    assert_in_range(catch_up_ms(false), 1, catch_up_ms(true) * 2 / 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
-        cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others)};
+        cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
+        cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
