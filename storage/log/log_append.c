@@ -9,6 +9,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/base/prefetch.h"
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_witness.h"
@@ -90,6 +91,22 @@ int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)
 }
 
 // ---- file work ahead of the append ------------------------------------------------------------------------
+void plog_prefetch(const struct partition_log *log)
+{
+    prefetch(log, sizeof *log);
+    const struct log_loaded *l = log->loaded;
+    if (l == NULL)
+        return;
+    prefetch(l, sizeof *l);
+    __builtin_prefetch(log->witness);
+    if (l->count == 0 || l->epochs.count == 0)
+        return;
+    __builtin_prefetch(&l->epochs.list[l->epochs.count - 1]);
+    const struct segment *s = l->segments[l->count - 1];
+    prefetch(s, sizeof *s);
+    prefetch(s->index, sizeof *s->index);
+}
+
 static bool fits(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)
 {
     const struct segment *s = plog__active(log);

@@ -14,6 +14,8 @@
 #include "core/base/mutex.h"
 #include "storage/log/log.h"
 
+// Loads what an append will touch into the processor's cache. With many partitions, little of it is there.
+void plog_prefetch(const struct partition_log *log);
 // Whether the batch can be written without file work, after `ahead` bytes that are not written yet. Only its
 // header is read, which has its final offsets. The log is loaded.
 bool plog_append_is_ready(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now);

@@ -14,6 +14,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/traffic.h"
+#include "core/base/prefetch.h"
 #include "storage/log/log_prepare.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
@@ -252,7 +253,11 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
 
 int partition_try_append(struct partition *p, struct append_entry **first, time_ms now, struct wake_list *wl)
 {
+    prefetch(p, sizeof *p);
     mutex_lock(&p->lock);
+    if (p->log != NULL) {
+        plog_prefetch(p->log);
+    }
     int err = append_locked(p, first, false, now, wl);
     mutex_unlock(&p->lock);
     return err;

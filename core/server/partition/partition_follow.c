@@ -3,6 +3,7 @@
 // response of a former leader changes nothing.
 #include "core/server/partition/partition_follow.h"
 
+#include "core/base/prefetch.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
@@ -244,9 +245,12 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
                                     const struct follower_action *a, time_ms now, struct wake_list *wl,
                                     struct errmsg *why)
 {
+    prefetch(p, sizeof *p);
     if (is_offline(p, why))
         return FOLLOW_FAILED;
     mutex_lock(&p->lock);
+    if (p->log != NULL && a->records.len > 0)
+        plog_prefetch(p->log);
     enum follow_result result = check(p, at, why);
     if (result == FOLLOW_READY)
         result = would_block(p, a, now) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
