@@ -105,6 +105,9 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
 // durable by log_dir_close, for all logs at once. Slow. On an error the log is gone from memory all the same,
 // but the directory must not be marked clean.
 int plog_close(struct partition_log *log, struct errmsg *msg);
+// The same, but a tiny log gets no empty index files and no empty snapshot, which cost more to create than to
+// rebuild.
+int plog_close_one_of_many(struct partition_log *log, struct errmsg *msg);
 void plog_drop(
     struct partition_log *log); // gives all memory back without touching the disk (offline directory, tests)
 

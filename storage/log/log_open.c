@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_sync_point.h"
 #include "storage/log/log_witness.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/small_file.h"
@@ -325,7 +326,15 @@ int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct er
 }
 
 // ---- the end ----------------------------------------------------------------------------------------------
-int plog_close(struct partition_log *log, struct errmsg *msg)
+// A load reads such a log whole, with or without indexes.
+static bool is_tiny(const struct partition_log *log)
+{
+    const struct segment *s = plog__active(log);
+    return log->loaded->count == 1 && s->index->offsets_count == 0 && !plog_is_damaged(log) &&
+           segment_checksum(s, LAYOUT_INDEX) == CHECKSUM_UNKNOWN && log->loaded->snapshots_count == 0;
+}
+
+static int close_log(struct partition_log *log, bool one_of_many, struct errmsg *msg)
 {
     int rc = plog__need_online(log, msg);
     struct log_loaded *l = log->loaded;
@@ -335,12 +344,15 @@ int plog_close(struct partition_log *log, struct errmsg *msg)
         struct segment_place at;
         plog__place(log, dir, &at);
         plog__snapshots_drop_stale(log);
-        if (s) {
+        if (s)
             sparse_index_close(s->index, s->base);
+        bool bare = s && one_of_many && is_tiny(log);
+        if (s && !bare && !plog__indexes_are_written(log)) {
             rc = segment_write_indexes(s, &at, msg);
             l->names_changed++;
         }
-        if (rc == 0)
+        // After a clean stop, Kafka takes a log without a snapshot for one without producers.
+        if (rc == 0 && (!bare || l->producers))
             rc = plog__snapshot_take(log, plog__load(&log->end), msg);
         if (rc == 0)
             rc = plog__write_epochs(log, false, msg);
@@ -355,6 +367,16 @@ int plog_close(struct partition_log *log, struct errmsg *msg)
     log_dir__detach(log->dir, log);
     plog__free(log);
     return rc;
+}
+
+int plog_close(struct partition_log *log, struct errmsg *msg)
+{
+    return close_log(log, false, msg);
+}
+
+int plog_close_one_of_many(struct partition_log *log, struct errmsg *msg)
+{
+    return close_log(log, true, msg);
 }
 
 void plog_drop(struct partition_log *log)

@@ -37,6 +37,14 @@ static struct log_sync_point written_indexes(const struct log_loaded *l, const s
     return current ? *last : (struct log_sync_point){.base = s->base, .generation = l->generation};
 }
 
+bool plog__indexes_are_written(const struct partition_log *log)
+{
+    const struct segment *s = plog__active(log);
+    struct log_sync_point point = written_indexes(log->loaded, s);
+    return !plog_needs_sync_point(log) && point.times_count > 0 &&
+           point.times_count == s->index->times_count && point.offsets_count == s->index->offsets_count;
+}
+
 // Returns what the files hold once the new entries are written.
 static struct log_sync_point copy_indexes(const struct log_loaded *l, const struct segment *s,
                                           const char *dir, struct file_end *files)
@@ -145,6 +153,7 @@ void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock)
     if (s->size == 0) // the roll has written everything
         return;
     struct file_end *files = mem_calloc(POINT_FILES, sizeof *files);
+    sparse_index_close(s->index, s->base); // so that a clean stop has nothing to add
     struct log_sync_point point = copy_indexes(l, s, dir, files);
     copy_producers(log, dir, files);
 

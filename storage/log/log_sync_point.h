@@ -14,4 +14,7 @@ bool plog_needs_sync_point(const struct partition_log *log);
 // appends go on meanwhile. A failure other than a full disk takes the directory offline. Slow.
 void plog_prepare_sync_point(struct partition_log *log, struct mutex *lock);
 
+// Whether the last sync point left the index files of the active segment complete. The log has a segment.
+bool plog__indexes_are_written(const struct partition_log *log);
+
 #endif

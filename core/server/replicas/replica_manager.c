@@ -13,6 +13,7 @@
 
 #define OPEN_FILES_MAX 8192  // descriptors kept open without being in use, where nothing is said
 #define CLOSED_PER_THREAD 64 // fewer logs are not worth a thread
+#define MANY_LOGS 1000       // a stop with fewer takes well under a second
 
 static void start_writers(struct replica_manager *m)
 {
@@ -210,7 +211,7 @@ static void close_logs_cb(void *data, unsigned thread)
     struct closing *c = data;
     for (size_t i; (i = atomic_fetch_add(&c->next, 1)) < c->count;) {
         struct errmsg why = {""};
-        int err = plog_close(c->logs[i], &why), none = 0;
+        int err = (c->count >= MANY_LOGS ? plog_close_one_of_many : plog_close)(c->logs[i], &why), none = 0;
         if (err != 0 && atomic_compare_exchange_strong(&c->first_error, &none, err)) {
             (void)err_set(c->msg, err, "%s", why.text);
         }

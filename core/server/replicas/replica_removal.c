@@ -4,7 +4,7 @@
 #include "core/server/replicas/replica_internal.h"
 
 #define REMOVAL_AGAIN_MS 10000 // after one that failed
-#define REMOVAL_THREADS_MAX 8  // freeing blocks mostly waits for the disk
+#define REMOVAL_THREADS_MAX 32 // freeing blocks mostly waits for the disk
 #define REMOVALS_PER_THREAD 64 // fewer are not worth a thread
 
 static void doom(struct replica_manager *m, struct doomed *d, int64_t delay_ms)

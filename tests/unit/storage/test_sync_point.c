@@ -143,12 +143,55 @@ static void a_full_disk_only_postpones_the_point(void **state)
     }
 }
 
+static void reopen_and_expect(log_offset end)
+{
+    log_of_t = store_reopen(&s, "t", true, NULL);
+    assert_int_equal(plog_load(log_of_t, NULL), 0);
+    assert_int_equal(plog_end_offset(log_of_t), end);
+    assert_false(plog_is_damaged(log_of_t));
+    (void)store_verify(log_of_t);
+}
+
+static void a_clean_stop_leaves_the_indexes_of_a_point_alone(void **state)
+{
+    append(10, 3000);
+    take_point();
+    vfs_faulty_fail_path(s.disk, "index");
+    vfs_faulty_fail(s.disk, VFS_CALL_WRITE, 1, ERR_IO, true, false);
+    assert_int_equal(plog_close(log_of_t, NULL), 0);
+    assert_int_equal(vfs_faulty_failed(s.disk), 0);
+    vfs_faulty_heal(s.disk);
+    reopen_and_expect(10);
+    expect_durable_indexes();
+}
+
+static void a_tiny_log_among_many_gets_only_the_files_that_hold_something(void **state)
+{
+    store_fill(&s, log_of_t, 2, 1);
+    assert_int_equal(plog_close_one_of_many(log_of_t, NULL), 0);
+    assert_false(vfs_faulty_exists(s.disk, SEGMENT ".index"));
+    assert_false(vfs_faulty_exists(s.disk, "/data/t-0/00000000000000000002.snapshot"));
+    reopen_and_expect(2);
+
+    append(1, 10);
+    assert_int_equal(plog_close_one_of_many(log_of_t, NULL), 0);
+    assert_true(vfs_faulty_exists(s.disk, "/data/t-0/00000000000000000003.snapshot"));
+    reopen_and_expect(3);
+
+    append(10, 3000);
+    assert_int_equal(plog_close_one_of_many(log_of_t, NULL), 0);
+    assert_true(vfs_faulty_exists(s.disk, SEGMENT ".index"));
+    reopen_and_expect(13);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(each_point_leaves_the_indexes_and_a_snapshot),
                                        TEST(a_snapshot_stays_until_the_checkpoint_covers_a_newer_one),
                                        TEST(the_indexes_are_written_anew_after_a_truncation),
-                                       TEST(a_full_disk_only_postpones_the_point)};
+                                       TEST(a_full_disk_only_postpones_the_point),
+                                       TEST(a_clean_stop_leaves_the_indexes_of_a_point_alone),
+                                       TEST(a_tiny_log_among_many_gets_only_the_files_that_hold_something)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
