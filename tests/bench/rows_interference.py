@@ -99,7 +99,7 @@ def synced_and_not(bench, name, row):
 
 def run(bench, rows):
     for row in rows:
-        for name in [name for name in bench.opts.peers if name != 'null'] * bench.opts.pairs:
+        for name in bench.in_turns([name for name in bench.opts.peers if name != 'null']):
             if row == 'I1':
                 catch_up(bench, name)
             elif row == 'I2':

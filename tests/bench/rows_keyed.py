@@ -102,7 +102,5 @@ LOADS = {'Y1': fastest, 'Y2': paced, 'Y3': sync_points, 'Y4': stop_and_delete}
 
 def run(bench, rows):
     for row in rows:
-        for _ in range(bench.opts.pairs):
-            for name in bench.opts.peers:
-                if name in ('kraft', 'baseline'):
-                    bench.record(row, *LOADS[row](bench, name))
+        for name in bench.in_turns([name for name in bench.opts.peers if name in ('kraft', 'baseline')]):
+            bench.record(row, *LOADS[row](bench, name))

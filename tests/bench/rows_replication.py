@@ -130,7 +130,7 @@ def measure(bench, names, rows):
         trios = [stack.enter_context(bench.trio(name)) for name in names]
         for row in (row for row in rows if row in LOADS):
             for turn in range(-scaled(bench, 3), bench.opts.pairs):
-                for trio in trios:
+                for trio in trios[::-1 if turn % 2 else 1]:
                     result = LOADS[row](bench, trio)
                     if turn >= 0:
                         bench.record(row, trio, result)

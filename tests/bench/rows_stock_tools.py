@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Rows that Kafka's own tools measure, on one node (X1) and on three nodes with three replicas (X3).
+"""Rows that Kafka's own tools measure, on one node (E1) and on three nodes with three replicas (E3).
 
 The tools run in one JVM with the clients' defaults, acks=all and records of 1,000 bytes. Each peer repeats the whole round until
 its processor time has stopped falling; then the peers take turns. A round records these rows:
@@ -22,12 +22,13 @@ import time
 from brokers import HOST, TOP
 from rows_sustained import create_topic
 
-ROWS = ['X1', 'X3']
+ROWS = ['E1', 'E3']
 FIGURES = [('ms_mean', 'mean ms', -1), ('ms_p50', 'p50 ms', -1), ('ms_p99', 'p99 ms', -1), ('mb_per_s', 'MB/s', 1),
            ('broker_percent', "brokers' CPU, % of a core", -1), ('machine_percent', 'machine busy, %', -1)]
 RECORD_BYTES = 1000
 WARM_GAIN = 0.97  # two rounds in a row that do not beat the best by this much end the warm-up
 WARM_ROUNDS_MAX = 20
+SETTLE_SECONDS = 10  # until the files of the deleted topics are gone
 
 
 def machine_ticks():
@@ -117,7 +118,7 @@ class Tools:
 
 def start(bench, stack, name, row):
     settings = {'group.initial.rebalance.delay.ms': 0}
-    if row == 'X3':
+    if row == 'E3':
         return stack.enter_context(bench.trio(name, settings))
     node = bench.single(name)
     node.settings |= settings
@@ -136,9 +137,9 @@ def run(bench, rows):
                 peers = [start(bench, stack, name, row) for name in sorted(bench.opts.peers) if name != 'null']
                 for peer in peers:
                     tools.warm(peer)
-                for peer in peers * bench.opts.pairs:
-                    results = tools.round(peer)
-                    time.sleep(1)
-                    results['i'] = tools.measure(peer, lambda: time.sleep(3) or {})
-                    for letter, result in results.items():
+                for peer in bench.in_turns(peers):
+                    for letter, result in tools.round(peer).items():
                         bench.record(row + letter, peer, result)
+                time.sleep(SETTLE_SECONDS)
+                for peer in peers * bench.opts.pairs:
+                    bench.record(row + 'i', peer, tools.measure(peer, lambda: time.sleep(3) or {}))

@@ -13,7 +13,7 @@ import signal
 import struct
 import time
 
-from brokers import wire
+from brokers import kraft, wire
 
 MIB = 1 << 20
 ROWS = ['W1', 'W2', 'W3']
@@ -84,6 +84,7 @@ def create_topic(node, topic, partitions, configs):
     layout = wire.string(topic) + struct.pack('>ih', partitions, 1) + wire.array([]) + settings
     with wire.Client(node.port, timeout=60) as client:
         client.call(wire.CREATE_TOPICS, 4, wire.array([layout]) + struct.pack('>ib', 60000, 0))
+        kraft.wait_for(f'the leader of {topic}', lambda: client.list_offset(topic, -1)[0] == 0, 60, step=0.05)
 
 
 def sustained_produce(bench, name, seconds):

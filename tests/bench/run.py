@@ -83,6 +83,10 @@ class Bench:
                 f.write(block)
         os.unlink(path)
 
+    def in_turns(self, peers):
+        """Each peer --pairs times. The order alternates, since a run inherits the disk's work from the one before."""
+        return [peer for pair in range(self.opts.pairs) for peer in peers[::-1 if pair % 2 else 1]]
+
     def new_topic(self):
         self.topic += 1
         return f'bench-{self.topic}'
@@ -200,9 +204,9 @@ class Bench:
                 for peer in peers:
                     peer.start()
                     self.warm(peer)
-                for _ in range(self.opts.pairs):  # all rows in turn, so that a bad minute does not fall on one row
+                for pair in range(self.opts.pairs):  # all rows in turn, so that a bad minute does not fall on one row
                     for row in loads:
-                        for peer in peers:
+                        for peer in peers[::-1 if pair % 2 else 1]:
                             work = self.fetch if row == 'F1' else self.latency if row == 'L1' else None
                             self.record(row, peer, work(peer) if work else self.produce(peer, row))
                             time.sleep(0.3)
