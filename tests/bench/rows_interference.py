@@ -89,6 +89,7 @@ def synced_and_not(bench, name, row):
         for topic, configs in ('synced', {'flush.messages': 1}), ('unsynced', {}):
             os.sync()
             trio.create_topic(topic, 100, ALL, configs)
+            time.sleep(1)  # about what a stock producer takes to start
             shape = ['--batch-bytes', 1024, '--rate', 1000, '--window', 1000] if row == 'I3' else ['--batch-bytes', 16384, '--window', 64]
             results.append(bench.load(trio, 'produce', '--topic', topic, '--acks', -1, '--partitions', 100, *shape, '--seconds', 4))
         synced, unsynced = results

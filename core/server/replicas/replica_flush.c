@@ -8,7 +8,9 @@
 // One sync of the file system is cheaper than many of files, but it writes everybody's dirty pages. A lane
 // uses it for a large group only while the kernel has hardly any others. The next group collects meanwhile.
 //
-// Sweep. One more job flushes the logs whose flush.ms has passed, and segments that were rolled.
+// Sweep. One more job flushes the logs whose flush.ms has passed, and segments that were rolled. It also
+// creates the files of new partitions with flush.messages=1, whose first writes would wait for six syncs
+// each.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
@@ -24,6 +26,7 @@
     (2U << 20) // what the machine may have dirty for that, plus the next for each log
 #define SYNC_ALL_DIRTY_BYTES_PER_LOG (16U << 10)
 #define SYNC_ALL_RETRY_US 100000 // after it had more
+#define CREATED_PER_SWEEP 32     // new logs; the others wait for the next one, so that flush.ms is kept
 
 struct lane {
     struct node_job job;     // runs until both queues are empty
@@ -43,6 +46,7 @@ struct flusher {
     bool syncing_all;      // one lane has the queues to itself
     mono_us sync_all_from; // not tried before
     struct node_job sweep;
+    unsigned created;         // logs, by the running sweep
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
 };
 
@@ -312,9 +316,33 @@ static void run_lane(struct node_job *j)
 
 // ---- sweep ------------------------------------------------------------------------------------------------
 
+// Under the partition's lock. In a later epoch, the first batch of a follower's log could be of any epoch.
+static bool awaits_files(const struct partition *p)
+{
+    return p->log != NULL && !p->deleted && p->state.epoch == 0 && p->lost_end == 0 && p->tier == NULL &&
+           plog_first_flush_is_slow(p->log);
+}
+
+static void create_files(struct flusher *f, struct partition *p)
+{
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    bool created = awaits_files(p) && partition_load_locked(p) == KE_NONE &&
+                   plog_prepare_first_flush(p->log, node_wall(p->env->node), &p->lock) == 0;
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    if (!created)
+        return;
+    struct wake_list wl = {.count = 0};
+    (void)flush(p, false, &wl);
+    wake_list_send(&wl);
+    if (++f->created == CREATED_PER_SWEEP)
+        flusher_sweep(f);
+}
+
 static void flush_if_wanted(void *data, struct partition *p)
 {
-    const struct flusher *f = data;
+    struct flusher *f = data;
     struct node *node = f->manager->env->node;
     if (atomic_load(&p->dir) != f->dir)
         return;
@@ -325,7 +353,10 @@ static void flush_if_wanted(void *data, struct partition *p)
     bool rolled_only = wanted && !plog_flush_promised(p->log, node_wall(node));
     log_offset end = wanted ? plog_end_offset(p->log) : -1;
     log_offset flushed = wanted ? plog_recovery_point(p->log) : -1;
+    bool creates = f->created < CREATED_PER_SWEEP && awaits_files(p);
     mutex_unlock(&p->lock);
+    if (creates)
+        create_files(f, p);
     while (wanted) { // one flush takes only a few segments
         struct wake_list wl = {.count = 0};
         log_offset before = flushed;
@@ -342,6 +373,7 @@ static void run_sweep(struct node_job *j)
 {
     struct flusher *f = LIST_ENTRY(j, struct flusher, sweep);
     unsigned served = atomic_load(&f->sweeps_asked);
+    f->created = 0;
     replica_manager_each(f->manager, flush_if_wanted, f);
     if (atomic_fetch_sub(&f->sweeps_asked, served) > served)
         node_pool_run(f->pool, &f->sweep);

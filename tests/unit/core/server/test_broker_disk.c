@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include "core/base/hash.h"
 #include "core/base/bytes.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_response.h"
@@ -46,11 +47,13 @@ static void a_topic_that_asks_for_a_flush_is_on_disk_before_the_answer(void **un
 static void a_flush_without_a_descriptor_leaves_the_outcome_open(void **unused)
 {
     (void)unused;
+    world_run(f.world, 100);
+    fixture_restart(&f, false); // so that the first flush has to sync the epoch file
     struct client *c = fixture_connect(&f, 0);
     struct vfs_faulty *disk = world_host_disk(f.host);
     log_offset base = -1;
     vfs_faulty_fail_path(disk, "leader-epoch-checkpoint");
-    vfs_faulty_fail(disk, VFS_CALL_CREATE, 1, ERR_BUSY, true, false);
+    vfs_faulty_fail(disk, VFS_CALL_OPEN, 1, ERR_BUSY, true, false);
     assert_int_equal(client_produce(c, "flushed", 0, -1, fixture_batch(&f, 1, 5, 0), NULL),
                      KE_REQUEST_TIMED_OUT);
     vfs_faulty_heal(disk);
@@ -356,6 +359,19 @@ static void open_beside_a_locked_directory(void *data)
     vfs_file_unref(lock);
 }
 
+// A checkpoint lists its logs in any order, on which its checksum line depends.
+static uint64_t hash_of_entries(struct slice text)
+{
+    uint64_t sum = 0;
+    for (size_t from = 0, at = 0; at < text.len; at++) {
+        if (text.data[at] != '\n')
+            continue;
+        sum += text.data[from] == '#' ? 0 : hash_bytes_seeded(text.data + from, at - from, 0);
+        from = at + 1;
+    }
+    return sum;
+}
+
 static void a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_others(void **unused)
 {
     fixture_start_with(&f, 1, 2);
@@ -371,7 +387,7 @@ static void a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_o
     world_run(f.world, 1000);
     (void)world_boot(f.host);
     (void)world_call(world_host_node(f.host), open_beside_a_locked_directory, NULL);
-    assert_true(slice_equal(vfs_faulty_peek(disk, path, true), before));
+    assert_int_equal(hash_of_entries(vfs_faulty_peek(disk, path, true)), hash_of_entries(before));
     fixture_restart(&f, false);
     fixture_stop(&f);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// A follower fetches no faster than its disk writes, and catching up delays no replica that is in sync.
+// A follower fetches no faster than its disk writes. Neither catching up nor new files delay
+// acknowledgements.
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -147,11 +148,33 @@ static void a_catch_up_takes_larger_responses_while_nothing_else_is_written(void
     assert_in_range(catch_up_ms(false), 1, catch_up_ms(true) * 2 / 3);
 }
 
+static uint64_t files_created(const struct sim_node *s)
+{
+    return vfs_faulty_calls(world_host_disk(s->host), VFS_CALL_CREATE);
+}
+
+static void the_first_synced_write_finds_its_files_on_every_replica(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
+    create_replicated_topic(leader, "t");
+    world_run(n.world, 200);
+    uint64_t before = files_created(leader) + files_created(follower);
+    produce(leader, "t", -1, 10);
+    assert_int_equal(files_created(leader) + files_created(follower), before);
+    assert_int_equal(isr_count(leader, "t"), 2);
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
         cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
-        cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written)};
+        cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
+        cmocka_unit_test(the_first_synced_write_finds_its_files_on_every_replica)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
