@@ -277,7 +277,7 @@ static int fetch_round(struct consumer *c)
         struct kp_fetch_response r;
         struct kclient_conn *conn;
         int rc = calls[k].rc;
-        if (rc == ERR_UNSUPPORTED)
+        if (rc == ERR_UNSUPPORTED || rc == ERR_LOGIN)
             return admin_failed(c->a, rc);
         if (rc == 0)
             rc = kclient_node(c->a->client, calls[k].leader, &conn, &c->a->err);
@@ -347,7 +347,7 @@ static void add_new_partitions(struct consumer *c, struct source_topic *topic, i
 
 static bool is_final(int rc)
 {
-    return rc == ERR_NOTFOUND || rc == ERR_INVALID;
+    return rc == ERR_NOTFOUND || rc == ERR_INVALID || rc == ERR_LOGIN;
 }
 
 // Looks up every topic, for new partitions and for the leaders that are lost. Stops at a final error.

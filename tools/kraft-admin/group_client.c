@@ -139,7 +139,8 @@ static int call(struct group_client *g, int api_key, int version, json_t *reques
         *response = NULL;
         while (json_array_size(g->held) > held) // an outage may be long
             json_array_remove(g->held, held);
-        if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID || rc == ERR_TOO_LARGE || !group_retry(g, &since))
+        if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID || rc == ERR_TOO_LARGE || rc == ERR_LOGIN ||
+            !group_retry(g, &since))
             break;
     }
     json_decref(request);

@@ -2,6 +2,7 @@
 """Delegation tokens: who may manage them, logins with them, and the end of their connections."""
 import json
 import pathlib
+import subprocess
 
 import pytest
 
@@ -103,6 +104,26 @@ def test_the_end_of_a_token_closes_its_connections(node, period, text):
         assert client.frame() is None and bystander.is_served()
     with log_in(node, token) as client:
         assert client.error == sasl.FAILED and text in client.text
+
+
+@pytest.mark.parametrize('options', [[], ['--group', 'readers']], ids=['alone', 'in a group'])
+def test_a_consumer_ends_with_its_token(node, tmp_path, options):
+    topic = f'followed-{len(options)}'
+    guarded.acls(node, 'add', '--principal', 'User:carol', '--operation', 'read', '--topic', topic, '--group', 'readers')
+    kraft.admin(node.address, 'topics', 'create', topic)
+    with wire.Client(node.port) as client:
+        kraft.wait_for('a leader', lambda: client.produce(topic, wire.batch([b'first']))[0] == wire.NONE)
+    token = create(node, 'carol')
+    as_token = sasl.client_file(tmp_path / 'token', SCRAM[1], extra={
+        'sasl.jaas.config': sasl.login_entry(SCRAM[1], token['tokenId'], token['hmac'], tokenauth='true')})
+    command = [kraft.tool('kraft-admin'), 'consume', topic, '--from-beginning', *options, '-F', as_token, '-b', f'{kraft.HOST}:{node.ports["SASL"]}']
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as consumer:
+        try:
+            assert consumer.stdout.readline() == 'first\n'
+            ask(node, 'carol', 'Expire', hmac=token['hmac'], expiryTimePeriodMs=-1)
+            assert 'invalid credentials' in consumer.communicate(timeout=25)[1] and consumer.returncode != 0
+        finally:
+            consumer.kill()
 
 
 def test_tokens_survive_a_restart_until_the_controller_sweeps_them(cluster):
