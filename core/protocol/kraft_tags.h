@@ -58,6 +58,8 @@
 #define KP_TAG_OBSERVER 10010
 // DescribeCluster response: a ReachReport with the broken links between the nodes, if there are any.
 #define KP_TAG_BROKEN_LINKS 10011
+// DescribeTransactions request for one id: a coordinator that may have been deposed must not answer. Empty.
+#define KP_TAG_CONFIRM 10000
 // WriteShareGroupState request and response, per topic: its group id, in a request for several groups.
 #define KP_TAG_SHARE_GROUP 10000
 // DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or

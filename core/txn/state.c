@@ -70,20 +70,27 @@ bool txn_partition_exists(const struct shard *s, const struct txn_partition *p)
 
 // ---- changes
 
-static void write_record(struct shard *s, struct txn *t, const struct kp_transaction_log_value *value)
+// Returns the record's position.
+static uint64_t write_record(struct shard *s, struct slice id, const struct kp_transaction_log_value *value)
 {
-    struct kp_transaction_log_key key = {.transactional_id = txn_id(t)};
+    struct kp_transaction_log_key key = {.transactional_id = id};
     int16_t version = txn_level(s) >= TXN_LEVEL_TAGS ? 1 : 0;
     journal_add(&s->journal, s->wall,
                 &(struct journal_record){&kp_transaction_log_key_type, &kp_transaction_log_value_type, &key,
                                          value, version});
-    t->position = s->journal.position;
+    return s->journal.position;
+}
+
+// The record deletes the empty id, which no producer can have.
+void txn_confirm(struct shard *s, struct shard_call *call)
+{
+    call->position = write_record(s, SLICE_LIT(""), NULL);
 }
 
 static void expire(struct shard *s, struct shard_timer *timer)
 {
     struct txn *t = LIST_ENTRY(timer, struct txn, timer);
-    write_record(s, t, NULL);
+    (void)write_record(s, txn_id(t), NULL);
     txn_free(s, t);
 }
 
@@ -157,7 +164,7 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         .next_producer_epoch = TXN_NONE,
     };
-    write_record(s, t, &value);
+    t->position = write_record(s, txn_id(t), &value);
     account(s, t);
     if (!continues)
         schedule(s, t);

@@ -67,6 +67,8 @@ void txn_list(struct shard *s, struct shard_call *call, const struct txn_filter 
               struct kp_list_transactions_response *out);
 int16_t txn_describe(struct shard *s, struct shard_call *call, struct slice transactional_id,
                      struct kp_describe_transactions_response_transaction_state *out);
+// Holds the answer until a new record is committed, which a deposed coordinator cannot achieve.
+void txn_confirm(struct shard *s, struct shard_call *call);
 
 // ---- actions
 

@@ -69,6 +69,8 @@ int group_call_node(struct group_client *g, node_id node, int api_key, int versi
     arena_init(&arena);
     void *q = arena_zalloc(&arena, asked->size), *r = arena_zalloc(&arena, answered->size);
     int rc = kp_message_from_json(asked, q, request, version, KP_JSON_LOOSE, &arena, &a->err);
+    if (rc == 0 && node >= 0 && g->add_tags)
+        g->add_tags(q, &arena);
     if (rc == 0)
         rc =
             node < 0 ? kclient_any(a->client, &conn, &a->err) : kclient_node(a->client, node, &conn, &a->err);

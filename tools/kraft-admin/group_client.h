@@ -19,7 +19,8 @@ struct group_client {
     node_id coordinator;                      // -1 until it is found
     int extra_wait_ms;                        // how long the coordinator may hold the next requests
     const volatile sig_atomic_t *retry_until; // if set, --timeout ends retries only once this is true
-    json_t *held;                             // array of all that was handed out
+    void (*add_tags)(void *request, struct arena *arena); // if set, to each request for a named node
+    json_t *held;                                         // array of all that was handed out
 };
 
 // ---- group_client.c

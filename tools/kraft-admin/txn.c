@@ -2,6 +2,8 @@
 // kraft-admin txn: the table of its commands, and those that talk to coordinators only.
 #include "tools/kraft-admin/txn.h"
 
+#include "core/protocol/gen/describe_transactions_request.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/units.h"
 
 #define INIT_PRODUCER_ID_VERSION 4
@@ -125,12 +127,20 @@ static int abort_open(struct group_client *g)
     return admin_print(g->a, json_pack("{s:s}", "transactional_id", g->id), &view);
 }
 
+static void ask_to_confirm(void *request, struct arena *arena)
+{
+    struct kp_describe_transactions_request *q = request;
+    kp_tag_add(&q->unknown_tags, KP_TAG_CONFIRM, SLICE_LIT(""), arena);
+}
+
 // Ends the transaction in its producer's name. It can be repeated, and reports how the last one ended.
 static int commit_open(struct group_client *g)
 {
     static const struct view view = {.line = "the last transaction of {transactional_id} is {outcome}"};
     json_t *txn = NULL, *r;
+    g->add_tags = ask_to_confirm; // a deposed coordinator would tell an earlier outcome
     int status = lookup_named(g, &txn);
+    g->add_tags = NULL;
     if (status)
         return status;
     const char *state = field_text(txn, "state");

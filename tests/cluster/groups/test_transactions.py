@@ -5,6 +5,7 @@ import glob
 import json
 import os
 import random
+import signal
 import struct
 import subprocess
 import sys
@@ -83,6 +84,27 @@ def test_an_operator_commits_for_a_producer_or_learns_that_it_is_too_late(cluste
     p = Producer([node], version=version)
     assert (p.send('t', 'b'), p.end(commit=False), commit()) == (0, 0, (1, 'aborted'))
     assert read(node, 't') == ['a']
+
+
+def test_a_coordinator_that_may_be_deposed_tells_no_outcome(cluster):
+    brokers = replicated.start(cluster, extra=SETTINGS)
+    brokers.create_topic('t', [[11]])
+    p = Producer(brokers.nodes)
+    assert (p.send('t', 'a'), p.end()) == (0, 0)
+    coordinator = find_coordinator(brokers)
+    wait_state(coordinator, 'CompleteCommit')
+    others = [n for n in brokers.controllers + brokers.nodes if n is not coordinator]
+    try:
+        for node in others:
+            node.signal(signal.SIGSTOP)
+        done = kraft.admin(coordinator.address, 'txn', 'commit', 'tx', '--timeout', '1', check=False)
+    finally:
+        for node in others:
+            node.signal(signal.SIGCONT)
+    assert done.returncode != 0 and not done.stdout
+    assert txn(coordinator, 'commit', 'tx')['outcome'] == 'committed'
+    coordinator.kill()
+    assert txn(others[-1], 'commit', 'tx')['outcome'] == 'committed'
 
 
 @both_versions

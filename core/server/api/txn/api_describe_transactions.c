@@ -2,6 +2,7 @@
 // DescribeTransactions: the state, producer and partitions of transactional ids.
 #include "core/protocol/gen/describe_transactions_request.h"
 #include "core/protocol/gen/describe_transactions_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/server/api/txn/txn_api.h"
 
 typedef struct kp_describe_transactions_response_transaction_state description;
@@ -10,6 +11,12 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
 {
     description *d = &((struct kp_describe_transactions_response *)state)->transaction_states[item];
     return txn_describe(s, call, d->transactional_id, d);
+}
+
+static int16_t run_confirmed(struct shard *s, struct shard_call *call, void *state, int32_t item)
+{
+    txn_confirm(s, call);
+    return run(s, call, state, item);
 }
 
 static void reply(struct request *rq, const struct coordinator_item *items)
@@ -25,6 +32,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 }
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
+static const struct coordinator_op confirmed_op = {.run = run_confirmed, .reply = reply};
 
 static void handle(struct request *rq)
 {
@@ -41,7 +49,9 @@ static void handle(struct request *rq)
         items[i] = txn_api_client_item(rq, in->transactional_ids[i], ACL_DESCRIBE);
     }
     rq->state = out;
-    coordinator_submit(request_broker(rq)->transactions, rq, &op, items, in->transactional_ids_count);
+    bool confirm = count == 1 && !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_CONFIRM));
+    coordinator_submit(request_broker(rq)->transactions, rq, confirm ? &confirmed_op : &op, items,
+                       in->transactional_ids_count);
 }
 
 const struct request_api api_describe_transactions = {
