@@ -13,6 +13,7 @@
 #include "core/protocol/gen/alter_move_plan_response.h"
 
 #define GOAL_BYTES_MAX 1024
+#define GOAL_PARTIAL "partial" // the value of a goal that its moves do not reach
 #define DRAIN_BROKERS_MAX 1000
 #define MOVES_MAX 200000          // more would not fit in a batch; refused before time is spent on them
 #define MOVE_SIZE_MAX (1LL << 52) // times IMAGE_REPLICAS_MAX, this does not overflow
@@ -120,7 +121,7 @@ static bool goal_known(struct controller *c, const request *in)
     return !slice_is_null(private_state_get(c->image, PLAN_GOALS, in->goal));
 }
 
-static struct refusal add_moves(struct plan_change *change, struct slice goal, struct plan_moves moves)
+static struct refusal add_moves(struct plan_change *change, const request *in, struct plan_moves moves)
 {
     struct controller *c = change->c;
     struct plan plan = change->plan;
@@ -135,7 +136,7 @@ static struct refusal add_moves(struct plan_change *change, struct slice goal, s
         return too_large(c);
     }
     change->plan = plan;
-    private_state_set(change->records, PLAN_GOALS, goal, SLICE_LIT(""));
+    private_state_set(change->records, PLAN_GOALS, in->goal, slice_str(in->partial ? GOAL_PARTIAL : ""));
     for (const struct plan_move *m = moves.items; m < moves.items + moves.count; m++)
         if (m->from.count != m->to.count && (m == moves.items || !uuid_equal(m->topic, m[-1].topic)))
             topic_growth__stop(c->image, m->topic, change->records);
@@ -175,7 +176,7 @@ static struct refusal adopt(struct plan_change *change, const request *in, const
     }
     struct refusal no = check_current(c, p);
     if (no.code == KE_NONE && p->moves.count > 0)
-        no = add_moves(change, in->goal, p->moves);
+        no = add_moves(change, in, p->moves);
     for (int32_t i = 0; no.code == KE_NONE && i < p->drained.count; i++)
         if (image_broker(c->image, p->drained.ids[i]))
             drain__set_mark(c->image, p->drained.ids[i], true, change->records);
@@ -281,4 +282,6 @@ void controller_alter_plan(struct controller *c, const request *in, struct kp_al
     plan_change_end(&change);
     *out = (struct kp_alter_move_plan_response){
         .error_code = (int16_t)no.code, .error_message = no.text, .changed = records->count > 0};
+    out->partial = in->action == MOVE_PLAN_START && controller_plan_active(c->image) &&
+                   slice_equal_str(private_state_get(c->image, PLAN_GOALS, in->goal), GOAL_PARTIAL);
 }

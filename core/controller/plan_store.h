@@ -2,7 +2,7 @@
 // The move plan as it is stored in the metadata log, in these sections of private_state.h:
 //
 //   plan            status = the fields of struct plan, in order, separated by spaces
-//   plan.goals      a key for each command that contributed moves
+//   plan.goals      a key for each command that contributed moves; its value says if they leave replicas out
 //   plan.pending.N  moves = lines "TOPIC_ID PARTITION BYTES FROM TO"; FROM and TO are like 1,2,3
 //   plan.running    TOPIC_ID:PARTITION = one such line
 //   plan.rates      see plan_throttle.h

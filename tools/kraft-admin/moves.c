@@ -75,6 +75,13 @@ static int submit(struct admin *a, const struct move_goal *goal, struct kp_alter
             status = admin_call_controller(a, KP_API_ALTER_MOVE_PLAN, request, &r);
     }
     json_object_set_new(report, "already_running", json_boolean(running));
+    if (status == ADMIN_OK && running && !goal->topic && r.partial) {
+        request->partial = true;
+        json_object_set_new(report, "complete", json_false());
+        (void)admin_refused(a,
+                            "the running plan leaves out replicas that had no place to go. Run the command "
+                            "again when it has ended.");
+    }
     return status == ADMIN_OK && r.error_code ? admin_refusal(a, request->goal, r.error_code, r.error_message)
                                               : status;
 }

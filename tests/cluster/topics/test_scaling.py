@@ -152,9 +152,12 @@ def test_a_dead_broker_is_drained_from_the_other_replicas(cluster, unregistered)
 def test_a_drain_that_leaves_too_few_brokers_or_racks_moves_the_rest(cluster):
     brokers = replicated.start(cluster, brokers=2, extra={'broker.rack': 'a'})
     add_broker(cluster, brokers, {'broker.rack': 'b'})
-    for topic, replicas in ('wide', [11, 12, 13]), ('spread', [11, 13]), ('lone', [13]):
+    for topic, replicas in ('wide', [11, 12, 13]), ('spread', [11, 13]):
         brokers.create_topic(topic, [replicas])
-    message = refusal(brokers, 'brokers drain --broker 13 --wait')
+    create_filled(brokers, [[13]])
+    message = refusal(brokers, 'brokers drain --broker 13 ' + ' '.join(CRAWL))
+    assert 'leaves out replicas' in refusal(brokers, 'brokers drain --broker 13')
+    refusal(brokers, 'brokers drain --broker 13 --throttle 0 --wait')
     assert 'too few brokers (2 usable) for the replicas of: wide\n' in message and 'racks would remain for the replicas of: spread\n' in message
     assert column(brokers, 'state')[13] == 'draining' and column(brokers, 'replicas')[13] == 2
     assert 'Nothing was moved' in refusal(brokers, 'brokers drain --broker 13')
