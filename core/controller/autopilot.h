@@ -63,6 +63,7 @@ struct broker_watch {
     int64_t displaced_since; // it has been in sync without leading all that prefers it
     int64_t backlog;         // the least that the running round had left to copy to it; 0 nothing
     int64_t gained;          // when that last fell
+    int64_t even_until;      // the last time that it was not busy
     int64_t shunned_until;   // it gets no replicas, because copies to it did not gain
 };
 
@@ -74,7 +75,6 @@ struct autopilot_watch {
     struct plan plan;               // as last seen
     log_offset settled_offset;      // reports from before it do not show the last round
     int64_t settled_since;          // when that last changed
-    int64_t even_until;             // the last time that no broker was busy
     enum autopilot_goal unfinished; // its last round did not hold all its moves
 };
 
@@ -160,17 +160,5 @@ void controller_report_load(struct controller *c, const struct autopilot_setting
                             struct kp_report_load_response *out);
 // Whether the operator's settings are those that the decision saw.
 bool autopilot_settings_hold(const struct autopilot_decision *d, const struct image *img);
-
-// An election that may have lost records, after which older copies of the topic are not deleted.
-struct unclean_election {
-    struct uuid topic;
-    leader_epoch epoch;
-};
-// Finds those among `records`, which lead from `before` to `after`: at most one for each run of a topic.
-// `out` may be NULL. Returns their number, which is 0 in a cluster whose mode was never set.
-uint32_t autopilot_find_unclean(const struct image *before, const struct image *after,
-                                const struct record_list *records, struct unclean_election *out);
-void autopilot_note_unclean(struct controller *c, const struct unclean_election *elections, uint32_t count,
-                            struct record_list *records);
 
 #endif

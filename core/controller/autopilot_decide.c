@@ -99,6 +99,17 @@ static bool hold_for_absence(struct model *m)
     return 3 * missed > all;
 }
 
+// A voter that has been removed stays in this list until its successor is one.
+static void report_voters(struct model *m)
+{
+    const struct image_config *voters = private_state_section(m->d->image, AUTOPILOT_VOTERS);
+    for (int32_t i = 0; i < voters->entries_count; i++)
+        add_wait(m, "voter", true,
+                 "voter " SLICE_FMT " is being replaced, and its new directory has not joined yet. Start "
+                 "that controller, or give it up with 'kraft-admin autopilot confirm'",
+                 SLICE_ARG(voters->entries[i].key));
+}
+
 static void report_countdowns(struct model *m)
 {
     for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
@@ -137,10 +148,17 @@ static int64_t room_of(const struct model *m, const struct model_broker *b, int3
     return best < 0 ? -1 : model_disk_room(m, b, best, mark) - b->arriving;
 }
 
+// A reassignment that only removes replicas, as a withdrawn move may, waits for all others to be in sync.
+// Healing therefore takes it over.
+static bool is_replaceable(const struct model_partition *p)
+{
+    return !p->pinned && !p->damaged && p->measured && p->state->leader != LEADER_NONE &&
+           broker_list_missing(PARTITION_LIST(p->state, adding), PARTITION_LIST(p->state, removing)) == 0;
+}
+
 static bool is_untouchable(const struct model_partition *p)
 {
-    return p->pinned || p->damaged || !p->measured || p->state->leader == LEADER_NONE ||
-           partition_reassigning(p->state);
+    return !is_replaceable(p) || partition_reassigning(p->state);
 }
 
 static void reset_input(struct model *m)
@@ -243,21 +261,25 @@ static bool collect_moves(struct model *m)
 
 static bool replace_lost(struct model *m)
 {
-    struct tally pinned = {0}, damaged = {0}, leaderless = {0};
+    struct tally pinned = {0}, damaged = {0}, leaderless = {0}, stuck = {0};
     bool any = false;
-    for (int32_t i = 0; m->out_of_sync > 0 && i < m->partitions_count; i++) {
+    for (int32_t i = 0; m->out_of_sync + image_reassigning_count(m->d->image) > 0 && i < m->partitions_count;
+         i++) {
         const struct model_partition *p = &m->partitions[i];
         struct planner_partition *plan = &m->plan_partitions[i];
         for (int32_t k = 0; k < plan->replicas.count; k++)
             if (model_is_lost(m, p->state, plan->replicas.ids[k]))
                 add_leaving(m, plan, plan->replicas.ids[k]);
+        bool adds_lost =
+            broker_list_missing(plan->leaving, PARTITION_LIST(p->state, adding)) < plan->leaving.count;
         struct tally *skipped = p->state->leader == LEADER_NONE ? &leaderless
+                                : adds_lost                     ? &stuck
                                 : p->pinned                     ? &pinned
                                 : p->damaged                    ? &damaged
                                                                 : NULL;
         if (plan->leaving.count > 0 && skipped)
             count(skipped, p);
-        if (is_untouchable(p))
+        if (!is_replaceable(p))
             plan->leaving.count = 0;
         any = any || plan->leaving.count > 0;
     }
@@ -265,6 +287,8 @@ static bool replace_lost(struct model *m)
            "there is no leader to copy from. See 'kraft-admin partitions explain'");
     report(m, AUTOPILOT_REPLACE, &damaged, "damaged", true,
            "a log is damaged, and the lost copy may be the good one");
+    report(m, AUTOPILOT_REPLACE, &stuck, "operator", true,
+           "a reassignment copies to the lost broker. Cancel it");
     report(m, AUTOPILOT_REPLACE, &pinned, "pinned", false, "the topic is pinned");
     if (any)
         run_planner(m, AUTOPILOT_REPLACE, PLANNER_REPLACE, AUTOPILOT_DISK_LIMIT);
@@ -378,22 +402,27 @@ static bool fill_brokers(struct model *m)
     return wanted;
 }
 
-static const struct model_broker *find_busy(const struct model *m)
+static void watch_traffic(struct model *m)
 {
-    const struct model_broker *busiest = NULL;
     int64_t sum = 0, up = 0;
     for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
         sum += b->preferred_traffic;
         up += b->watch->up;
-        busiest = !busiest || b->preferred_traffic > busiest->preferred_traffic ? b : busiest;
     }
-    return up > 0 && planner_is_busy(busiest->preferred_traffic, sum / up) ? busiest : NULL;
+    for (struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
+        bool busy = up > 0 && planner_is_busy(b->preferred_traffic, sum / up);
+        if (!busy)
+            b->watch->even_until = m->d->watch.clock_ms;
+        else if (!m->busiest || b->preferred_traffic > m->busiest->preferred_traffic)
+            m->busiest = b;
+    }
 }
 
+// Each broker has its own window, or leaders would chase bursts that go from broker to broker.
 static bool even_out_traffic(struct model *m)
 {
-    const struct model_broker *busy = find_busy(m);
-    int64_t left = model_ms(m, AUTOPILOT_WINDOW) - model_age(m, m->d->watch.even_until);
+    const struct model_broker *busy = m->busiest;
+    int64_t left = busy ? model_ms(m, AUTOPILOT_WINDOW) - model_age(m, busy->watch->even_until) : 0;
     if (busy && left > 0)
         add_wait(m, "countdown", false,
                  "broker %d leads much of the traffic; if that lasts, leaders can move in %lld s",
@@ -406,7 +435,7 @@ static bool even_out_traffic(struct model *m)
 // ---- the decision ----
 
 // Why optional moves wait; NULL if they need not.
-static const char *why_unsettled(const struct model *m)
+static const char *why_unsettled(const struct model *m, bool running)
 {
     const struct model_broker *restarting = find_restarting(m, AUTOPILOT_SETTLE);
     struct arena *arena = m->context.arena;
@@ -415,6 +444,10 @@ static const char *why_unsettled(const struct model *m)
     if (restarting)
         return arena_printf(arena, "broker %d has been up for %lld s", restarting->watch->id,
                             (long long)(model_ms(m, AUTOPILOT_SETTLE) + 999) / 1000);
+    // A plan that leaves a broker out would have to be corrected by further copies.
+    for (const struct model_broker *b = m->brokers; !running && b < m->brokers + m->brokers_count; b++)
+        if (b->watch->up && !b->fresh)
+            return arena_printf(arena, "broker %d has reported its load", b->watch->id);
     return NULL;
 }
 
@@ -506,10 +539,10 @@ static void decide(struct model *m)
 {
     struct autopilot_decision *d = m->d;
     bool held = hold_for_absence(m), running = !slice_is_null(autopilot_running_goal(d->image));
-    const char *unsettled = why_unsettled(m);
+    const char *unsettled = why_unsettled(m, running);
+    report_voters(m);
     report_countdowns(m);
-    if (!find_busy(m))
-        d->watch.even_until = d->watch.clock_ms;
+    watch_traffic(m);
     d->early = !running && !held && is_early(m);
     bool whole = true;
     if (!d->early && !held)

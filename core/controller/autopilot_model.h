@@ -44,7 +44,8 @@ struct model {
     struct model_partition *partitions; // these two are adjacent by topic
     struct planner_partition *plan_partitions;
     int32_t partitions_count;
-    int32_t out_of_sync; // partitions
+    int32_t out_of_sync;                // partitions
+    const struct model_broker *busiest; // NULL: no broker is busy
 };
 
 void model_build(struct model *m, struct autopilot_decision *d, struct arena *scratch);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "core/config/check.h"
+#include "core/config/tier_config.h"
 #include "core/controller/plan_store.h"
 #include "core/metadata/release.h"
 
@@ -15,13 +16,6 @@ static int64_t number_of(struct slice text)
 {
     int64_t number;
     return text.len > 0 && config_read_long(text, &number) ? number : -1;
-}
-
-static struct slice get_for_topic(const struct image *img, const char *section, struct uuid topic)
-{
-    char key[UUID_TEXT_BYTES];
-    uuid_format(topic, key);
-    return private_state_get(img, section, slice_str(key));
 }
 
 enum autopilot_mode autopilot_mode(const struct image *img)
@@ -44,16 +38,38 @@ bool autopilot_engaged(const struct image *img)
            release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
 }
 
+// An older node would lose unclean epochs. Operators pause the cleanup while they doubt the metadata.
+bool autopilot_knows_elections(const struct image *img)
+{
+    bool paused = false;
+    struct slice value =
+        image_config_value(img, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY));
+    return !(value.len > 0 && config_read_bool(value, &paused) && paused) &&
+           release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
+}
+
 bool autopilot_pinned(const struct image *img, struct uuid topic)
 {
-    return !slice_is_null(get_for_topic(img, AUTOPILOT_PINNED, topic));
+    char key[UUID_TEXT_BYTES];
+    uuid_format(topic, key);
+    return !slice_is_null(private_state_get(img, AUTOPILOT_PINNED, slice_str(key)));
+}
+
+static bool lists_node(const struct image *img, const char *section, node_id id)
+{
+    char key[12];
+    (void)snprintf(key, sizeof key, "%d", id);
+    return !slice_is_null(private_state_get(img, section, slice_str(key)));
 }
 
 bool autopilot_confirmed(const struct image *img, broker_id id)
 {
-    char key[12];
-    (void)snprintf(key, sizeof key, "%d", id);
-    return !slice_is_null(private_state_get(img, AUTOPILOT_CONFIRMED, slice_str(key)));
+    return lists_node(img, AUTOPILOT_CONFIRMED, id);
+}
+
+bool autopilot_replaces_voter(const struct image *img, node_id id)
+{
+    return lists_node(img, AUTOPILOT_VOTERS, id);
 }
 
 struct slice autopilot_running_goal(const struct image *img)
@@ -71,11 +87,6 @@ int64_t autopilot_number(const struct image *img, const char *key)
     return number_of(private_state_get(img, AUTOPILOT_SECTION, slice_str(key)));
 }
 
-leader_epoch autopilot_unclean_epoch(const struct image *img, struct uuid topic)
-{
-    return (leader_epoch)number_of(get_for_topic(img, AUTOPILOT_UNCLEAN, topic));
-}
-
 void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,
                    struct record_list *records)
 {
@@ -89,6 +100,13 @@ void autopilot_set_number(const struct image *img, const char *key, int64_t valu
     autopilot_set(img, AUTOPILOT_SECTION, slice_str(key),
                   value < 0 ? SLICE_NULL : slice_str(arena_printf(records->arena, "%lld", (long long)value)),
                   records);
+}
+
+void autopilot_set_for_node(const struct image *img, const char *section, node_id id, bool on,
+                            struct record_list *records)
+{
+    autopilot_set(img, section, slice_str(arena_printf(records->arena, "%d", id)),
+                  on ? SLICE_LIT("true") : SLICE_NULL, records);
 }
 
 void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
@@ -109,20 +127,19 @@ void autopilot_remember(struct controller *c, const char *text, struct record_li
                       slice_str(arena_printf(c->arena, "%lld %.1000s", (long long)c->wall, text)));
 }
 
-static void sweep_topics(const struct image *img, const char *name, struct record_list *records)
+void autopilot_sweep(const struct controller *c, struct record_list *records)
 {
-    const struct image_config *section = private_state_section(img, name);
-    for (int32_t i = 0; i < section->entries_count && records->count < SWEEP_RECORDS_MAX; i++) {
+    const struct image *img = c->image;
+    if (!autopilot_knows_elections(img))
+        autopilot_set_number(img, "since", -1, records);
+    else if (autopilot_mode(img) != AUTOPILOT_ADVISE && autopilot_number(img, "since") < 0)
+        autopilot_set_number(img, "since", c->wall, records);
+    const struct image_config *pins = private_state_section(img, AUTOPILOT_PINNED);
+    for (int32_t i = 0; i < pins->entries_count && records->count < SWEEP_RECORDS_MAX; i++) {
         struct uuid id;
-        if (!uuid_parse(section->entries[i].key, &id) || !image_topic(img, id))
-            private_state_set(records, name, section->entries[i].key, SLICE_NULL);
+        if (!uuid_parse(pins->entries[i].key, &id) || !image_topic(img, id))
+            private_state_set(records, AUTOPILOT_PINNED, pins->entries[i].key, SLICE_NULL);
     }
-}
-
-void autopilot_sweep(const struct image *img, struct record_list *records)
-{
-    sweep_topics(img, AUTOPILOT_PINNED, records);
-    sweep_topics(img, AUTOPILOT_UNCLEAN, records);
     const struct image_config *confirmed = private_state_section(img, AUTOPILOT_CONFIRMED);
     for (int32_t i = 0; i < confirmed->entries_count; i++) {
         const struct image_broker *b = image_broker(img, (broker_id)number_of(confirmed->entries[i].key));

@@ -3,11 +3,10 @@
 //
 //   autopilot            mode = its name; absent means advise
 //                        paused = true
-//                        since = wall clock from which unclean elections are noted; absent: they are not
-//                        voter = node id of the voter that is being replaced
+//                        since = wall clock from which unclean epochs are complete; absent: they are not
 //   autopilot.pinned     TOPIC_ID = true
 //   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
-//   autopilot.unclean    TOPIC_ID = the highest leader epoch that an unclean election has begun in the topic
+//   autopilot.voters     NODE_ID = true, while that voter is being replaced
 //   autopilot.history    OFFSET = "TIME_MS TEXT", for the latest decisions
 //
 // A move plan is the autopilot's if its goal begins with AUTOPILOT_GOAL_PREFIX.
@@ -19,7 +18,7 @@
 #define AUTOPILOT_SECTION "autopilot"
 #define AUTOPILOT_PINNED "autopilot.pinned"
 #define AUTOPILOT_CONFIRMED "autopilot.confirmed"
-#define AUTOPILOT_UNCLEAN "autopilot.unclean"
+#define AUTOPILOT_VOTERS "autopilot.voters"
 #define AUTOPILOT_HISTORY "autopilot.history"
 #define AUTOPILOT_GOAL_PREFIX "autopilot: "
 
@@ -49,24 +48,29 @@ enum autopilot_mode autopilot_mode(const struct image *img);
 bool autopilot_paused(const struct image *img);
 // Whether it may heal: the mode allows it, it is not paused, and the upgrade gate is open.
 bool autopilot_engaged(const struct image *img);
+// Whether `since` may stand.
+bool autopilot_knows_elections(const struct image *img);
 bool autopilot_pinned(const struct image *img, struct uuid topic);
 bool autopilot_confirmed(const struct image *img, broker_id id);
 // The goal of the active plan, without the prefix; null unless that is the autopilot's.
 struct slice autopilot_running_goal(const struct image *img);
 // A number of the main section; -1 if it is absent.
 int64_t autopilot_number(const struct image *img, const char *key);
-leader_epoch autopilot_unclean_epoch(const struct image *img, struct uuid topic); // -1: none
+bool autopilot_replaces_voter(const struct image *img, node_id id);
 
 // Each of these appends a record if the value changes. A null or negative value deletes the key.
 void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,
                    struct record_list *records);
 void autopilot_set_number(const struct image *img, const char *key, int64_t value,
                           struct record_list *records);
+void autopilot_set_for_node(const struct image *img, const char *section, node_id id, bool on,
+                            struct record_list *records);
 void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
                              struct slice value, struct record_list *records);
 // Adds a line to the history and drops the oldest. Call it at most once in an operation.
 void autopilot_remember(struct controller *c, const char *text, struct record_list *records);
-// Drops the entries of deleted topics, and the confirmations of brokers that are back or gone.
-void autopilot_sweep(const struct image *img, struct record_list *records);
+// Drops the pins of deleted topics, and the confirmations of brokers that are back or gone. Ends `since` and
+// starts it again as autopilot_knows_elections says.
+void autopilot_sweep(const struct controller *c, struct record_list *records);
 
 #endif

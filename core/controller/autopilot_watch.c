@@ -24,6 +24,7 @@ static struct broker_watch *watch_of(struct autopilot_watch *w, broker_id id)
                                            .epoch = -1,
                                            .since = w->clock_ms,
                                            .failed_since = w->clock_ms,
+                                           .even_until = w->clock_ms,
                                            .displaced_since = w->clock_ms};
     return &w->brokers[at];
 }
@@ -101,9 +102,9 @@ void autopilot_learn(struct autopilot_watch *w, struct autopilot_decision *d)
         to->has_failed = from->has_failed;
         to->backlog = from->backlog;
         to->gained = from->gained;
+        to->even_until = from->even_until;
         to->shunned_until = from->shunned_until;
     }
-    w->even_until = d->watch.even_until;
     w->unfinished = d->watch.unfinished;
     release_loads(d);
 }

@@ -4,6 +4,7 @@
 // A level changes only when every registered node supports the new one and the features that it needs are
 // there. metadata.version goes down only across levels that lose nothing. All updates of a request hold
 // together, or none.
+#include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
@@ -239,6 +240,8 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
     if (image_in_transaction(c->image))
         (void)record_list_add(records, METADATA_ABORT_TRANSACTION, 0);
     controller__keep_kafkas_min_isr(c, records);
+    if (!autopilot_knows_elections(visible)) // an older predecessor may register anew before the first sweep
+        autopilot_set_number(visible, "since", -1, records);
     if (image_metadata_version(visible) != 0)
         return;
     int16_t level = METADATA_VERSION_DEFAULT;

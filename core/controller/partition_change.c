@@ -12,11 +12,13 @@
 #include <limits.h>
 
 #include "core/base/broker_list.h"
+#include "core/controller/autopilot_state.h"
 #include "core/controller/best_log.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
 #include "core/metadata/release.h"
+#include "core/metadata/unclean_epoch.h"
 
 static bool contains(const broker_id *ids, int32_t count, broker_id id)
 {
@@ -380,6 +382,16 @@ static void write_lists(struct partition_change *b, struct kp_partition_change_r
     write_directories(b, r, replicas);
 }
 
+// Nobody checks a single replica for losses, so it is in doubt when it gets its first follower.
+static bool may_lack_records(const struct partition_change *b, broker_id leader)
+{
+    if (b->p->replicas_count == 1)
+        return b->replicas_count > 1;
+    return leader >= 0 && leader != b->p->leader &&
+           (b->recovery == RECOVERY_RECOVERING ||
+            log_mark_of(b->c->image, b->topic, b->index, leader) != LOG_MARK_NONE);
+}
+
 struct kp_partition_change_record *partition_change__add_record(struct controller *c,
                                                                 const struct image_topic *t,
                                                                 partition_id index,
@@ -404,6 +416,9 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     if (r->leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))
         r->leader = b->p->leader;
     write_lists(b, r);
+    if (may_lack_records(b, r->leader) &&
+        (autopilot_mode(b->c->image) != AUTOPILOT_ADVISE || autopilot_number(b->c->image, "since") >= 0))
+        unclean_epoch_add(&r->unknown_tags, b->p->epoch + (r->leader != LEADER_NO_CHANGE), b->c->arena);
     bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||
                    r->adding_replicas || r->eligible_leader_replicas || r->last_known_elr || r->directories ||
                    r->leader_recovery_state != -1;

@@ -102,13 +102,17 @@ void plan_change_withdraw(struct plan_change *change,
         plan->state = MOVE_PLAN_CANCELLED;
 }
 
-// A reassignment that involves a closed broker may never end, so a move replaces it instead of waiting.
+// A reassignment may never end if it involves a closed broker, or if it only removes replicas while one that
+// stays is out of sync. A move replaces it then instead of waiting.
 static bool waits_for_other_reassignment(struct controller *c, const struct plan_move *m,
                                          const struct image_partition *p)
 {
     for (int32_t i = 0; i < p->replicas_count; i++)
         if (drain__why_closed(c->image, partition_replicas(p)[i]))
             return false;
+    if (broker_list_missing(PARTITION_LIST(p, adding), PARTITION_LIST(p, removing)) == 0 &&
+        broker_list_missing(m->from, PARTITION_LIST(p, isr)) > 0)
+        return false;
     return partition_reassigning(p) && !heads_for(c, p, m->to);
 }
 

@@ -111,6 +111,8 @@ struct image_partition {
     broker_id leader;        // LEADER_NONE or a broker
     leader_epoch epoch;      // leader epoch
     int32_t partition_epoch; // raised by every change; the token of AlterPartition
+    // The last leader epoch whose leader may have lacked committed records; -1: none is known.
+    leader_epoch unclean_epoch;
     uint16_t replicas_count; // > 0
     uint16_t isr_count;      // may be 0 (with ELR)
     uint16_t removing_count; // replicas that a reassignment takes away

@@ -119,11 +119,12 @@ struct partition_draft {
     const struct uuid *directories;                                       // borrowed; NULL: `dirs` says which
     int32_t replicas_count, isr_count, removing_count, adding_count, elr_count, last_elr_count,
         directories_count;
-    broker_id leader;         // as in image_partition
-    leader_epoch epoch;       // "
-    int32_t partition_epoch;  // "
-    int8_t recovery;          // "
-    enum partition_dirs dirs; // where `directories` is NULL
+    broker_id leader;           // as in image_partition
+    leader_epoch epoch;         // "
+    int32_t partition_epoch;    // "
+    leader_epoch unclean_epoch; // "
+    int8_t recovery;            // "
+    enum partition_dirs dirs;   // where `directories` is NULL
 };
 // ERR_INVALID with the reason for lists that make no sense. *out gets one reference.
 int partition__build(const struct partition_draft *d, struct image_partition **out, struct errmsg *msg);

@@ -3,6 +3,7 @@
 #include "core/metadata/image_priv.h"
 
 #include "core/base/mem.h"
+#include "core/metadata/unclean_epoch.h"
 
 int replay__topic(struct image *img, const struct kp_topic_record *r, struct errmsg *msg)
 {
@@ -97,6 +98,7 @@ int replay__partition(struct image *img, const struct kp_partition_record *r, in
         .leader = r->leader,
         .epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
+        .unclean_epoch = unclean_epoch_of(&r->unknown_tags, -1),
         .recovery = r->leader_recovery_state,
         .dirs = PARTITION_DIRS_MIGRATING,
     };
@@ -126,6 +128,7 @@ static void draft_of(const struct image_partition *p, struct partition_draft *d)
         .leader = p->leader,
         .epoch = p->epoch,
         .partition_epoch = p->partition_epoch,
+        .unclean_epoch = p->unclean_epoch,
         .recovery = p->recovery,
         .dirs = (enum partition_dirs)p->dirs,
     };
@@ -178,6 +181,7 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     }
     if (r->leader_recovery_state != -1)
         d.recovery = r->leader_recovery_state;
+    d.unclean_epoch = unclean_epoch_of(&r->unknown_tags, d.unclean_epoch);
     d.partition_epoch++;
     struct uuid *kept = NULL;
     if (r->directories_count > 0) {

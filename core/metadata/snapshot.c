@@ -13,6 +13,7 @@
 #include "core/metadata/fence_reason.h"
 #include "core/metadata/image_priv.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/unclean_epoch.h"
 
 enum phase {
     PHASE_VERSION,
@@ -279,6 +280,7 @@ static void partition_record(struct image_snapshot *s, const struct image_topic 
     r->leader_epoch = p->epoch;
     r->partition_epoch = p->partition_epoch;
     r->leader_recovery_state = p->recovery;
+    unclean_epoch_add(&r->unknown_tags, p->unclean_epoch, arena);
     if (s->mv->partition >= 1) {
         r->directories = arena_alloc(arena, p->replicas_count * sizeof *r->directories);
         r->directories_count = p->replicas_count;

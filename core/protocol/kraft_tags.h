@@ -38,6 +38,8 @@
 #define KP_TAG_FULL_DIRS 10010
 // RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).
 #define KP_TAG_FENCE_REASON 10000
+// PartitionRecord and PartitionChangeRecord: image_partition.unclean_epoch (int32).
+#define KP_TAG_UNCLEAN_EPOCH 10000
 // AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
 // it is (one byte, 1).
 #define KP_TAG_HAND_OVER 10002

@@ -14,11 +14,9 @@
 #define LOOKS_PER_TIMEOUT 4 // at least, so that a short timeout is kept without a short interval
 
 struct pilot_op {
-    struct controller_op op;            // first member
-    struct arena arena;                 // op.arena
-    const char *line;                   // that it has added to the history
-    struct unclean_election *elections; // to be noted
-    uint32_t elections_count;
+    struct controller_op op; // first member
+    struct arena arena;      // op.arena
+    const char *line;        // that it has added to the history
 };
 
 // A controller of Apache Kafka stores any value for these keys.
@@ -136,26 +134,6 @@ static void return_leaders(struct controller_op *op, struct controller *c, struc
 {
     struct autopilot_host *h = op->node->autopilot;
     (void)autopilot_return_leaders(c, &h->watch, &h->settings, records);
-}
-
-static void note_unclean(struct controller_op *op, struct controller *c, struct record_list *records)
-{
-    const struct pilot_op *p = (struct pilot_op *)op;
-    autopilot_note_unclean(c, p->elections, p->elections_count, records);
-}
-
-void autopilot_host_note_elections(struct controller_node *cn, const struct image *after,
-                                   const struct record_list *records)
-{
-    static const struct controller_op_type type = {"note unclean elections", note_unclean, fail, op_free,
-                                                   false};
-    uint32_t count = autopilot_find_unclean(cn->latest, after, records, NULL);
-    if (count == 0)
-        return;
-    struct pilot_op *p = op_create(cn, &type);
-    p->elections = arena_alloc(&p->arena, count * sizeof *p->elections);
-    p->elections_count = autopilot_find_unclean(cn->latest, after, records, p->elections);
-    list_add_head(&cn->queue, &p->op.link);
 }
 
 // ---- decisions ----

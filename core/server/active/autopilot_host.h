@@ -6,14 +6,19 @@
 #include "core/controller/autopilot.h"
 #include "core/server/active/controller_node.h"
 
-// The replacement of a voter whose directory is gone (voter_replacement.c).
-struct voter_replacement {
-    node_id id;            // of the voter that an observer could replace
-    struct uuid directory; // of that observer; zero: there is none
+// A voter that is silent beside an observer with its id.
+struct voter_silence {
+    struct uuid successor; // the observer's directory; zero: there is none
     time_ms last_answer;   // of the voter, when the wait began
     int64_t since;         // when that was, on the autopilot's clock
-    int64_t next_look;     // the same clock
-    bool busy;             // a record or a change of the quorum is under way
+};
+
+// The replacement of voters whose directories are gone (voter_replacement.c).
+struct voter_replacement {
+    struct voter_silence silences[QUORUM_SERVERS_MAX]; // in the order of the quorum's members
+    uint32_t turn;     // the node id that is looked at first; it moves on when a step fails
+    int64_t next_look; // on the autopilot's clock
+    bool busy;         // a record or a change of the quorum is under way
 };
 
 struct autopilot_host {
@@ -36,9 +41,6 @@ void autopilot_host_free(struct autopilot_host *h); // after the loops and pools
 // Of an active controller, with the settings and times of its term.
 struct autopilot_host *autopilot_host_of(struct controller_node *cn);
 void autopilot_host_tick(struct controller_node *cn);
-// Queues the note of the unclean elections among `records` as the next operation.
-void autopilot_host_note_elections(struct controller_node *cn, const struct image *after,
-                                   const struct record_list *records);
 
 void voter_replacement_step(struct autopilot_host *h);
 

@@ -6,7 +6,6 @@
 // -> SERVING; back to FOLLOWING at any time by on_leadership(not active).
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
-#include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/removal_log.h"
 
@@ -331,7 +330,6 @@ static void replay_own(struct controller_node *cn, const struct controller_op *o
     controller_node_log_elections(cn, next, records);
     controller_node_log_fencings(cn, next, records);
     controller_node_log_removals(cn, next, op, records);
-    autopilot_host_note_elections(cn, next, records);
     set_latest(cn, next);
 }
 

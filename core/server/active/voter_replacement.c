@@ -5,14 +5,14 @@
 //                                            -> add the observer -> drop the note
 //
 // Each step follows from the quorum's state and the note, so the next controller finishes an interrupted
-// replacement and the quorum does not stay smaller. Without the note no observer is ever added.
+// replacement and the quorum does not stay smaller. Without the note no observer is ever added. Voters take
+// turns, so one whose successor vanishes or cannot be added holds up no other.
 #include "core/base/mem.h"
 #include "core/config/endpoint.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_change.h"
 
-#define NOTE "voter"
 #define LOOK_MS 1000
 #define CAUGHT_UP_MS 3000   // an observer that had the whole log this recently keeps up
 #define SILENCE_MS_MIN 3000 // whatever the interval
@@ -20,16 +20,17 @@
 struct note_op {
     struct controller_op op; // first member
     struct arena arena;      // op.arena
-    node_id id;              // -1 drops the note
+    node_id id;              // of the voter
+    bool on;                 // else the note is dropped
 };
 
 static void write_note(struct controller_op *op, struct controller *c, struct record_list *records)
 {
-    node_id id = ((struct note_op *)op)->id;
-    autopilot_set_number(c->image, NOTE, id, records);
-    if (id >= 0)
+    const struct note_op *n = (struct note_op *)op;
+    autopilot_set_for_node(c->image, AUTOPILOT_VOTERS, n->id, n->on, records);
+    if (n->on)
         autopilot_remember(
-            c, arena_printf(c->arena, "replace voter %d by the controller that has its new directory", id),
+            c, arena_printf(c->arena, "replace voter %d by the controller that has its new directory", n->id),
             records);
 }
 
@@ -42,11 +43,11 @@ static void noted(struct controller_op *op)
     mem_free(op);
 }
 
-static void set_note(struct autopilot_host *h, node_id id)
+static void set_note(struct autopilot_host *h, node_id id, bool on)
 {
     static const struct controller_op_type type = {"replace a voter", write_note, fail, noted, false};
     struct note_op *n = mem_alloc(sizeof *n);
-    *n = (struct note_op){.op = {.type = &type, .arena = &n->arena}, .id = id};
+    *n = (struct note_op){.op = {.type = &type, .arena = &n->arena}, .id = id, .on = on};
     arena_init(&n->arena);
     h->voter.busy = true;
     controller_node_submit(h->node, &n->op);
@@ -57,8 +58,11 @@ static void changed(void *data, int err, const char *why)
     struct autopilot_host *h = data;
     h->voter.busy = false;
     h->voter.next_look = err == 0 ? 0 : h->watch.clock_ms + h->settings.interval_ms;
-    if (err != 0)
-        log_warn(h->node->opts.log, "autopilot", "cannot replace a voter yet", "reason=%s", why);
+    if (err == 0)
+        return;
+    log_warn(h->node->opts.log, "autopilot", "cannot replace a voter yet", "voter=%u reason=%s",
+             h->voter.turn, why);
+    h->voter.turn++;
 }
 
 static const struct controller_observer *find_observer(struct controller_node *cn, node_id id,
@@ -80,54 +84,80 @@ static void add_observer(struct autopilot_host *h, const struct controller_obser
     struct errmsg why;
     struct arena arena;
     arena_init(&arena);
-    if (endpoint_parse_listener(slice_str(o->listener), &arena, &at, &why) == 0 &&
-        quorum_change_add_endpoint(&voter, at.name, at.host, at.port)) {
-        h->voter.busy = true;
-        quorum_add_voter(h->node->quorum, &voter, changed, h);
-    }
+    if (endpoint_parse_listener(slice_str(o->listener), &arena, &at, &why) == 0)
+        (void)quorum_change_add_endpoint(&voter, at.name, at.host, at.port);
+    h->voter.busy = true;
+    quorum_add_voter(h->node->quorum, &voter, changed, h); // refuses a voter without an endpoint
     arena_fini(&arena);
 }
 
-// The voter that has been silent for long enough beside its successor; NULL none.
-static const struct quorum_member *find_due(struct autopilot_host *h, const struct quorum_description *q)
+// Whether the member is a voter that has been silent for long enough beside its successor.
+static bool is_due(struct autopilot_host *h, const struct quorum_description *q, uint32_t index)
 {
-    struct voter_replacement *r = &h->voter;
+    const struct quorum_member *m = &q->members[index];
+    const struct controller_observer *o = find_observer(h->node, m->voter.id, m->voter.directory_id);
+    struct voter_silence *s = &h->voter.silences[index];
+    struct uuid successor = o && m->is_voter && m->voter.id != q->leader ? o->directory_id : UUID_ZERO;
+    if (!uuid_equal(s->successor, successor) || s->last_answer != m->last_fetch_ms)
+        *s = (struct voter_silence){successor, m->last_fetch_ms, h->watch.clock_ms};
     int64_t silence = AUTOPILOT_RESTART * h->settings.interval_ms;
-    for (const struct quorum_member *m = q->members; m < q->members + q->members_count; m++) {
-        const struct controller_observer *o = find_observer(h->node, m->voter.id, m->voter.directory_id);
-        if (!o || !m->is_voter || m->voter.id == q->leader)
-            continue;
-        if (r->id != o->id || !uuid_equal(r->directory, o->directory_id) ||
-            r->last_answer != m->last_fetch_ms)
-            *r = (struct voter_replacement){
-                o->id, o->directory_id, m->last_fetch_ms, h->watch.clock_ms, r->next_look, false};
-        return h->watch.clock_ms - r->since >= (silence > SILENCE_MS_MIN ? silence : SILENCE_MS_MIN) ? m
-                                                                                                     : NULL;
-    }
-    r->directory = UUID_ZERO;
-    return NULL;
+    return !uuid_is_zero(successor) && autopilot_engaged(h->node->committed) &&
+           h->watch.clock_ms - s->since >= (silence > SILENCE_MS_MIN ? silence : SILENCE_MS_MIN);
 }
 
-static void take_step(struct autopilot_host *h, const struct quorum_description *q, node_id noted_id)
+// A node that has a next step.
+struct step {
+    node_id id;                                 // -1: none has
+    const struct quorum_member *voter;          // NULL: the node is none
+    bool due;                                   // that voter is to be removed
+    const struct controller_observer *observer; // to be added, if there is no voter
+};
+
+// Unsigned distances put the ids below `turn` last.
+static void consider(struct step *best, struct step next, uint32_t turn)
+{
+    if (best->id < 0 || (uint32_t)next.id - turn < (uint32_t)best->id - turn)
+        *best = next;
+}
+
+// An addition that was cut off leaves a member without a vote.
+static bool is_voter(const struct quorum_description *q, node_id id)
+{
+    for (const struct quorum_member *m = q->members; m < q->members + q->members_count; m++)
+        if (m->voter.id == id)
+            return m->is_voter;
+    return false;
+}
+
+static struct step find_step(struct autopilot_host *h, const struct quorum_description *q)
 {
     struct controller_node *cn = h->node;
-    const struct quorum_member *member = NULL;
-    for (const struct quorum_member *m = q->members; m < q->members + q->members_count; m++)
-        member = m->voter.id == noted_id ? m : member;
-    if (noted_id >= 0 && (!member || !member->is_voter)) {
-        const struct controller_observer *o = find_observer(cn, noted_id, UUID_ZERO);
-        if (o) // an addition that was cut off leaves a member without a vote
-            add_observer(h, o);
-        return;
+    struct step best = {.id = -1};
+    for (uint32_t i = 0; i < q->members_count; i++) {
+        const struct quorum_member *m = &q->members[i];
+        bool due = is_due(h, q, i);
+        if (due || (m->is_voter && autopilot_replaces_voter(cn->committed, m->voter.id)))
+            consider(&best, (struct step){m->voter.id, m, due, NULL}, h->voter.turn);
     }
-    const struct quorum_member *due = autopilot_engaged(cn->committed) ? find_due(h, q) : NULL;
-    if (due && due == member) {
-        log_info(cn->opts.log, "autopilot", "replacing a voter whose directory is gone", "voter=%d",
-                 noted_id);
+    for (const struct controller_observer *o = cn->observers; o < cn->observers + cn->observers_count; o++)
+        if (autopilot_replaces_voter(cn->committed, o->id) && !is_voter(q, o->id) &&
+            find_observer(cn, o->id, UUID_ZERO) == o)
+            consider(&best, (struct step){.id = o->id, .observer = o}, h->voter.turn);
+    return best;
+}
+
+static void take_step(struct autopilot_host *h, struct step step)
+{
+    struct controller_node *cn = h->node;
+    h->voter.turn = (uint32_t)step.id;
+    if (!step.voter) {
+        add_observer(h, step.observer);
+    } else if (step.due && autopilot_replaces_voter(cn->committed, step.id)) {
+        log_info(cn->opts.log, "autopilot", "replacing a voter whose directory is gone", "voter=%d", step.id);
         h->voter.busy = true;
-        quorum_remove_voter(cn->quorum, noted_id, due->voter.directory_id, changed, h);
-    } else if (due || noted_id >= 0) {
-        set_note(h, due ? due->voter.id : -1);
+        quorum_remove_voter(cn->quorum, step.id, step.voter->voter.directory_id, changed, h);
+    } else {
+        set_note(h, step.id, step.due);
     }
 }
 
@@ -137,13 +167,15 @@ void voter_replacement_step(struct autopilot_host *h)
     if (h->voter.busy || h->watch.clock_ms < h->voter.next_look || quorum_kraft_version(cn->quorum) < 1)
         return;
     h->voter.next_look = h->watch.clock_ms + LOOK_MS;
-    node_id noted_id = (node_id)autopilot_number(cn->committed, NOTE);
-    if (noted_id < 0 && !find_observer(cn, -1, UUID_ZERO)) {
-        h->voter.directory = UUID_ZERO;
+    if (private_state_section(cn->committed, AUTOPILOT_VOTERS)->entries_count == 0 &&
+        !find_observer(cn, -1, UUID_ZERO)) {
+        memset(h->voter.silences, 0, sizeof h->voter.silences);
         return;
     }
     struct quorum_description *q = mem_alloc(sizeof *q);
     quorum_describe(cn->quorum, q);
-    take_step(h, q, noted_id);
+    struct step step = find_step(h, q);
+    if (step.id >= 0)
+        take_step(h, step);
     mem_free(q);
 }

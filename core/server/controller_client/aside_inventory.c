@@ -71,7 +71,7 @@ static bool identify(struct log_dir *dir, struct aside_item *item, struct stray_
                  fs->ops->list(fs, folder, scan_file, &scan) == 0;
     out->described.written_ms = scan.written >= 0 ? scan.written : item->time;
     if (known)
-        out->described.leader_epoch = last_epoch(fs, folder);
+        out->described.leader_epoch = scan.written >= 0 ? last_epoch(fs, folder) : INT32_MAX;
     mem_free(folder);
     return known;
 }

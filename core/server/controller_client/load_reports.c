@@ -181,6 +181,7 @@ static void delete_stray(struct load_reports *r, struct stray_place place)
         log_warn(r->broker->log, "autopilot", "cannot delete the old copy of a replica", "name=%s reason=%s",
                  place.item->name, why.text);
     replica_aside_changed(m);
+    r->asides[place.dir].stray_bytes = -1; // a new stray of the same size must not go unnoticed
 }
 
 static void transfer(struct load_reports *r, const struct kp_report_load_response_transfer *t)

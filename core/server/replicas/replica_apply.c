@@ -471,7 +471,7 @@ static const char *why_keep(const struct applying *a, const struct delta_partiti
     bool unseen =
         broker_list_missing(PARTITION_LIST(d->after, replicas), PARTITION_LIST(d->before, replicas)) > 0;
     bool at_risk = d->after->isr_count < d->after->replicas_count - d->after->adding_count ||
-                   autopilot_unclean_epoch(a->image, topic_id(d->topic)) > d->before->epoch;
+                   d->after->unclean_epoch > d->before->epoch;
     return away || (unseen && at_risk) ? "log was replaced while this broker was away, kept aside as stray"
                                        : NULL;
 }

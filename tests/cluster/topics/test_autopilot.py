@@ -6,6 +6,7 @@ import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import time
 import urllib.request
@@ -256,23 +257,62 @@ def test_a_small_disk_refuses_no_write_and_full_disks_move_nothing(cluster):
         kraft.wait_for('write beside a full disk', accepted)
 
 
+def wait_voters(brokers, ids, without=()):
+    """Until exactly these nodes are voters and online, and none has one of those directories. Returns the directories."""
+    def look():
+        done = run(brokers, 'quorum describe --output json', check=False)
+        rows = [r for r in (json.loads(done.stdout)['replicas'] if done.returncode == 0 else []) if r['role'] in ('leader', 'voter')]
+        fine = sorted(r['node'] for r in rows) == sorted(ids) and all(r['state'] == 'online' and r['directory_id'] not in without for r in rows)
+        return fine and {r['node']: r['directory_id'] for r in rows}
+    return kraft.wait_for(f'the voters {ids}', look, 90, 0.2)
+
+
+def wipe(cluster, node):
+    node.kill()
+    shutil.rmtree(node.data)
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+    node.start(wait=False)
+
+
 @pytest.mark.extended
 def test_each_wiped_voter_is_replaced_without_a_command(cluster):
     brokers = replicated.start(cluster, brokers=1, controllers=3, extra=QUICK)
     brokers.create_topic('events', [[11]])
-
-    def voters():
-        done = run(brokers, 'quorum describe --output json', check=False)
-        rows = json.loads(done.stdout)['replicas'] if done.returncode == 0 else []
-        return {r['directory_id'] for r in rows if r['role'] in ('leader', 'voter') and r['state'] == 'online'}
-    for node in brokers.controllers:
-        before = kraft.wait_for('three voters', lambda: len(now := voters()) == 3 and now, 60, 0.2)
-        node.kill()
-        shutil.rmtree(node.data)
-        node.format(cluster.cluster_id, '--no-initial-controllers')
-        node.start(wait=False)
-        kraft.wait_for('the new voter', lambda before=before: len(now := voters()) == 3 and now != before, 90, 0.2)
+    directories = wait_voters(brokers, [1, 2, 3])
+    with Load(brokers) as load:
+        for node in brokers.controllers:
+            wipe(cluster, node)
+            directories = wait_voters(brokers, [1, 2, 3], without=[directories[node.id]])
+            load.wait_for_more()
+    load.assert_nothing_lost()
     assert sum('replace voter' in event['message'] for event in ask(brokers)['history']) >= 3
+
+
+@pytest.mark.slow
+def test_a_successor_that_vanishes_holds_up_no_other_voter_and_a_later_controller_adds_it(cluster):
+    brokers = replicated.start(cluster, brokers=1, controllers=4, extra=QUICK)
+    directories = wait_voters(brokers, [1, 2, 3, 4])
+    active = quorum.leader_of(brokers[11])
+    leader, first, *_ = sorted(brokers.controllers, key=lambda node: node.id != active)
+    others = [node.id for node in brokers.controllers if node is not first]
+    settings = first.extra
+    with socket.socket() as refusing:  # the successor follows the log, but cannot be dialed and so not added
+        refusing.bind((kraft.HOST, 0))
+        first.extra = {**settings, 'advertised.listeners': f'CONTROLLER://{kraft.HOST}:{refusing.getsockname()[1]}'}
+        wipe(cluster, first)
+        wait_voters(brokers, others)
+        first.kill()
+    leader.stop()
+    leader.start()
+    wait_status(brokers, 'the missing voter', lambda s: 'voter' in reasons(s))
+    wait_voters(brokers, others)
+    wipe(cluster, leader)
+    wait_voters(brokers, others, without=[directories[leader.id]])
+    first.extra = settings
+    first.write_config()
+    first.start(wait=False)
+    wait_voters(brokers, [1, 2, 3, 4], without=[directories[first.id]])
+    wait_status(brokers, 'the end of the replacements', lambda s: 'voter' not in reasons(s))
 
 
 @pytest.mark.extended

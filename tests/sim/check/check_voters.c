@@ -134,7 +134,7 @@ static bool is_wished(const struct voters *v, bool add, node_id id)
 {
     const struct sim_reference *r = sim_checks_reference(v->sim->checks);
     for (size_t i = sim_reference_count(r); i-- > 0;) // the autopilot notes a replacement first
-        if (autopilot_number(sim_reference_batch(r, i)->after, "voter") == id)
+        if (autopilot_replaces_voter(sim_reference_batch(r, i)->after, id))
             return true;
     for (size_t i = 0; i < v->wishes_count; i++)
         if (v->wishes[i].add == add && v->wishes[i].id == id)

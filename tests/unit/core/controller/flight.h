@@ -19,6 +19,7 @@ struct flight_broker {
     int64_t copied;            // to it so far
     int64_t credit;            // what the throttle still allows
     bool stalls;               // its copies make no progress
+    bool mute;                 // it sends no reports
 };
 
 struct flight_partition {
@@ -167,7 +168,7 @@ static inline void fly(struct flight *f, int64_t seconds)
             if (!image_broker_active(image_broker(f->k.img, id)))
                 continue;
             flight_replicate(f, id);
-            if (f->seconds % 10 == id)
+            if (f->seconds % 10 == id && !f->brokers[id].mute)
                 assert_int_equal(flight_send(f, flight_report(f, id)).error_code, KE_NONE);
         }
         if (f->seconds % 10 == 0)

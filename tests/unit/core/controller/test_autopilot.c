@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot's decisions at their default times, with the real plan runner.
+#include "core/config/tier_config.h"
+#include "core/controller/lost_logs.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
@@ -53,6 +55,13 @@ static void begin_healing(struct flight *f)
     cluster_gone(&f->k, 5);
     fly(f, TIMEOUT + 12);
     assert_true(image_reassigning_count(f->k.img) > 0);
+}
+
+static void register_older_broker(struct flight *f, broker_id id)
+{
+    struct kp_broker_registration_request *old = cluster_registration(&f->k, id, 100 + (uint64_t)id, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
+    assert_int_equal(cluster_register(&f->k, old), KE_NONE);
 }
 
 static enum kafka_error alter_plan(struct flight *f, struct kp_alter_move_plan_request in)
@@ -190,6 +199,52 @@ static void a_copy_that_does_not_gain_goes_to_another_broker(void **state)
     assert_whole(f, 3);
 }
 
+// The withdrawn move leaves a reassignment that waits for the dead broker.
+static void healing_goes_on_after_a_moving_partition_had_no_leader(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 2, 0, 1, 2);
+    for (broker_id id = 3; id <= 6; id++)
+        flight_add_broker(f, id, 0);
+    f->parts[0].size = 10 * GB;
+    cluster_gone(&f->k, 2);
+    fly(f, TIMEOUT + MINUTE);
+    broker_id first_target = partition_adding(cluster_part(&f->k, "t", 0))[0];
+    cluster_gone(&f->k, 1);
+    fly(f, MINUTE);
+    assert_false(controller_plan_active(f->k.img));
+    f->brokers[first_target].foreign = 745 * GB;
+    flight_revive(f, 1);
+    fly(f, 10 * MINUTE);
+    assert_whole(f, 2);
+    assert_int_equal(replicas_on(f, 2), 0);
+}
+
+static void an_operators_copy_to_a_lost_broker_is_reported_and_left_alone(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    flight_add_broker(f, 4, 0);
+    flight_add_broker(f, 5, 0);
+    cluster_gone(&f->k, 4);
+    assert_int_equal(reassign(&f->k, "t", ON(1, 2, 4), true), KE_NONE);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(count_waits(f, "operator", true), 1);
+}
+
+static void a_voter_without_its_successor_is_reported_until_it_is_given_up(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
+    autopilot_set_for_node(cluster_op(&f->k)->image, AUTOPILOT_VOTERS, 102, true, &f->k.records);
+    cluster_commit(&f->k);
+    fly(f, 10);
+    assert_int_equal(count_waits(f, "voter", true), 1);
+    assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
+    assert_false(autopilot_replaces_voter(f->k.img, 102));
+}
+
 // ---- holding still ----
 
 static void rolling_restarts_and_flapping_move_nothing(void **state)
@@ -264,9 +319,7 @@ static void an_older_node_closes_the_gate(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 4, 0, 12, 3);
-    struct kp_broker_registration_request *old = cluster_registration(&f->k, 5, 105, NULL);
-    old->features[old->features_count - 1].max_supported_version = RELEASE_REPAIR;
-    assert_int_equal(cluster_register(&f->k, old), KE_NONE);
+    register_older_broker(f, 5);
     assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_BALANCE), KE_POLICY_VIOLATION);
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
@@ -309,6 +362,19 @@ static void a_fourth_broker_is_filled_with_the_fewest_copies(void **state)
     assert_int_equal(copied(f), 45 * GB);
     assert_within_one(f, IMAGE_SET_REPLICA, 4);
     assert_within_one(f, IMAGE_SET_LEADER, 4);
+}
+
+static void filling_waits_for_a_broker_that_does_not_report(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 3, 0, 60, 2);
+    flight_add_broker(f, 4, 0);
+    f->brokers[1].mute = true;
+    fly(f, 30 * MINUTE);
+    f->brokers[1].mute = false;
+    fly(f, 120 * MINUTE);
+    assert_int_equal(copied(f), 30 * GB);
+    assert_within_one(f, IMAGE_SET_REPLICA, 4);
 }
 
 static void a_small_disk_is_relieved_as_the_cluster_grows(void **state)
@@ -399,6 +465,18 @@ static void hot_leaders_are_spread_once(void **state)
         assert_int_equal(f->last.brokers[i].traffic, 10000000);
 }
 
+static void bursts_that_go_from_broker_to_broker_move_no_leader(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 16, 4);
+    for (int minute = 0; minute < 60; minute++) {
+        for (partition_id i = 0; i < 16; i++)
+            f->parts[i].traffic = cluster_part(&f->k, "t", i)->leader == 1 + minute % 4 ? 10000000 : 0;
+        fly(f, MINUTE);
+    }
+    assert_int_equal(f->rounds, 0);
+}
+
 static void one_hot_partition_moves_nothing(void **state)
 {
     struct flight *f = *state;
@@ -458,6 +536,7 @@ static void an_old_copy_goes_only_when_its_partition_is_whole(void **state)
     fly(f, 10);
     assert_int_equal(deletions(f, 0, 500), 1);
     assert_int_equal(deletions(f, 0, 499), 0);
+    assert_int_equal(deletions(f, 1, 500), 0);
     f->parts[0].damaged = true;
     assert_int_equal(deletions(f, 0, 500), 0);
     f->parts[0].damaged = false;
@@ -465,26 +544,109 @@ static void an_old_copy_goes_only_when_its_partition_is_whole(void **state)
     assert_int_equal(deletions(f, 0, 500), 0);
 }
 
+// The batch of the election is all that the next controller gets.
 static void an_old_copy_outlives_an_unclean_election(void **state)
 {
     struct flight *f = *state;
-    struct unclean_election found;
     f->k.opts.unclean_election = true;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
     for (broker_id id = 1; id <= 3; id++)
         cluster_gone(&f->k, id);
-    struct image *before = image_ref(f->k.img);
     flight_revive(f, 1);
-    assert_int_equal(autopilot_find_unclean(before, f->k.img, &f->k.records, &found), 1);
-    image_unref(before);
-    autopilot_note_unclean(cluster_op(&f->k), &found, 1, &f->k.records);
-    cluster_commit(&f->k);
+    leader_epoch unclean = cluster_part(&f->k, "t", 0)->epoch;
+    flight_fail_over(f);
     assert_int_equal(set_isr(&f->k, "t", ON(1)), KE_NONE);
     flight_revive(f, 2);
     flight_revive(f, 3);
+    fly(f, MINUTE);
+    assert_int_equal(deletions(f, unclean - 1, 0), 0);
+    assert_int_equal(deletions(f, unclean, 0), 1);
+}
+
+static void clean_elections_keep_no_old_copy(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    for (broker_id id = 1; id <= 3; id++)
+        cluster_gone(&f->k, id);
+    for (broker_id id = 1; id <= 3; id++)
+        flight_revive(f, id);
+    fly(f, MINUTE);
+    assert_int_equal(deletions(f, 0, 0), 1);
+}
+
+static void an_old_copy_outlives_the_election_of_a_last_member_that_crashed(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 2, 0, 1, 2);
+    cluster_gone(&f->k, 2);
+    cluster_gone(&f->k, 1);
+    (void)cluster_op(&f->k);
+    log_mark_set(&f->k.records, flight_topic(f), 0, 1, LOG_MARK_UNCLEAN, cluster_part(&f->k, "t", 0)->epoch);
+    cluster_commit(&f->k);
+    flight_revive(f, 1);
+    leader_epoch unclean = cluster_part(&f->k, "t", 0)->epoch;
+    flight_revive(f, 2);
+    fly(f, MINUTE);
+    assert_int_equal(deletions(f, unclean - 1, 0), 0);
+    assert_int_equal(deletions(f, unclean, 0), 1);
+}
+
+// Its broker may have come back with an empty disk.
+static void an_old_copy_outlives_a_time_with_a_single_replica(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
+    flight_add_broker(f, 2, 0);
+    cluster_gone(&f->k, 1);
+    flight_revive(f, 1);
+    assert_int_equal(reassign(&f->k, "t", ON(1, 2), true), KE_NONE);
+    flight_join_isr(f, 0, 2);
     fly(f, 20);
-    assert_int_equal(deletions(f, found.epoch - 1, 0), 0);
-    assert_int_equal(deletions(f, found.epoch, 0), 1);
+    assert_int_equal(deletions(f, 0, 0), 0);
+    assert_int_equal(deletions(f, cluster_part(&f->k, "t", 0)->epoch, 0), 1);
+}
+
+static void an_old_copy_outlives_a_time_with_an_older_node(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    register_older_broker(f, 4);
+    fly(f, 20);
+    flight_add_broker(f, 4, 0);
+    fly(f, 20);
+    assert_int_equal(deletions(f, 0, 20000), 0);
+    assert_int_equal(deletions(f, 0, 40000), 1);
+}
+
+static void an_old_copy_outlives_an_upgrade_that_ends_before_the_first_decision(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    register_older_broker(f, 4);
+    controller_activate(cluster_op(&f->k), NULL, 0, &f->k.records);
+    cluster_commit(&f->k);
+    flight_add_broker(f, 4, 0);
+    fly(f, 20);
+    assert_int_equal(deletions(f, 0, 0), 0);
+    assert_int_equal(deletions(f, 0, 20000), 1);
+}
+
+static void an_old_copy_outlives_a_pause_of_the_cleanup(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    fly(f, 10);
+    for (int paused = 1; paused >= 0; paused--) {
+        (void)cluster_op(&f->k);
+        config_record_add(&f->k.records, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY),
+                          paused ? SLICE_LIT("true") : SLICE_NULL);
+        cluster_commit(&f->k);
+        assert_int_equal(deletions(f, 0, 10000), 0);
+        fly(f, 10);
+    }
+    assert_int_equal(deletions(f, 0, 10000), 0);
+    assert_int_equal(deletions(f, 0, 30000), 1);
 }
 
 static void a_report_out_of_range_is_refused(void **state)
@@ -511,6 +673,9 @@ int main(void)
         flight_test(pinned_and_damaged_partitions_stay),
         flight_test(a_returning_broker_keeps_what_is_not_replaced_and_is_refilled),
         flight_test(a_copy_that_does_not_gain_goes_to_another_broker),
+        flight_test(healing_goes_on_after_a_moving_partition_had_no_leader),
+        flight_test(an_operators_copy_to_a_lost_broker_is_reported_and_left_alone),
+        flight_test(a_voter_without_its_successor_is_reported_until_it_is_given_up),
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
         flight_test(healing_never_narrows_the_racks),
@@ -519,17 +684,25 @@ int main(void)
         flight_test(an_older_node_closes_the_gate),
         flight_test(an_operators_plan_wins_and_a_cancel_pauses),
         flight_test(a_fourth_broker_is_filled_with_the_fewest_copies),
+        flight_test(filling_waits_for_a_broker_that_does_not_report),
         flight_test(a_small_disk_is_relieved_as_the_cluster_grows),
         flight_test(a_disk_goes_from_the_high_mark_to_the_low_one),
         flight_test(nothing_moves_when_all_disks_are_full),
         flight_test(a_disk_is_relieved_within_its_broker_first),
         flight_test(replicas_that_share_a_rack_are_spread_unless_they_keep_cutoff_files),
         flight_test(hot_leaders_are_spread_once),
+        flight_test(bursts_that_go_from_broker_to_broker_move_no_leader),
         flight_test(one_hot_partition_moves_nothing),
         flight_test(leaders_return_within_a_minute_of_a_full_restart),
         flight_test(new_topics_avoid_crowded_disks_and_follow_capacity),
         flight_test(an_old_copy_goes_only_when_its_partition_is_whole),
         flight_test(an_old_copy_outlives_an_unclean_election),
+        flight_test(clean_elections_keep_no_old_copy),
+        flight_test(an_old_copy_outlives_the_election_of_a_last_member_that_crashed),
+        flight_test(an_old_copy_outlives_a_time_with_a_single_replica),
+        flight_test(an_old_copy_outlives_a_time_with_an_older_node),
+        flight_test(an_old_copy_outlives_an_upgrade_that_ends_before_the_first_decision),
+        flight_test(an_old_copy_outlives_a_pause_of_the_cleanup),
         flight_test(a_report_out_of_range_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

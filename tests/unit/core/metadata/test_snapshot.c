@@ -9,6 +9,7 @@
 
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/unclean_epoch.h"
 #include "tests/unit/core/metadata/history.h"
 
 static bool same_hash(const struct image *a, const struct image *b)
@@ -78,6 +79,26 @@ static void a_snapshot_replays_to_an_equal_image(void **state)
         image_unref(copy);
         history_fini(&h);
     }
+}
+
+static void the_unclean_epoch_outlasts_changes_and_snapshots(void **state)
+{
+    (void)state;
+    struct history h;
+    history_init(&h, 1);
+    assert_int_equal(history_feature(&h, FEATURE_METADATA_VERSION, METADATA_VERSION_MAX), 0);
+    assert_int_equal(history_topic(&h, "t", 1), 0);
+    for (partition_id i = 0; i < 2; i++)
+        assert_int_equal(history_partition(&h, 1, i, (int32_t[]){1, 2}, 2), 0);
+    unclean_epoch_add(&history_change(&h, 1, 0)->unknown_tags, 0, &h.arena);
+    assert_int_equal(history_apply(&h), 0);
+    history_change(&h, 1, 0)->leader = 2;
+    assert_int_equal(history_apply(&h), 0);
+    struct image *copy = history_through_snapshot(h.img, &h.msg);
+    assert_int_equal(image_partition(copy, uuid_number(1), 0)->unclean_epoch, 0);
+    assert_int_equal(image_partition(copy, uuid_number(1), 1)->unclean_epoch, -1);
+    image_unref(copy);
+    history_fini(&h);
 }
 
 static void an_old_image_stays_as_it_was(void **state)
@@ -165,6 +186,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_replays_to_an_equal_image),
+        cmocka_unit_test(the_unclean_epoch_outlasts_changes_and_snapshots),
         cmocka_unit_test(an_old_image_stays_as_it_was),
         cmocka_unit_test(one_builder_for_many_records_gives_the_same_as_one_each),
         cmocka_unit_test(records_are_written_at_versions_that_the_metadata_version_allows),

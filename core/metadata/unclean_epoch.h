@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// A partition's unclean epoch as a tagged field, so that the record of an election also sets that epoch.
+#ifndef KRAFT_METADATA_UNCLEAN_EPOCH_H
+#define KRAFT_METADATA_UNCLEAN_EPOCH_H
+
+#include "core/base/bytes.h"
+#include "core/base/types.h"
+#include "core/protocol/kraft_tags.h"
+
+static inline leader_epoch unclean_epoch_of(const struct kp_unknown_tags *tags, leader_epoch otherwise)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_UNCLEAN_EPOCH);
+    return value.len == sizeof(leader_epoch) ? (leader_epoch)bytes_load_be32(value.data) : otherwise;
+}
+
+// Adds nothing for a negative epoch.
+static inline void unclean_epoch_add(struct kp_unknown_tags *tags, leader_epoch epoch, struct arena *arena)
+{
+    uint8_t value[sizeof epoch];
+    bytes_store_be32(value, (uint32_t)epoch);
+    if (epoch >= 0)
+        kp_tag_add(tags, KP_TAG_UNCLEAN_EPOCH, slice_of(value, sizeof value), arena);
+}
+
+#endif
