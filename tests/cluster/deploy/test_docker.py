@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The image and the compose files on a real Docker engine. They use ports 9092 to 9095 and 9404 to 9416 of this machine."""
+import collections
 import json
 import os
 import shutil
@@ -105,6 +106,33 @@ def test_the_cluster_survives_a_killed_broker_scales_and_keeps_its_data(compose)
     compose('down')
     compose.up()
     assert consume('after-restart', len(values)) == values
+
+
+def test_the_commands_of_the_autopilot_page_fill_a_new_broker_and_replace_a_killed_one(compose):
+    with open(os.path.join(kraft.TOP, 'docs/autopilot.md')) as page:
+        function, *commands = page.read().split('```sh\n')[1].split('```')[0].splitlines()
+    adding = next(i for i, command in enumerate(commands) if 'kill' in command)
+
+    def follow(lines):
+        return subprocess.check_output(['sh', '-ec', '\n'.join([function, *lines])], cwd=DEPLOY, stdin=subprocess.DEVNULL, text=True,
+                                       env=os.environ | {'COMPOSE_PROJECT_NAME': f'kraft-test-{os.getpid()}'}, timeout=120)
+
+    def wait_for_replicas(counts):
+        kraft.wait_for(f'replicas {counts}', lambda: collections.Counter(replicas()) == counts, 120, 1)
+    lines = [f'{i}\n' for i in range(1000)]
+    compose.up()
+    compose.admin('kafka-1', 'topics', 'create', 'orders', '-p', '12')
+    compose.admin('kafka-1', 'produce', 'orders', '--batch-bytes', '1024', input=''.join(lines))
+    print(follow(commands[:adding]))
+    wait_for_replicas({1: 9, 2: 9, 3: 9, 4: 9})
+    print(follow(commands[adding:]))
+    wait_for_replicas({1: 12, 3: 12, 4: 12})
+    history = ' '.join(event['message'] for event in json.loads(monitoring.request(9404, '/api/v1/autopilot').text)['history'])
+    assert 'fill brokers' in history and 'replace lost replicas' in history
+    compose.up('kafka-2')
+    kraft.wait_for('deletion of the old copies', lambda: '-stray' not in compose('exec', '-T', 'kafka-2', 'ls', '-R', '/var/lib/kafka/data'), 60, 1)
+    assert 'deleted the old copy' in compose('logs', 'kafka-2')
+    assert sorted(compose.admin('kafka-1', 'consume', 'orders', '--from-beginning', '-e').splitlines(True)) == sorted(lines)
 
 
 def test_two_of_three_killed_brokers_serve_again(compose):
