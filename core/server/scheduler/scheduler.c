@@ -200,7 +200,7 @@ static void post_dispatch_locked(struct task_class *c)
     node_loop_post(c->scheduler->loop, &c->dispatch);
 }
 
-static void wake(struct task_class *c, struct task *t, bool first)
+void task_wake(struct task_class *c, struct task *t)
 {
     mutex_lock(&c->scheduler->lock);
     if (!t->class)
@@ -210,22 +210,8 @@ static void wake(struct task_class *c, struct task *t, bool first)
         t->repeat = true;
     else if (t->state != TASK_QUEUED)
         move_locked(t, TASK_QUEUED);
-    if (first && t->state == TASK_QUEUED) {
-        list_remove(&t->queue_link);
-        list_add_head(&c->queue, &t->queue_link);
-    }
     post_dispatch_locked(c);
     mutex_unlock(&c->scheduler->lock);
-}
-
-void task_wake(struct task_class *c, struct task *t)
-{
-    wake(c, t, false);
-}
-
-void task_wake_first(struct task_class *c, struct task *t)
-{
-    wake(c, t, true);
 }
 
 enum task_state task_state(struct task *t)

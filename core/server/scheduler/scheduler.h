@@ -103,7 +103,6 @@ bool task_class_has_room(struct task_class *c);                  // a new task w
 
 // Any thread, and under a partition's lock too. The caller must know that `release` is not freeing the task.
 void task_wake(struct task_class *c, struct task *t);
-void task_wake_first(struct task_class *c, struct task *t); // ahead of the queue
 enum task_state task_state(struct task *t);
 
 // On the loop.

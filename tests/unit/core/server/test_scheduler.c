@@ -77,11 +77,6 @@ static void wake(void *probe)
     task_wake(&f.class, &((struct probe *)probe)->task);
 }
 
-static void wake_first(void *probe)
-{
-    task_wake_first(&f.class, &((struct probe *)probe)->task);
-}
-
 static void wake_after_a_second(void *probe)
 {
     task_wake_after(&f.class, &((struct probe *)probe)->task, 1000);
@@ -124,9 +119,9 @@ static void again_keeps_the_slot_and_later_gives_it_up(void **state)
     f.a.script[1] = task_later(0);
     call(wake, &f.a);
     call(wake, &f.b);
-    call(wake_first, &f.c);
+    call(wake, &f.c);
     assert_false(task_class_has_room(&f.class));
-    expect_steps(1000, "caaba");
+    expect_steps(1000, "aabca");
     assert_true(f.a.releases == 1 && f.b.releases == 1 && f.c.releases == 1);
     assert_true(task_class_has_room(&f.class));
 }
