@@ -25,6 +25,10 @@ int voter_memory_load(struct quorum *q, struct errmsg *msg)
                  "file=%s/" MEMORY_NAME, q->dir);
         key = text; // a wrong id would stop a sound voter
     }
+    if (!key && !err) { // in a file that was cut short, the next line must not continue a part of one
+        key = strrchr(text, '\n');
+        key = key ? key + 1 : text;
+    }
     if (key)
         *key = 0;
     return err == ERR_NOTFOUND ? 0 : err;

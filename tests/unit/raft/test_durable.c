@@ -586,6 +586,24 @@ static void the_identity_of_the_others_is_there_after_a_restart(void **state)
     cluster_free(c);
 }
 
+static void a_voter_memory_that_was_cut_inside_a_line_stops_nobody(void **state)
+{
+    (void)state;
+    struct cluster *c = cluster_new(25, &(struct cluster_opts){.voters = 3});
+    cluster_start_all(c);
+    assert_true(cluster_wait_active(c, 10000));
+    cluster_crash(c, 0, false);
+    vfs_faulty_replace(world_host_disk(c->servers[0].host), CLUSTER_DIR "/raft-voter-memory",
+                       SLICE_LIT("0 AAAA"));
+    cluster_start(c, 0);
+    cluster_run(c, 3000);
+    cluster_crash(c, 0, false);
+    cluster_start(c, 0);
+    assert_int_equal(c->servers[0].create_err, 0);
+    cluster_settle(c, 20000);
+    cluster_free(c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -610,6 +628,7 @@ int main(void)
         cmocka_unit_test(a_directory_that_a_start_made_is_there_after_a_power_cut),
         cmocka_unit_test(the_old_log_stays_until_a_fetched_snapshot_has_its_name),
         cmocka_unit_test(the_identity_of_the_others_is_there_after_a_restart),
+        cmocka_unit_test(a_voter_memory_that_was_cut_inside_a_line_stops_nobody),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
