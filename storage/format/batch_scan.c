@@ -78,6 +78,24 @@ static bool is_header(const uint8_t *b)
            batch_last_offset_delta(b) >= 0 && batch_base_offset(b) >= 0;
 }
 
+const uint8_t *batch_scan_bytes(struct batch_scan *s, size_t len)
+{
+    return batch_scan_fetch(s, len) == 0 ? s->buf + (s->pos - s->buf_pos) : NULL;
+}
+
+bool batch_scan_find_header(struct batch_scan *s, uint64_t stop)
+{
+    while (s->pos < stop && s->pos + BATCH_HEADER_BYTES <= s->end) {
+        const uint8_t *b = batch_scan_bytes(s, BATCH_HEADER_BYTES);
+        if (!b)
+            s->pos += BATCH_SCAN_BYTES - s->pos % BATCH_SCAN_BYTES;
+        for (; b && s->pos < stop && is_buffered(s, BATCH_HEADER_BYTES); b++, s->pos++)
+            if (batch_magic(b) == BATCH_MAGIC && is_header(b))
+                return true;
+    }
+    return false;
+}
+
 bool batch_scan_peek(const struct batch_scan *s, uint8_t *header)
 {
     size_t got = BATCH_HEADER_BYTES;

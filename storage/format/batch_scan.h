@@ -45,6 +45,10 @@ int batch_scan_whole(struct batch_scan *s, const uint8_t **batch, size_t *size);
 int batch_scan_checked(struct batch_scan *s, const uint8_t **batch, size_t *size);
 // Brings `len` bytes from `pos` on into the buffer.
 int batch_scan_fetch(struct batch_scan *s, size_t len);
+// The same, but returns them, or NULL after an error.
+const uint8_t *batch_scan_bytes(struct batch_scan *s, size_t len);
+// Moves on to the next position below `stop` that looks like a header, passing blocks that cannot be read.
+bool batch_scan_find_header(struct batch_scan *s, uint64_t stop);
 // Copies the header at `pos` and leaves the buffer as it is. False: there is none, or it cannot be read.
 bool batch_scan_peek(const struct batch_scan *s, uint8_t *header);
 // For a position without a batch: all bytes of the v0 or v1 message there, with the errors above. Does not

@@ -247,7 +247,7 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
     log_offset next = batch_next_offset(batches[count - 1].data);
     plog__hint(log, next, s->base, s->size);
     plog__store(&log->end, next);
-    log_witness__note(log, batch_leader_epoch(batches[count - 1].data));
+    log_witness__note(log, batch_leader_epoch(batches[count - 1].data), batch_crc(batches[count - 1].data));
 }
 
 // ---- append -----------------------------------------------------------------------------------------------

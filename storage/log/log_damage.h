@@ -33,4 +33,17 @@ bool plog_damage_hides_producers(const struct partition_log *log);
 // Copies up to `max` ranges in offset order and returns how many there are. Under the owner's lock.
 unsigned plog_damage_list(const struct partition_log *log, struct plog_damage *out, unsigned max);
 
+// The end of a recovered log that may be a block of another file. Only another replica can tell.
+struct plog_doubt {
+    log_offset offset;   // where it begins
+    uint32_t crc;        // of its first batch
+    uint32_t last_crc;   // of the log's last one
+    bool cut;            // recovery has cut the log behind it
+    log_offset log_end;  // of the log then
+    uint64_t generation; // likewise
+};
+// False: there is none, or the log has changed since its recovery. Under the owner's lock.
+bool plog_doubt(const struct partition_log *log, struct plog_doubt *out);
+void plog_doubt_end(struct partition_log *log);
+
 #endif

@@ -72,7 +72,7 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
     *end = f->what.offset + 1; // an empty one still replaces the segment of its name
     struct segment_reader r;
     struct slice b;
-    segment_reader_init(&r, &(struct segment){.base = f->what.offset, .size = size}, NULL, file);
+    segment_reader_init(&r, &(struct segment){.base = f->what.offset, .size = size}, file);
     vfs_file_unref(file);
     r.compacted = true;
     while (segment_reader_next(&r, &b) != ERR_NOTFOUND)

@@ -11,15 +11,14 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     r->compacted = plog__may_be_compacted(log);
     // Apache Kafka takes a base offset as it finds it.
     r->vouched = log->dir->used_by_others ? INT64_MAX : plog_recovery_point(log);
+    r->synced = is_loading && !log->no_producers ? plog_recovery_point(log) : -1;
     segment_reader_use_history(r, &l->epochs, l->history_below);
 }
 
 void plog__reader_init(struct segment_reader *r, const struct partition_log *log, unsigned i,
                        struct vfs_file *file)
 {
-    char dir[LAYOUT_PATH_BYTES];
-    plog__dir(log, dir);
-    segment_reader_init(r, log->loaded->segments[i], dir, file);
+    segment_reader_init(r, log->loaded->segments[i], file);
     plog__reader_configure(r, log, i);
 }
 

@@ -3,9 +3,9 @@
 //
 // Reading begins at the last sync point: a producer snapshot at or below the recovery point, in a segment
 // whose indexes match `checksums`. Without one it begins at the start of the segment that holds the recovery
-// point. Damage below the recovery point becomes a hole, and the records behind it stay. Above it the first
-// bad batch ends the log: what follows is set aside (log_salvage.h) and reported. Indexes, the transaction
-// index, leader epochs and producer state are continued with what was read.
+// point. Damage below the recovery point becomes a hole, and the records behind it stay. Above it damage
+// that may be an unfinished write ends the log: what follows is set aside (log_salvage.h) and reported.
+// Indexes, the transaction index, leader epochs and producer state are continued with what was read.
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
@@ -28,6 +28,7 @@ struct recovery {
     bool index_current;       // the index files of the segment being read list nothing above `replay_from`
     bool bad;                 // the segment ends in something that is no batch
     bool torn;                // namely: less bytes than a batch
+    uint64_t doubt_pos;       // of the batch that the log's `doubt` names
     uint64_t end;             // good bytes of the segment
 };
 
@@ -47,6 +48,11 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
                       batch_max_timestamp(b));
     if (batch_last_offset(b) < r->replay_from)
         return;
+    if (pos % SEGMENT_BLOCK_BYTES == 0) {
+        r->log->loaded->doubt = (struct plog_doubt){.offset = r->next, .crc = batch_crc(b)};
+        r->doubt_pos = pos;
+    }
+    r->log->loaded->doubt.last_crc = batch_crc(b);
     plog__note_epoch(r->log, b);
     epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
     plog__note_producer(r->log, b, len, &r->aborted);
@@ -89,7 +95,7 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
     const struct batch_hole *hole = &w->hole;
     if (r->log->no_producers || hole->to <= hole->from || skips_the_end(r, hole->from, hole->to - 1))
         return false;
-    if (w->flaw == FLAW_KNOWN)
+    if (w->flaw == FLAW_KNOWN || w->one_bit) // a power failure loses whole sectors
         return true;
     // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
     if (hole->from >= r->durable || (hole->to > r->durable && is_at_the_end(r, s, hole)))
@@ -162,6 +168,7 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
         if (rc == ERR_NOTFOUND) { // offsets may be missing behind the last batch
             w.hole = (struct batch_hole){s->size, s->size, w.next, end, -1, false};
             w.flaw = FLAW_NONE;
+            w.one_bit = false;
         }
         if (rc) {
             r->next = w.hole.from;
@@ -391,6 +398,37 @@ static bool resume_at_sync_point(struct recovery *r)
     return true;
 }
 
+// The batches of another file can only join this log's at the start of a block, and they end in a cut, or
+// with the file. So the last batch that begins a block is in doubt, unless the log goes on well behind that
+// block.
+static void settle_doubt(const struct recovery *r)
+{
+    struct log_loaded *l = r->log->loaded;
+    if (l->doubt.offset < plog__load(&r->log->start) || l->count == 0 || r->log->no_producers)
+        return;
+    const struct segment *s = l->segments[plog__segment_index(r->log, l->doubt.offset)];
+    if (r->report->cut || s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES)
+        l->doubt.log_end = r->next;
+    l->doubt.generation = l->generation;
+    l->doubt.cut = r->report->cut;
+}
+
+bool plog_doubt(const struct partition_log *log, struct plog_doubt *out)
+{
+    const struct log_loaded *l = log->loaded;
+    if (!l || l->doubt.log_end <= l->doubt.offset || l->doubt.log_end != plog_end_offset(log) ||
+        l->doubt.generation != l->generation || l->doubt.offset < plog_start_offset(log))
+        return false;
+    *out = l->doubt;
+    return true;
+}
+
+void plog_doubt_end(struct partition_log *log)
+{
+    if (log->loaded)
+        log->loaded->doubt.log_end = 0;
+}
+
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg)
 {
@@ -406,6 +444,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     if (l->count)
         r.next = l->segments[r.first]->base;
     r.replay_from = r.next;
+    l->doubt.offset = -1;
     bool resumed = l->count && resume_at_sync_point(&r);
     plog__snapshots_distrust_above(log, r.replay_from); // they may be of batches that a truncation removed
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
@@ -420,6 +459,7 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
         return rc;
     if (l->count)
         plog__active(log)->cut_unsynced = true; // a cut before this start need not be on the disk
+    settle_doubt(&r);
     plog__store(&log->end, l->count ? r.next : plog__load(&log->start));
     if (plog__load(&log->end) < intact_below)
         return err_set(msg, ERR_CORRUPT,

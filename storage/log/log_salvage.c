@@ -18,7 +18,7 @@ static uint32_t count_batches(const struct salvage_args *a, struct vfs_file *fil
     struct segment_reader r;
     struct slice b;
     uint32_t found = 0;
-    segment_reader_init(&r, &(struct segment){.base = a->base, .size = a->size}, a->at->dir, file);
+    segment_reader_init(&r, &(struct segment){.base = a->base, .size = a->size}, file);
     segment_reader_resume(&r, pos, next);
     for (int rc; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND;)
         found += rc == 0;

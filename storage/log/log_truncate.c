@@ -177,7 +177,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (plog__load(&log->watermark) > end)
         plog__store(&log->watermark, end);
     epoch_cache_truncate_end(&l->epochs, end);
-    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1));
+    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1), 0);
     txn_index_truncate(&l->aborted, end);
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
@@ -273,7 +273,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         producer_states_clear(l->producers);
     plog__store(&log->start, offset);
     plog__store(&log->end, offset);
-    log_witness__note(log, -1);
+    log_witness__note(log, -1, 0);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
     l->unflushed_since = -1;

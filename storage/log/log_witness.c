@@ -17,7 +17,10 @@ struct witness_slot {
     _Atomic uint64_t topic;     // digest of its topic id; 0 not known
     _Atomic int64_t end;        // log end offset
     _Atomic leader_epoch epoch; // of the last batch; -1 not known
-    uint32_t next_free;         // number of the next free slot, from 1; 0 none
+    union {
+        _Atomic uint32_t crc; // of the last batch; 0 not known
+        uint32_t next_free;   // in a free slot, the number of the next one, from 1; 0 none
+    };
 };
 
 struct witness_table {
@@ -60,6 +63,10 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
         return false;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
+        return false;
+    struct plog_doubt doubt;
+    if (plog_doubt(log, &doubt) &&
+        (end > noted->end ? doubt.cut : noted->crc != 0 && noted->crc != doubt.last_crc))
         return false;
     if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
         return end == noted->end || noted->end <= plog__load(&log->start);
@@ -167,7 +174,7 @@ void log_witness__add(struct partition_log *log)
         t->is_void = true;
         return;
     }
-    log_witness__note(log, last_batch_epoch(log));
+    log_witness__note(log, last_batch_epoch(log), 0);
     log->witness->key = key_of(log);
 }
 
@@ -184,13 +191,14 @@ void log_witness__remove(struct partition_log *log)
     log->witness = NULL;
 }
 
-void log_witness__note(struct partition_log *log, leader_epoch last)
+void log_witness__note(struct partition_log *log, leader_epoch last, uint32_t crc)
 {
     if (!log->witness)
         return;
     atomic_store_explicit(&log->witness->topic, topic_of(log), memory_order_release);
     atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
     atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
+    atomic_store_explicit(&log->witness->crc, crc, memory_order_release);
 }
 
 void log_witness__close(struct log_dir *d)

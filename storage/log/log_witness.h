@@ -26,8 +26,9 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 // ---- inside storage/log -----------------------------------------------------------------------------------
 void log_witness__add(struct partition_log *log);    // under the directory's mutex
 void log_witness__remove(struct partition_log *log); // its files are about to go
-// The log's end has changed; `last` is the leader epoch of its last batch, -1 if not known.
-void log_witness__note(struct partition_log *log, leader_epoch last);
+// The log's end has changed. `last` and `crc` are the leader epoch and the checksum of its last batch, or -1
+// and 0 if they are not known.
+void log_witness__note(struct partition_log *log, leader_epoch last, uint32_t crc);
 void log_witness__void(struct log_dir *d); // any thread
 void log_witness__close(struct log_dir *d);
 

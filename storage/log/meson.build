@@ -56,4 +56,5 @@ storage_sources += files(
   'segment.c',
   'segment_list.c',
   'segment_reader.c',
+  'segment_search.c',
 )

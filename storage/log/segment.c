@@ -205,7 +205,7 @@ static int open_reader(struct segment_reader *r, struct segment *s, const struct
     int rc = segment_open(s, at, 0, &file, msg);
     if (rc)
         return rc;
-    segment_reader_init(r, s, NULL, file);
+    segment_reader_init(r, s, file);
     vfs_file_unref(file);
     r->stop_at_damage = true;
     return 0;

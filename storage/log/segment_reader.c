@@ -2,11 +2,10 @@
 // Verifies a segment extent by extent, and finds the bounds of what is damaged.
 #include "storage/log/segment_reader.h"
 
-#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/foreign.h"
-#include "storage/small_file.h"
+#include "storage/log/segment_search.h"
 
 #define BUFFERED_BYTES_MAX (8U << 20) // a larger extent is read again while its batches are handed out
 
@@ -17,6 +16,7 @@ static void init(struct segment_reader *r, const struct segment *s, struct vfs_f
                                  .epoch = -1,
                                  .end = -1,
                                  .vouched = INT64_MAX,
+                                 .synced = -1,
                                  .epoch_behind = -1,
                                  .unindexed_from = s->offsets_loaded ? UINT64_MAX : 0,
                                  .base = s->base,
@@ -50,15 +50,11 @@ static unsigned entries_up_to(const struct offset_entry *entries, unsigned count
     return low;
 }
 
-void segment_reader_init(struct segment_reader *r, const struct segment *s, const char *dir,
-                         struct vfs_file *file)
+void segment_reader_init(struct segment_reader *r, const struct segment *s, struct vfs_file *file)
 {
-    char path[LAYOUT_PATH_BYTES];
     init(r, s, file);
     if (s->offsets_loaded)
         copy_entries(r, s->index, 0, s->index->offsets_count);
-    else if (dir && layout_path(path, dir, s->base, LAYOUT_INDEX, LAYOUT_PLAIN))
-        r->index_path = mem_strdup(path);
 }
 
 void segment_reader_init_range(struct segment_reader *r, const struct segment *s, struct vfs_file *file,
@@ -80,12 +76,10 @@ void segment_reader_fini(struct segment_reader *r)
     if (r->scan.file)
         vfs_file_unref(r->scan.file);
     batch_scan_fini(&r->scan);
-    mem_free(r->index_path);
     mem_free(r->entries);
     mem_free(r->holes);
     epoch_cache_fini(&r->history);
     r->scan = (struct batch_scan){0};
-    r->index_path = NULL;
     r->entries = NULL;
     r->holes = NULL;
 }
@@ -97,27 +91,6 @@ void segment_reader_use_history(struct segment_reader *r, const struct epoch_cac
     r->history.count = r->history.cap = history->count;
     if (history->count)
         r->history.list = mem_dup(history->list, history->count * sizeof *history->list);
-}
-
-// The file may be stale or damaged anywhere. That does no harm, because the batch must confirm its entry.
-static void load_index_file(struct segment_reader *r)
-{
-    char *data = NULL;
-    size_t len = 0;
-    if (r->index_path && small_file_read(r->scan.file->fs, r->index_path, &data, &len, NULL) == 0)
-        r->entries = mem_calloc(len / OFFSET_INDEX_ENTRY_BYTES + 1, sizeof *r->entries);
-    uint32_t before = 0;
-    for (size_t at = 0; at + OFFSET_INDEX_ENTRY_BYTES <= len; at += OFFSET_INDEX_ENTRY_BYTES) {
-        const uint8_t *bytes = (const uint8_t *)data + at;
-        struct offset_entry e = {bytes_load_be32(bytes), bytes_load_be32(bytes + 4)};
-        if (e.pos > before && e.pos < r->scan.end) {
-            r->entries[r->entries_count++] = e;
-            before = e.pos;
-        }
-    }
-    mem_free(data);
-    mem_free(r->index_path);
-    r->index_path = NULL;
 }
 
 // ---- moving -----------------------------------------------------------------------------------------------
@@ -188,15 +161,6 @@ static const struct batch_hole *hole_ahead(const struct segment_reader *r)
 }
 
 // ---- verifying --------------------------------------------------------------------------------------------
-// What the batches of an extent have shown so far.
-struct verdict {
-    log_offset first, next; // base offset of the first one; offset behind the last one
-    leader_epoch epoch;     // of the last one that has any
-    leader_epoch risen;     // the epoch before, if the last one raised it without the history; else INT32_MAX
-    bool after_gap;         // the last one does not begin where the one before ends
-    bool wide;
-};
-
 static enum segment_flaw read_flaw(int rc)
 {
     if (rc == ERR_AGAIN)
@@ -217,8 +181,7 @@ static bool epoch_fits(const struct segment_reader *r, const uint8_t *b, struct 
     return known >= 0 ? epoch == known : epoch >= before;
 }
 
-// Verifies the batch at the scan's position, which must end by `limit`, and moves past it.
-static enum segment_flaw check_batch(struct segment_reader *r, uint64_t limit, struct verdict *v)
+enum segment_flaw segment_reader__check_batch(struct segment_reader *r, uint64_t limit, struct verdict *v)
 {
     const uint8_t *b;
     size_t size;
@@ -238,6 +201,7 @@ static enum segment_flaw check_batch(struct segment_reader *r, uint64_t limit, s
     v->after_gap = base > v->next;
     v->first = v->first < 0 ? base : v->first;
     v->next = batch_next_offset(b);
+    v->ends_after = batch_count(b) <= batch_last_offset_delta(b) ? base : v->next - 1;
     batch_scan_skip(&r->scan, size);
     return FLAW_NONE;
 }
@@ -277,19 +241,20 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
         following = NULL;
         limit = hole->pos;
     }
-    // Older releases of Apache Kafka index the last batch of a follower's append, not its first.
+    // Apache Kafka 3 indexes the last record of a follower's append or of a compacted chunk. That may be in a
+    // later batch, and inside one that has lost its last records.
     bool has_entry = indexed && r->entry > 0 && r->entries[r->entry - 1].pos == start;
     log_offset promised = has_entry ? r->base + r->entries[r->entry - 1].offset + 1 : -1;
     r->buffered = !indexed || (limit - start <= BUFFERED_BYTES_MAX &&
                                batch_scan_fetch(&r->scan, (size_t)(limit - start)) == 0);
     do {
-        enum segment_flaw flaw = check_batch(r, limit, v);
+        enum segment_flaw flaw = segment_reader__check_batch(r, limit, v);
         if (flaw != FLAW_NONE)
             return flaw;
-        if (v->next == promised) {
-            promised = -1;
+        if (v->next == promised)
             v->after_gap = false; // the index confirms the offset
-        }
+        if (promised > v->ends_after && promised <= v->next)
+            promised = -1;
     } while (indexed && r->scan.pos < limit && v->next != r->end);
     if (promised >= 0 || (following && v->next > r->base + following->offset) ||
         is_contradicted(r, v, following))
@@ -332,59 +297,52 @@ static void find_start(struct segment_reader *r)
     r->hole.from = r->next = v.next;
 }
 
-static bool is_good_at(struct segment_reader *r, uint64_t pos, struct verdict *v)
+// Where the next known hole begins, or else the segment ends.
+static uint64_t limit_of(const struct segment_reader *r)
 {
-    move_to(r, pos);
-    if (check_extent(r, v) != FLAW_NONE)
-        return false;
-    r->hole.to = v->first;
-    return true;
+    const struct batch_hole *known = hole_ahead(r);
+    return known && known->pos > r->scan.pos ? known->pos : r->scan.end;
 }
 
-// Without an index, a bad batch is passed by its own length if the batch there continues its offsets.
-static bool step_over(struct segment_reader *r, uint64_t limit)
+static bool pass_old_message(struct segment_reader *r)
 {
     const uint8_t *b;
     size_t size;
-    if (r->flaw == FLAW_OLD_MESSAGE && batch_scan_legacy(&r->scan, &b, &size) == 0) {
-        log_offset last = batch_base_offset(b);
-        r->hole.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
-        move_to(r, r->scan.pos + size);
-        return true;
-    }
-    if (batch_scan_header(&r->scan, &b, &size) != 0 || r->scan.pos + size >= limit ||
-        r->next >= INT64_MAX - batch_last_offset_delta(b))
+    if (r->flaw != FLAW_OLD_MESSAGE || r->scan.pos < r->unindexed_from ||
+        batch_scan_legacy(&r->scan, &b, &size) != 0)
         return false;
-    log_offset from = r->next;
-    struct verdict v;
-    r->next += batch_last_offset_delta(b) + 1; // so the batch there does not look like one behind a gap
-    bool good = is_good_at(r, r->scan.pos + size, &v) && (v.first == r->next || r->sparse || r->compacted);
-    r->next = from;
-    return good;
+    log_offset last = batch_base_offset(b);
+    r->hole.to = last >= r->next && last < (r->end < 0 ? INT64_MAX : r->end) ? last + 1 : r->next;
+    move_to(r, r->scan.pos + size);
+    return true;
 }
 
 static void find_end(struct segment_reader *r)
 {
     const struct batch_hole *known = hole_ahead(r);
-    uint64_t bad = r->scan.pos, limit = known && known->pos > bad ? known->pos : r->scan.end;
-    if (bad >= r->unindexed_from && step_over(r, limit))
+    uint64_t bad = r->scan.pos, limit = limit_of(r);
+    if (pass_old_message(r))
         return;
-    load_index_file(r);
-    for (unsigned k = entries_up_to(r->entries, r->entries_count, bad);
-         k < r->entries_count && r->entries[k].pos < limit; k++) {
-        const struct offset_entry *e = &r->entries[k];
+    for (unsigned k = r->entry;
+         k < r->entries_count && r->entries[k].pos < limit && r->entries[k].pos < r->unindexed_from; k++) {
         struct verdict v;
-        if (is_good_at(r, e->pos, &v) && (e->pos < r->unindexed_from || v.next == r->base + e->offset + 1))
+        move_to(r, r->entries[k].pos);
+        if (check_extent(r, &v) == FLAW_NONE) {
+            r->hole.to = v.first;
             return;
+        }
     }
-    move_to(r, limit);
-    r->hole.to = known && limit == known->pos ? known->from : r->end;
+    struct batch_run run = segment_search__resume(r, bad, r->next, r->flaw == FLAW_WIDE ? bad : limit);
+    r->one_bit = run.after_one_bit;
+    move_to(r, run.end > 0 ? run.pos : limit);
+    r->hole.to = run.end > 0 ? run.first : known && limit == known->pos ? known->from : r->end;
 }
 
 static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
 {
     uint64_t bad = r->scan.pos;
     r->flaw = flaw;
+    r->one_bit = false;
     r->hole = (struct batch_hole){.pos = bad, .end = bad, .from = r->next, .to = r->end, .undecided = -1};
     if (r->stop_at_damage)
         return ERR_CORRUPT;
@@ -416,7 +374,8 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
         while (r->entry < r->entries_count && r->entries[r->entry].pos <= r->scan.pos)
             r->entry++;
         struct verdict v;
-        enum segment_flaw flaw = check_extent(r, &v);
+        enum segment_flaw flaw =
+            segment_search__is_suspect_block(r, limit_of(r)) ? FLAW_BYTES : check_extent(r, &v);
         if (flaw != FLAW_NONE)
             return pass_damage(r, flaw);
     }

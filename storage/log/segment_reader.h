@@ -6,8 +6,7 @@
 // have the leader epochs of the log's history. Otherwise, and if it cannot be read, all of it is damaged and
 // reading resumes at the next good extent. So a block of another file is rejected with the batches in it.
 //
-// Where no index can be trusted, each batch is an extent. Reading then resumes only where the bad batch's
-// length or an entry of the index file leads to the expected batch. Nothing is searched for.
+// Where no index can be trusted, each batch is an extent, and segment_search.c finds the end of damage.
 //
 // A reader is set up under the log's lock, and copies what it needs. Reading needs no lock.
 #ifndef KRAFT_STORAGE_SEGMENT_READER_H
@@ -16,6 +15,8 @@
 #include "storage/format/batch_scan.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/log/segment.h"
+
+#define SEGMENT_BLOCK_BYTES 4096U // what a disk loses at a time
 
 enum segment_flaw {
     FLAW_NONE,
@@ -35,11 +36,13 @@ struct segment_reader {
     bool sparse;            // offsets are missing among the good batches
     struct batch_hole hole; // after ERR_CORRUPT; `to` is `end` if nothing good follows
     enum segment_flaw flaw; // of the hole's first extent
+    bool one_bit;           // the hole is one batch in which one bit has flipped
 
     // The caller may change these before the first read.
     log_offset end;            // at which the segment ends; -1 not known
     bool compacted;            // the log is known to have gaps
     log_offset vouched;        // otherwise, without `end`, the last batch may follow one only up to here
+    log_offset synced;         // while a log is loaded, its recovery point; else -1
     leader_epoch epoch_behind; // of the first batch of the next segment; -1 not known
     uint64_t unindexed_from;   // from this position on, each batch is an extent
     bool reread;               // read the known holes too
@@ -50,7 +53,6 @@ struct segment_reader {
     bool anchored;    // `next` is exact; after a seek it is only a lower bound
     uint64_t good_to; // end of the verified extent
     bool buffered;    // all of that is in the scan's buffer
-    char *index_path; // of a file whose entries are loaded at the first damage; or NULL
     unsigned entry;   // the first of `entries` behind the scan's position
     unsigned entries_count, holes_count, holes_passed;
     struct offset_entry *entries;
@@ -60,8 +62,7 @@ struct segment_reader {
 };
 
 // Begins at the start of the segment, with its index if that is in memory. Takes a reference to `file`.
-void segment_reader_init(struct segment_reader *r, const struct segment *s, const char *dir,
-                         struct vfs_file *file);
+void segment_reader_init(struct segment_reader *r, const struct segment *s, struct vfs_file *file);
 // The same for the extents that overlap the bytes [pos, end) only. Needs the index, and stops at damage.
 void segment_reader_init_range(struct segment_reader *r, const struct segment *s, struct vfs_file *file,
                                uint64_t pos, uint64_t end);

@@ -84,7 +84,7 @@ ALLOWED_STATIC_FILES = {'core/base/mem.c', 'core/base/page_alloc.c', 'core/base/
 # and each may be used only in the files listed with it.
 RAW_READS = {
     r'\bbatch_scan_\w+\s*\(': {
-        'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c',
+        'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c', 'storage/log/segment_search.c',
         'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
         'storage/log/log_foreign.c', 'storage/log/log_convert.c', 'storage/log/log_convert_survey.c',  # formats that are no log yet
         'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
@@ -94,7 +94,7 @@ RAW_READS = {
         'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
-        'storage/log/log_salvage.c', 'storage/log/log_patch.c',  # copy bytes without taking them for batches
+        'storage/log/log_salvage.c', 'storage/log/log_patch.c', 'storage/log/log_mend.c',  # copy bytes without taking them for batches
         'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},

@@ -3,6 +3,7 @@
 import glob
 import os
 import re
+import shutil
 import signal
 import struct
 
@@ -145,6 +146,19 @@ def test_a_cancelled_move_keeps_its_copy_until_the_original_replica_is_repaired(
     finally:
         brokers[13].start()
     assert is_stored(brokers, 'cancelled', log, [11])
+
+
+def test_another_topics_block_in_an_unsynced_log_is_replaced_after_a_crash(brokers):
+    """Offsets, epochs and sizes are all equal, so only the leader knows better."""
+    log = fill(brokers, 'own')
+    brokers.create_topic('other', [[13]])
+    for i in range(BATCHES):
+        brokers.produce('other', wire.batch([b'%d ' % i + b'o' * 100]))
+    brokers[13].kill()
+    shutil.copyfile(segments(brokers[13], 'other')[0], segments(brokers[13], 'own')[0])
+    brokers[13].start()
+    kraft.wait_for('the right records', lambda: is_stored(brokers, 'own', log), 30, 0.1)
+    brokers.wait_isr('own', ALL)
 
 
 def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):

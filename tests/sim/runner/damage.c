@@ -263,19 +263,6 @@ static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_
     memcpy(block, file.data + from, file.len - from < BLOCK_BYTES ? file.len - from : BLOCK_BYTES);
 }
 
-// Recovery has no index for the unsynced part of a log, so it cannot reject a batch that begins where one
-// should, with an offset that fits.
-static bool passes_for_own(struct slice file, size_t pos, const uint8_t block[BLOCK_BYTES])
-{
-    size_t size;
-    struct batch_iter it = batch_iter_of(file);
-    bool found = false;
-    while (!found && batch_iter_next(&it))
-        found = it.batch == file.data + pos;
-    return found && batch_parse(slice_of(block, BLOCK_BYTES), &size, NULL) == 0 &&
-           batch_base_offset(block) >= batch_base_offset(it.batch);
-}
-
 static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
 {
     struct vfs_faulty *disk = world_host_disk(d->node->host);
@@ -284,8 +271,6 @@ static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
         block[i] = (uint8_t)plan_between(&r->random, 0, UINT8_MAX);
     if (d->event->a == PLAN_DAMAGE_FOREIGN)
         draw_foreign_block(r, d, block);
-    if (passes_for_own(vfs_faulty_peek(disk, d->path, false), pos, block))
-        memset(block, 0, sizeof block);
     if (d->event->a == PLAN_DAMAGE_UNREADABLE)
         (void)vfs_faulty_lose_block(disk, d->path, pos);
     else

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_verify.h"
@@ -18,7 +19,7 @@
 #define LOST_MAX 56        // batches in three extents
 
 enum fault { ZEROS, GARBAGE, SAME_LAYOUT, OTHER_LAYOUT, UNREADABLE, FAULTS };
-enum stop { NONE, CLEAN, AFTER_SYNC_POINT, STOPS };
+enum stop { NONE, CLEAN, AFTER_SYNC_POINT, AFTER_FLUSH, STOPS };
 
 static void append(struct replica *r, struct partition_log *log, int count, struct batch_spec spec)
 {
@@ -48,11 +49,18 @@ static void init(struct replica *r)
     r->batch_bytes = batch_size(r->source.data);
 }
 
-// A clean stop leaves the files of a sync point. Five more batches follow it, and are not flushed.
+// A clean stop leaves the files of a sync point. Five more batches follow it, and are not flushed. A flush
+// leaves no index of the active segment, as with flush.messages and in release 0.2.
 static void stop(struct replica *r, enum stop how)
 {
     if (how == NONE)
         return;
+    if (how == AFTER_FLUSH) {
+        assert_int_equal(plog_flush_all(r->locks.log, NULL), 0);
+        assert_int_equal(log_dir_checkpoint(r->store.dir, NULL), 0);
+        go_down(r, KILLED);
+        return;
+    }
     go_down(r, STOPPED);
     if (how == CLEAN)
         return;
@@ -142,6 +150,98 @@ static void a_bad_block_costs_its_extents_and_is_never_read(void **state)
         for (enum stop how = 0; how < STOPS; how++)
             for (size_t i = 0; i < 2 * sizeof blocks / sizeof *blocks; i++)
                 lose_one_block(i % 2 ? SECOND : 0, blocks[i / 2] * BLOCK, fault, how);
+}
+
+// The foreign blocks hold a long run of batches, whose offsets the log has further on.
+static void the_records_between_and_behind_bad_blocks_need_no_index(void **state)
+{
+    struct replica r;
+    init(&r);
+    stop(&r, AFTER_FLUSH);
+    for (uint64_t block = 1; block <= 3; block++)
+        spoil(&r, SECOND, block * BLOCK, OTHER_LAYOUT);
+    spoil(&r, SECOND, 7 * (uint64_t)BLOCK, ZEROS);
+    start(&r, AFTER_FLUSH);
+    assert_int_equal(plog_end_offset(r.locks.log), COUNT);
+    assert_int_equal(plog_damage_list(r.locks.log, NULL, 0), 2);
+    assert_in_range(count_unreadable(&r, 1), 1, 6 * (size_t)BLOCK / r.batch_bytes);
+    patch_all(&r);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
+static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
+{
+    struct replica r;
+    uint8_t block[BLOCK];
+    init(&r);
+    go_down(&r, KILLED);
+    copy_foreign_block(block, SECOND, 0, VALUE_BYTES);
+    assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, BLOCK)),
+                     0);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_end_offset(r.locks.log), 0);
+    replica_fini(&r);
+}
+
+// This log's own batches in front of an unfinished write look the same.
+static void an_unsynced_block_with_the_expected_offsets_is_in_doubt(void **state)
+{
+    for (int foreign = 0; foreign < 2; foreign++) {
+        struct replica r;
+        struct plog_doubt doubt;
+        init(&r);
+        go_down(&r, KILLED);
+        if (foreign)
+            spoil(&r, SECOND, 0, SAME_LAYOUT);
+        come_up(&r, KILLED);
+        assert_int_equal(plog_doubt(r.locks.log, &doubt), foreign);
+        if (foreign) {
+            assert_int_equal(doubt.offset, SECOND);
+            assert_int_not_equal(doubt.crc, batch_crc(fetch(&r, SECOND, 1).data));
+            assert_int_equal(plog_truncate_to(r.locks.log, doubt.offset, NULL), 0);
+            assert_false(plog_doubt(r.locks.log, &doubt));
+        }
+        replica_fini(&r);
+    }
+}
+
+// Its cleaner indexes the last record that it kept of a chunk, which may lie inside a later batch.
+static void an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage(void **state)
+{
+    enum { OFFSETS = 5, BATCH_COUNT = 9 };
+    struct replica r = {0};
+    store_init(&r.store, 1);
+    owner_init(&r.locks, store_create(&r.store, "t"));
+    r.owner = (struct plog_owner){&r.locks.io_lock, &r.locks.lock, &r.locks.log};
+    for (log_offset i = 0; i < BATCH_COUNT; i++) {
+        struct slice b = batch_make(&(struct batch_spec){.base = i * OFFSETS, .count = 2});
+        batch_set_last_offset_delta((uint8_t *)(uintptr_t)b.data, OFFSETS - 1);
+        batch_seal((uint8_t *)(uintptr_t)b.data);
+        assert_int_equal(plog_append_copied(r.locks.log, b, r.store.now, NULL), 0);
+        r.batch_bytes = b.len;
+        batch_free(b);
+    }
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    go_down(&r, STOPPED);
+    uint8_t index[16];
+    for (size_t k = 0; k < 2; k++) { // the chunks of batches 3 to 5 and 6 to 8
+        bytes_store_be32(index + 8 * k, (uint32_t)(3 * k + 5) * OFFSETS + 1);
+        bytes_store_be32(index + 8 * k + 4, (uint32_t)((3 * k + 3) * r.batch_bytes));
+    }
+    vfs_faulty_replace(r.store.disk, segment_path(0, ".index"), slice_of(index, sizeof index));
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    start(&r, CLEAN);
+    for (log_offset at = 0; at < (log_offset)BATCH_COUNT * OFFSETS; at++) {
+        struct plog_read_args args = {.offset = at, .bound = INT64_MAX, .max_bytes = 1, .min_one = true};
+        struct slice got;
+        assert_int_equal(plog_read_verified(r.locks.log, &args, NULL, &got, NULL), 0);
+        assert_int_equal(batch_base_offset(got.data), at - at % OFFSETS);
+        mem_free((void *)(uintptr_t)got.data);
+    }
+    (void)check_all(&r, 5000);
+    assert_false(plog_is_damaged(r.locks.log));
+    replica_fini(&r);
 }
 
 static void a_bad_last_block_of_a_stopped_log_is_not_cut_off(void **state)
@@ -250,6 +350,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bad_block_costs_its_extents_and_is_never_read),
+        cmocka_unit_test(the_records_between_and_behind_bad_blocks_need_no_index),
+        cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
+        cmocka_unit_test(an_unsynced_block_with_the_expected_offsets_is_in_doubt),
+        cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
         cmocka_unit_test(recovery_replays_nothing_below_a_sync_point),
         cmocka_unit_test(a_log_opens_with_a_bad_block_on_a_full_disk),

@@ -111,7 +111,7 @@ static void recovery_ends_the_log_at_new_damage_among_unflushed_records(void **s
     for (int known = 0; known < 2; known++) {
         struct replica r;
         replica_init(&r, NULL, false);
-        flip(&r, 13, 70, 4);
+        flip(&r, 13, 70, 6);
         if (known)
             (void)check_all(&r, UINT64_MAX);
         go_down(&r, KILLED);
@@ -119,6 +119,25 @@ static void recovery_ends_the_log_at_new_damage_among_unflushed_records(void **s
         assert_int_equal(plog_end_offset(r.locks.log), known ? END : 26);
         assert_int_equal(plog_is_damaged(r.locks.log), known);
         assert_int_equal(vfs_faulty_exists(r.store.disk, segment_path(26, ".cutoff")), !known);
+        replica_fini(&r);
+    }
+}
+
+// No unfinished write looks like that. Release 0.2 never flushed the active segment, however old it was.
+static void recovery_keeps_unflushed_records_behind_one_flipped_bit(void **state)
+{
+    for (size_t byte = 0; byte < BATCH_HEADER_BYTES + 4; byte++) {
+        if (byte >= 12 && byte < 16) // nothing on disk shows what the leader epoch was
+            continue;
+        struct replica r;
+        replica_init(&r, NULL, false);
+        go_down(&r, KILLED);
+        flip(&r, 35, byte, (uint8_t)(1U << byte % 8));
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), END);
+        assert_int_equal(only_damage(&r).to, 36 * RECORDS);
+        patch_all(&r);
+        assert_whole(&r);
         replica_fini(&r);
     }
 }
@@ -592,6 +611,7 @@ int main(void)
         cmocka_unit_test(digests_do_not_depend_on_the_steps),
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_ends_the_log_at_new_damage_among_unflushed_records),
+        cmocka_unit_test(recovery_keeps_unflushed_records_behind_one_flipped_bit),
         cmocka_unit_test(recovery_keeps_flushed_records_behind_damage_that_follows_a_gap),
         cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
         cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),

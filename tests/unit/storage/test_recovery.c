@@ -95,7 +95,7 @@ static void a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_
     store_fini(&s);
 }
 
-static void the_batches_behind_a_damaged_length_are_kept_aside_uncounted(void **state)
+static void the_batches_behind_a_damaged_length_are_counted_and_kept_aside(void **state)
 {
     struct store s;
     killed(&s, 1 << 20);
@@ -104,7 +104,7 @@ static void the_batches_behind_a_damaged_length_are_kept_aside_uncounted(void **
     struct plog_recovery rec;
     struct partition_log *log = store_reopen(&s, "t", false, &rec);
     assert_int_equal(plog_end_offset(log), 10);
-    assert_int_equal(rec.batches_after, 0);
+    assert_int_equal(rec.batches_after, 34);
     assert_int_equal(size_of(&s, "/data/t-0/00000000000000000010.cutoff"), 35 * batch);
     plog_drop(log);
     store_fini(&s);
@@ -764,7 +764,7 @@ int main(void)
         cmocka_unit_test(a_check_does_not_take_an_old_message_for_damage),
         cmocka_unit_test(a_torn_tail_is_cut_at_the_last_whole_batch_and_kept_aside),
         cmocka_unit_test(a_garbled_unflushed_batch_ends_the_log_and_the_whole_batches_behind_it_are_counted),
-        cmocka_unit_test(the_batches_behind_a_damaged_length_are_kept_aside_uncounted),
+        cmocka_unit_test(the_batches_behind_a_damaged_length_are_counted_and_kept_aside),
         cmocka_unit_test(segments_behind_the_damage_are_set_aside_whole),
         cmocka_unit_test(damage_below_what_must_be_intact_is_refused_and_nothing_is_changed),
         cmocka_unit_test(zeros_behind_the_last_batch_are_cut_and_not_kept),

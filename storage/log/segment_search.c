@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds where a log goes on behind damage that no index covers.
+//
+// A valid batch alone proves nothing: it may be part of another file's block, or of a record's value. So the
+// search looks for runs of batches. A run counts only if something ties its block to this file: one of its
+// checksums spans the end of the block, it ends where the segment does, or the block also holds a good batch
+// in front of the damage. Of two runs whose offsets overlap, the longer one is the log's.
+#include "storage/log/segment_search.h"
+
+#include "core/record/batch.h"
+#include "core/record/crc32c.h"
+
+#define RUN_BYTES_MAX (2U << 20)   // a run this long is no misdirected write, and is not followed further
+#define FLIP_BYTES_MAX (16U << 20) // of a batch; locating a flipped bit takes eight steps for each byte
+#define CRC32C_POLYNOMIAL 0x82f63b78U
+
+static bool may_have_gaps(const struct segment_reader *r)
+{
+    return r->sparse || r->compacted;
+}
+
+static uint64_t block_start(uint64_t pos)
+{
+    return pos - pos % SEGMENT_BLOCK_BYTES;
+}
+
+// ---- one flipped bit --------------------------------------------------------------------------------------
+static bool differ_by_one_bit(uint32_t computed, uint32_t stored, uint64_t len)
+{
+    uint32_t syndrome = computed ^ stored, of_bit = 1;
+    bool found = __builtin_popcount(syndrome) == 1;
+    for (uint64_t bit = 0; bit < 8 * len && !found; bit++) { // counted from the end
+        of_bit = (of_bit >> 1) ^ (of_bit & 1 ? CRC32C_POLYNOMIAL : 0);
+        found = of_bit == syndrome;
+    }
+    return found;
+}
+
+// Whether the bytes from `bad` to the run are the batch of offset `from`, except for one bit.
+static bool is_one_bit(struct segment_reader *r, uint64_t bad, log_offset from, const struct batch_run *run)
+{
+    uint64_t size = run->pos - bad;
+    if (size < BATCH_HEADER_BYTES || size > FLIP_BYTES_MAX)
+        return false;
+    r->scan.pos = bad;
+    const uint8_t *b = batch_scan_bytes(&r->scan, BATCH_HEADER_BYTES);
+    if (!b)
+        return false;
+    int flipped = __builtin_popcount((uint32_t)batch_length(b) ^ (uint32_t)(size - BATCH_OVERHEAD_BYTES)) +
+                  __builtin_popcount((uint8_t)batch_magic(b) ^ (uint8_t)BATCH_MAGIC);
+    log_offset base = batch_base_offset(b);
+    bool after_gap = base > from && base < run->first;
+    if (after_gap && !may_have_gaps(r))
+        after_gap = run->first - base - 1 == batch_last_offset_delta(b);
+    if (!after_gap)
+        flipped += __builtin_popcountll((uint64_t)(base ^ from));
+    if (flipped > 1 || (b = batch_scan_bytes(&r->scan, (size_t)size)) == NULL)
+        return false;
+    uint32_t crc = crc32c(b + BATCH_CRC_START, (size_t)size - BATCH_CRC_START);
+    if (crc == batch_crc(b))
+        return flipped == 1;
+    return flipped == 0 && differ_by_one_bit(crc, batch_crc(b), size - BATCH_CRC_START);
+}
+
+// ---- runs -------------------------------------------------------------------------------------------------
+// Stops once the run has more than `enough` bytes.
+static struct batch_run follow_run(struct segment_reader *r, uint64_t pos, uint64_t limit, uint64_t enough,
+                                   bool over_gaps)
+{
+    struct batch_run run = {.pos = pos, .end = pos};
+    struct verdict v = {.first = -1, .next = r->next, .epoch = r->epoch};
+    r->scan.pos = pos;
+    while (run.end < limit && run.end - pos <= enough &&
+           segment_reader__check_batch(r, limit, &v) == FLAW_NONE && !v.wide &&
+           (run.end == pos || !v.after_gap || over_gaps))
+        run = (struct batch_run){.pos = pos, .end = r->scan.pos, .first = v.first, .next = v.next};
+    return run;
+}
+
+static bool leaves_its_block(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
+{
+    return run->end > block_start(run->pos) + SEGMENT_BLOCK_BYTES || run->end == limit || run->next == r->end;
+}
+
+// The bad batch's values are not searched if its length leads to the end, or to the expected offset.
+static uint64_t first_candidate(struct segment_reader *r, uint64_t bad, log_offset from, uint64_t limit)
+{
+    uint8_t b[BATCH_HEADER_BYTES], following[BATCH_HEADER_BYTES];
+    r->scan.pos = bad;
+    if (!batch_scan_peek(&r->scan, b))
+        return bad + 1;
+    r->scan.pos += batch_size(b);
+    bool fits =
+        r->scan.pos == limit || (batch_scan_peek(&r->scan, following) &&
+                                 batch_base_offset(following) - from - 1 == batch_last_offset_delta(b));
+    return fits ? r->scan.pos : bad + 1;
+}
+
+struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, log_offset from,
+                                        uint64_t limit)
+{
+    struct batch_run best = {0};
+    uint64_t pos = bad < r->unindexed_from ? r->unindexed_from : first_candidate(r, bad, from, limit);
+    for (uint64_t stop = limit; pos < stop;) {
+        r->scan.pos = pos;
+        if (!batch_scan_find_header(&r->scan, stop))
+            break;
+        struct batch_run run = follow_run(r, r->scan.pos, limit, RUN_BYTES_MAX, may_have_gaps(r));
+        pos = run.end + (run.end == run.pos);
+        if (run.end == run.pos || run.first == r->next)
+            continue;
+        bool is_first = best.end == 0;
+        run.after_one_bit = is_first && is_one_bit(r, bad, from, &run);
+        if (run.after_one_bit)
+            return run;
+        if ((leaves_its_block(r, &run, limit) || bad > block_start(run.pos)) &&
+            (is_first || (run.first < best.next && run.end - run.pos > best.end - best.pos))) {
+            best = run;
+            stop = limit - run.pos > RUN_BYTES_MAX ? run.pos + RUN_BYTES_MAX : limit;
+        }
+    }
+    return best;
+}
+
+// No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
+// that takes the rest of the block, they go with the damage. They stay if that may be an unfinished write,
+// because they may have been synced before it; unless they follow a gap, which this log cannot have.
+bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
+{
+    uint64_t pos = r->scan.pos;
+    if (r->synced < 0 || pos != block_start(pos) || pos < r->unindexed_from)
+        return false;
+    struct batch_run run = follow_run(r, pos, limit, SEGMENT_BLOCK_BYTES, true);
+    bool suspect = false;
+    if (run.end > pos && !leaves_its_block(r, &run, limit)) {
+        struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
+        bool is_damage = rest.end > 0 && (run.next < r->synced || rest.first <= r->synced);
+        bool is_local = rest.after_one_bit || (rest.end > 0 && block_start(rest.pos) == pos);
+        suspect = !is_local && (is_damage || (run.first > r->next && !may_have_gaps(r)));
+    }
+    r->scan.pos = pos;
+    return suspect;
+}
