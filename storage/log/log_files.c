@@ -160,19 +160,32 @@ static int clear_up(struct vfs *fs, const char *dir, struct listing *l, bool *ch
     return rc ? rc : finish_swaps(&at, l, changed, msg);
 }
 
-static int note_retired(struct vfs *fs, const char *dir, const struct listing *l, log_offset *retired,
+static void note_deleted(struct vfs *fs, const char *dir, const struct found *f, struct log_files *out)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    if (!layout_join(path, dir, f->name) || fs->ops->stat(fs, path, &st) != 0) {
+        out->retired = INT64_MAX;
+        return;
+    }
+    out->deleted[out->deleted_count++] = (struct log_deleted_file){f->what.offset, st.size};
+    out->retired = f->what.offset > out->retired ? f->what.offset : out->retired;
+}
+
+static int note_retired(struct vfs *fs, const char *dir, const struct listing *l, struct log_files *out,
                         struct errmsg *msg)
 {
-    *retired = l->unsettled ? INT64_MAX : -1;
+    out->retired = l->unsettled ? INT64_MAX : -1;
+    out->deleted = mem_calloc(l->count + 1, sizeof *out->deleted);
     for (unsigned i = 0; i < l->count; i++) {
         const struct layout_name *w = &l->list[i].what;
-        if (w->kind == LAYOUT_LOG && w->state == LAYOUT_DELETE && w->offset > *retired)
-            *retired = w->offset;
+        if (w->kind == LAYOUT_LOG && w->state == LAYOUT_DELETE)
+            note_deleted(fs, dir, &l->list[i], out);
         if (w->kind == LAYOUT_LOG && w->state == LAYOUT_SWAP)
-            *retired = INT64_MAX;
+            out->retired = INT64_MAX;
     }
     char path[LAYOUT_PATH_BYTES];
-    if (*retired < 0 || l->unsettled || !layout_join(path, dir, LOG_UNSETTLED_NAME))
+    if (out->retired < 0 || l->unsettled || !layout_join(path, dir, LOG_UNSETTLED_NAME))
         return 0;
     int rc = small_file_write(fs, path, SLICE_LIT(""), msg);
     if (rc == ERR_NOSPACE && layout_join(path, dir, CHECKSUMS_NAME))
@@ -206,7 +219,7 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
     if (rc)
         rc = err_set(msg, rc, "cannot list %s: %s", dir, err_text(rc));
     else
-        rc = note_retired(fs, dir, &l, &out->retired, msg);
+        rc = note_retired(fs, dir, &l, out, msg);
     if (rc == 0)
         rc = clear_up(fs, dir, &l, &out->changed, msg);
     out->has_gap_limit = l.has_gap_limit;
@@ -244,5 +257,6 @@ void log_files_fini(struct log_files *f)
 {
     mem_free(f->sets);
     mem_free(f->snapshots);
+    mem_free(f->deleted);
     *f = (struct log_files){0};
 }

@@ -17,16 +17,22 @@ struct log_file_set {
     log_offset base;        // of the segment
     bool has[LAYOUT_KINDS]; // which of its files are there (snapshots stand apart)
 };
+struct log_deleted_file {
+    log_offset base;
+    uint64_t size;
+};
 struct log_files {
     struct log_file_set *sets; // segments with a .log, by base
     unsigned sets_count;
     log_offset *snapshots; // producer snapshots, rising
     unsigned snapshots_count;
+    struct log_deleted_file *deleted; // the .log.deleted files that were found
+    unsigned deleted_count;
     bool changed;       // something was removed or renamed: the directory is not synced
     bool has_gap_limit; // there is a LOG_GAP_LIMIT_NAME
     bool has_damage;    // there is a LOG_DAMAGE_NAME
-    log_offset retired; // highest segment that retention or compaction was just removing; -1 none.
-                        // If there is one, the caller removes LOG_UNSETTLED_NAME in the end
+    log_offset retired; // highest segment that retention or compaction was just removing; -1 none,
+                        // INT64_MAX any. If there is one, the caller removes LOG_UNSETTLED_NAME in the end
     log_offset orphan;  // lowest segment of which only indexes were left; INT64_MAX none
 };
 

@@ -65,7 +65,8 @@ int plog__find(struct partition_log *log, unsigned i, log_offset offset, struct 
 // ---- log_holes_file.c
 // Finds the holes of a log whose segments have just been listed: stored ones, and missing segments.
 // The caller must rebuild the producer state from loaded->patched on, if that is set. Slow.
-int plog__holes_load(struct partition_log *log, const struct log_files *files, struct errmsg *msg);
+int plog__holes_load(struct partition_log *log, const struct log_files *files, bool clean,
+                     struct errmsg *msg);
 // Writes LOG_DAMAGE_NAME durably, or removes it.
 int plog__holes_store(struct partition_log *log, struct errmsg *msg);
 // The same under the owner's io_lock alone.

@@ -218,15 +218,29 @@ static log_offset former_start(const struct partition_log *log, const struct log
     return start > base ? start : base;
 }
 
+// The highest segment whose removal the `checksums` file may not know of; -1 none. Deleted files stay for a
+// while after that file was rewritten, so they count only if it still lists them.
+static log_offset unrecorded_removal(const struct partition_log *log, const struct log_files *files)
+{
+    const struct checksums *recorded = &log->loaded->checksums.recorded;
+    bool outdated = files->retired == INT64_MAX;
+    for (unsigned k = 0; k < files->deleted_count && !outdated; k++) {
+        const struct checksums_segment *line = checksums_find(recorded, files->deleted[k].base);
+        outdated = line &&
+                   (line->size == files->deleted[k].size || line == &recorded->segments[recorded->count - 1]);
+    }
+    return outdated ? files->retired : -1;
+}
+
 // Whether the `checksums` file shows that a flushed segment was cut short, or that those behind it are gone.
-static bool lost_its_end(const struct partition_log *log, const struct log_files *files, unsigned i)
+static bool lost_its_end(const struct partition_log *log, unsigned i)
 {
     const struct log_loaded *l = log->loaded;
     const struct checksums *recorded = &l->checksums.recorded;
     const struct segment *s = l->segments[i];
     const struct checksums_segment *line = checksums_find(recorded, s->base);
     log_offset end = l->segments[i + 1]->base;
-    if (!line || end > plog_recovery_point(log) || files->retired >= s->base)
+    if (!line || end > plog_recovery_point(log))
         return false;
     log_offset known_to = recorded->segments[recorded->count - 1].end;
     if (l->gap_limit > known_to || plog__load(&log->clean_offset) > known_to)
@@ -235,14 +249,15 @@ static bool lost_its_end(const struct partition_log *log, const struct log_files
     return s->size < line->size || (s->size == line->size && line->end < end && was_closed);
 }
 
-int plog__holes_load(struct partition_log *log, const struct log_files *files, struct errmsg *msg)
+int plog__holes_load(struct partition_log *log, const struct log_files *files, bool clean, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     if (log->no_producers || l->count == 0)
         return 0;
     int rc = 0;
+    log_offset removed = clean ? -1 : unrecorded_removal(log, files);
     for (unsigned i = 0; i + 1 < l->count && rc == 0; i++)
-        if (lost_its_end(log, files, i))
+        if (l->segments[i]->base > removed && lost_its_end(log, i))
             rc = find_holes(log, i, true, msg);
     if (rc == 0 && former_start(log, files) < l->segments[0]->base)
         rc = restore_front(log, former_start(log, files), msg);

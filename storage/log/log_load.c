@@ -117,7 +117,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;
     if (rc == 0)
-        rc = plog__holes_load(log, &files, msg);
+        rc = plog__holes_load(log, &files, clean, msg);
     log_files_fini(&files);
     if (rc == 0 && l->count && l->segments[0]->base > plog__load(&log->start))
         plog__store(&log->start, l->segments[0]->base);

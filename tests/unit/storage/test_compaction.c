@@ -7,7 +7,7 @@
 #include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "tests/unit/storage/compaction_fixture.h"
-#include "tests/unit/storage/fixture.h"
+#include "tests/unit/storage/damage_fixture.h"
 
 #define KEYS 24
 #define RETENTION_MS 1000
@@ -521,6 +521,39 @@ static void gaps_wider_than_an_index_can_span_survive_recovery(void **state)
     check_and_compact_again(&w);
 }
 
+// The replaced segments are still there as *.deleted, because file.delete.delay.ms has not passed.
+static void a_segment_that_is_emptied_soon_after_a_pass_is_missed(void **state)
+{
+    for (int clean = 0; clean < 2; clean++) {
+        struct world w;
+        struct compaction_step step;
+        struct plog_recovery report;
+        world_init(&w, 3, 1);
+        assert_true(begin(&w));
+        for (int rc = ERR_AGAIN; rc == ERR_AGAIN; plog_doomed_fini(&step.replaced))
+            rc = compaction_step(w.owner.pass, 1, &step, NULL);
+        (void)compaction_end(w.owner.pass, w.store.now);
+        log_offset segment;
+        uint64_t pos;
+        assert_int_equal(plog_locate(w.owner.log, plog_end_offset(w.owner.log) - 1, &segment, &pos, NULL), 0);
+        assert_int_equal(log_dir_checkpoint(w.store.dir, NULL), 0);
+        if (clean) {
+            assert_int_equal(plog_close(w.owner.log, NULL), 0);
+            store_close_dir(&w.store);
+        } else {
+            plog_drop(w.owner.log);
+            store_drop_dir(&w.store);
+        }
+        assert_true(vfs_faulty_exists(w.store.disk, segment_path(segment, ".log.deleted")));
+        vfs_faulty_replace(w.store.disk, segment_path(segment, ".log"), SLICE_LIT(""));
+        store_open_dir(&w.store);
+        w.owner.log = store_reopen(&w.store, "t", clean, &report);
+        assert_int_equal(plog_load(w.owner.log, NULL), 0);
+        assert_true(plog_is_damaged(w.owner.log));
+        world_fini(&w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -533,6 +566,7 @@ int main(void)
         cmocka_unit_test(a_damaged_log_reports_why_and_is_retried),
         cmocka_unit_test(a_failure_is_forgotten_with_the_segments_that_caused_it),
         cmocka_unit_test(truncation_deletion_and_a_new_policy_cancel_a_pass_at_any_step),
+        cmocka_unit_test(a_segment_that_is_emptied_soon_after_a_pass_is_missed),
         cmocka_unit_test(retention_waits_for_the_pass),
         cmocka_unit_test(reads_and_appends_go_on_between_the_renames_of_a_swap),
         cmocka_unit_test(a_follower_keeps_a_prefix_of_a_compacted_log_over_a_crash),
