@@ -31,6 +31,8 @@ storage_sources += files(
   'log_open.c',
   'log_origin.c',
   'log_patch.c',
+  'log_mend.c',
+  'log_rewrite.c',
   'log_prefix.c',
   'log_prepare.c',
   'log_producers.c',

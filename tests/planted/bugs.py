@@ -151,7 +151,7 @@ BUGS = [
     Bug('patch-never-completes', 'storage/log/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
-    Bug('patch-not-synced', 'storage/log/log_patch.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', HOLES),
+    Bug('patch-not-synced', 'storage/log/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', HOLES),
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Tiered logs

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/log/log_check.h"
@@ -147,6 +148,26 @@ static void two_replicas_that_are_damaged_in_one_extent_mend_each_other(void **s
     }
 }
 
+static void a_batch_that_the_source_contradicts_is_not_kept_by_mending(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    init_with_blocks(&r);
+    struct slice other =
+        batch_make(&(struct batch_spec){.base = (log_offset)END, .count = 9, .epoch = 5, .fill = 'u'});
+    assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path((log_offset)END, ".log"), 0, other), 0);
+    assert_int_equal(
+        vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), other.len + 70, 1), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, (log_offset)END, 0, &patch, NULL), 0);
+    plog_patch_mend(patch, fetch(&r, (log_offset)END, 3), INT64_MAX);
+    assert_int_equal(plog_patch_commit(patch, NULL), ERR_AGAIN);
+    patch_all(&r);
+    assert_whole(&r);
+    batch_free(other);
+    replica_fini(&r);
+}
+
 static void a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest(void **state)
 {
     struct replica r;
@@ -219,6 +240,36 @@ static void a_less_compacted_source_does_not_pass_for_the_same_bytes(void **stat
     assert_int_equal(store_verify(r.locks.log), BATCHES + 5);
     batch_free(removed);
     replica_fini(&r);
+}
+
+// The source still has END + 1, and has purged END + 3, which this log still has intact.
+static void a_source_that_lacks_other_records_does_not_pass_for_the_same_bytes(void **state)
+{
+    for (log_offset shift = 0; shift < 2; shift++) {
+        struct replica r;
+        struct plog_patch *patch;
+        size_t size = init_with_offsets(&r, RUN_BEHIND_A_GAP);
+        assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+        go_down(&r, STOPPED);
+        uint8_t index[8] = {[3] = 4}; // the first three batches are one extent
+        bytes_store_be32(index + 4, (uint32_t)(3 * size));
+        vfs_faulty_replace(r.store.disk, segment_path((log_offset)END, ".index"),
+                           slice_of(index, sizeof index));
+        vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+        come_up(&r, STOPPED);
+        flip_in_run(&r, size + 70);
+        (void)check_all(&r, UINT64_MAX);
+        assert_int_equal(plog_patch_begin(&r.owner, (log_offset)END, 0, &patch, NULL), 0);
+        const log_offset bases[] = {(log_offset)END, END + 2 - shift, END + 3 - shift, END + 4};
+        for (size_t i = 0; i < 4 && plog_patch_next(patch) >= 0; i++) {
+            struct slice batch = batch_make(&(struct batch_spec){.base = bases[i], .epoch = 5});
+            assert_int_equal(plog_patch_add(patch, batch, NULL), 0);
+            batch_free(batch);
+        }
+        assert_int_equal(plog_patch_may_restore(patch), shift == 0);
+        plog_patch_abort(patch);
+        replica_fini(&r);
+    }
 }
 
 // Every pattern of gaps among seven offsets. A flip that stays inside a gap cannot be noticed.
@@ -786,9 +837,11 @@ int main(void)
         cmocka_unit_test(a_patch_refuses_batches_that_do_not_fit),
         cmocka_unit_test(a_bad_block_is_restored_in_place_on_a_full_disk),
         cmocka_unit_test(two_replicas_that_are_damaged_in_one_extent_mend_each_other),
+        cmocka_unit_test(a_batch_that_the_source_contradicts_is_not_kept_by_mending),
         cmocka_unit_test(a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest),
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
         cmocka_unit_test(a_less_compacted_source_does_not_pass_for_the_same_bytes),
+        cmocka_unit_test(a_source_that_lacks_other_records_does_not_pass_for_the_same_bytes),
         cmocka_unit_test(no_flipped_base_offset_among_gaps_makes_a_patch_drop_a_batch),
         cmocka_unit_test(a_lost_segment_of_a_compacted_log_is_remembered_on_a_full_or_failing_disk),
         cmocka_unit_test(a_power_failure_at_any_call_of_a_patch_loses_nothing),

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+// Puts a damaged range together from the good batches that several damaged replicas have of it.
+#include "storage/log/log_patch_impl.h"
+
+#include "core/record/batch.h"
+
+#define REMAINS_BYTES_MAX (4U << 20) // of a hole that a source sends
+
+// Whether the `room` bytes at `b` begin with a batch that can come next.
+static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
+{
+    size_t size;
+    if (batch_parse(slice_of(b, room), &size, NULL) != 0 || batch_base_offset(b) < p->next ||
+        batch_base_offset(b) >= p->hole->to || plog_patch__check(p, b, NULL) != 0)
+        return false;
+    return plog_patch__fits_history(p, b);
+}
+
+// In a compacted log the source may have batches that this log has removed, so what is left of the bad batch
+// must identify its copy.
+static bool is_copy_of(const struct plog_patch *p, const uint8_t *b, const uint8_t *bad)
+{
+    bool same_crc = batch_crc(b) == batch_crc(bad);
+    bool same_rest = memcmp(b + BATCH_CRC_START, bad + BATCH_CRC_START, batch_size(b) - BATCH_CRC_START) == 0;
+    if (!p->sparse || (same_crc && same_rest && batch_base_offset(b) == p->next))
+        return true;
+    return batch_base_offset(b) == batch_base_offset(bad) && (same_crc || same_rest);
+}
+
+// Whether the source has another good batch at the offset of `own`. Then one of the two is of another file.
+// Drops the batches in front of it from *batches.
+static bool is_disputed(const struct plog_patch *p, const uint8_t *own, struct slice *batches)
+{
+    for (struct batch_iter it = batch_iter_of(*batches); !p->sparse && batch_iter_next(&it);) {
+        if (batch_base_offset(it.batch) >= batch_base_offset(own))
+            return batch_crc(it.batch) != batch_crc(own) && is_next(p, it.batch, it.size);
+        *batches = slice_of(it.batch, batches->len - (size_t)(it.batch - batches->data));
+    }
+    return false;
+}
+
+void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset committed)
+{
+    if (!p->held && hole_bytes(p) > 0) {
+        p->held = plog_patch__read_hole(p, &p->image_bytes);
+        p->next = p->hole->from;
+    }
+    while (p->held && p->written < p->image_bytes) {
+        uint8_t *own = p->held + p->written;
+        size_t room = p->image_bytes - (size_t)p->written;
+        bool good = is_next(p, own, room);
+        if (good && is_disputed(p, own, &batches))
+            return;
+        for (struct batch_iter it = batch_iter_of(batches); !good && batch_iter_next(&it);) {
+            good = it.size <= room &&
+                   batch_base_offset(it.batch) < committed - batch_last_offset_delta(it.batch) &&
+                   is_next(p, it.batch, it.size) && is_copy_of(p, it.batch, own);
+            if (good) {
+                memcpy(own, it.batch, it.size);
+                batches = slice_of(it.batch, batches.len - (size_t)(it.batch - batches.data));
+                p->mended = true;
+            }
+        }
+        if (!good)
+            return;
+        plog_patch__accept(p, own);
+    }
+    if (p->sparse && p->written > 0 && p->written == hole_bytes(p) &&
+        p->hole->end < p->size) // what is left of the range is a gap
+        p->next = p->hole->to;
+}
+
+bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out)
+{
+    if (!plog_is_damaged(log) || !log->loaded || log->loaded->count == 0)
+        return false;
+    struct segment *s = log->loaded->segments[plog__segment_index(log, offset)];
+    const struct batch_hole *hole = plog__hole_from(s, offset);
+    struct vfs_file *file;
+    if (!hole || hole->from > offset || hole->pos == hole->end || plog__open(log, s, &file, NULL) != 0)
+        return false;
+    uint64_t len = hole->end - hole->pos < REMAINS_BYTES_MAX ? hole->end - hole->pos : REMAINS_BYTES_MAX;
+    *out = (struct plog_range){
+        .file = file, .pos = hole->pos, .len = (size_t)len, .next_offset = hole->to, .segment = s->base};
+    return true;
+}
+
+size_t plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
+{
+    file_trust_before_read(remains->file, remains->pos, remains->pos + remains->len);
+    size_t done = 0;
+    while (done < remains->len) {
+        uint64_t pos = remains->pos + done;
+        size_t got = 0, len = SEGMENT_BLOCK_BYTES - pos % SEGMENT_BLOCK_BYTES;
+        len = len < remains->len - done ? len : remains->len - done;
+        if (remains->file->fs->ops->pread(remains->file, buf + done, len, pos, &got) != 0 || got < len)
+            break;
+        done += len;
+    }
+    return done;
+}

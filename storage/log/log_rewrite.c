@@ -1,0 +1,341 @@
+// SPDX-License-Identifier: Apache-2.0
+// Writes a segment anew around a patch that does not restore the bytes of its hole.
+//
+//   1. write the fetched batches into BASE.log.tmp, and copy the rest of the old segment around them
+//   2. index the result and sync it
+//   3. store the log's holes, so that a load knows where to look
+//   4. rename the file over the old one, and exchange the segment in memory
+//   5. sync the indexes and the directory, and store the holes again
+//
+// If state was derived from the log without the hole's batches, a patch in place takes these steps too,
+// except for the copy and the rename. A failure before step 4 leaves the log as it was; a later one takes the
+// directory offline. A full disk does not: indexes that cannot be written are rebuilt when they are needed.
+#include "storage/log/log_patch_impl.h"
+
+#include <stdio.h>
+
+#include "core/base/mem.h"
+
+#define COPY_BYTES (1U << 20)
+#define UNSYNCED_BYTES_MAX (64U << 20) // bounds the writeback that other syncs wait behind
+
+// ---- the new segment --------------------------------------------------------------------------------------
+// Ends the appends to the old segment, so that it can be exchanged.
+static int close_old(struct plog_patch *p, struct errmsg *msg)
+{
+    mutex_lock(p->owner.io_lock);
+    mutex_lock(p->owner.lock);
+    const struct segment *s = plog_patch__segment(p);
+    int rc = 0;
+    if (!s || (p->separate && s->size != p->size))
+        rc = err_set(msg, ERR_CANCELED, "the log has changed");
+    else if (s == plog__active(*p->owner.log))
+        rc = plog_roll(*p->owner.log, p->now, msg);
+    if (s)
+        p->size = s->size;
+    mutex_unlock(p->owner.lock);
+    mutex_unlock(p->owner.io_lock);
+    return rc;
+}
+
+int plog_patch__write_new(struct plog_patch *p, const uint8_t *bytes, size_t len, uint64_t pos,
+                          struct errmsg *msg)
+{
+    struct iovec iov = {(void *)(uintptr_t)bytes, len};
+    int rc =
+        log_dir__has_room(p->log_dir, len) ? p->file->fs->ops->pwritev(p->file, &iov, 1, pos) : ERR_NOSPACE;
+    if (rc == 0)
+        rc = vfs_pace_writes(p->file, pos, len);
+    p->unsynced += len;
+    if (rc == 0 && p->unsynced >= UNSYNCED_BYTES_MAX) {
+        rc = p->file->fs->ops->sync(p->file);
+        p->unsynced = 0;
+    }
+    return rc ? err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc)) : 0;
+}
+
+int plog_patch__open_new(struct plog_patch *p, size_t held_bytes, struct errmsg *msg)
+{
+    struct vfs_file *file;
+    int rc = close_old(p, msg);
+    if (rc)
+        return rc;
+    mutex_lock(p->owner.io_lock);
+    rc = file_cache_open_other(log_dir__files(p->log_dir), log_dir_fs(p->log_dir), p->path,
+                               VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
+    mutex_unlock(p->owner.io_lock);
+    if (rc)
+        return rc;
+    p->file = file;
+    return held_bytes ? plog_patch__write_new(p, p->held, held_bytes, p->start, msg) : 0;
+}
+
+// Copies the old bytes [from, to) to `pos`.
+static int copy_range(struct plog_patch *p, uint64_t from, uint64_t to, uint64_t pos, struct errmsg *msg)
+{
+    uint8_t *buf = mem_alloc(COPY_BYTES);
+    int rc = 0;
+    for (uint64_t at = from; at < to && rc == 0; at += COPY_BYTES) {
+        size_t len = to - at < COPY_BYTES ? (size_t)(to - at) : COPY_BYTES;
+        rc = plog_patch__read_old(p, buf, len, at)
+                 ? plog_patch__write_new(p, buf, len, pos + (at - from), msg)
+                 : ERR_CORRUPT;
+    }
+    mem_free(buf);
+    return rc;
+}
+
+static int finish_file(struct plog_patch *p, struct errmsg *msg)
+{
+    int rc = copy_range(p, 0, p->start, 0, msg);
+    if (rc == 0)
+        rc = copy_range(p, p->hole->end, p->size, p->start + p->written, msg);
+    if (rc)
+        return rc;
+    rc = p->file->fs->ops->sync(p->file);
+    return rc ? err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc)) : 0;
+}
+
+// Gives `fresh` its size, its holes and its index.
+static int describe_fresh(const struct plog_patch *p, struct segment *fresh, struct errmsg *msg)
+{
+    uint64_t behind = p->start + p->written;
+    fresh->synced = fresh->size = behind + p->size - p->hole->end;
+    fresh->holes = mem_calloc(p->holes_count, sizeof *fresh->holes);
+    for (const struct batch_hole *h = p->separate ? p->hole : p->holes; h < p->holes + p->holes_count; h++) {
+        struct batch_hole rest = *h;
+        if (h == p->hole) {
+            rest.pos = rest.end = behind;
+            rest.from = p->next;
+        } else if (h > p->hole) {
+            rest.pos = behind + (h->pos - p->hole->end);
+            rest.end = behind + (h->end - p->hole->end);
+        }
+        if (rest.from < rest.to)
+            fresh->holes[fresh->holes_count++] = rest;
+    }
+    struct segment_pin pin = {.file = p->file ? p->file : p->old};
+    fresh->pin = &pin;
+    int rc = segment_rebuild_index(fresh, &(struct segment_place){.dir = p->dir}, p->index_interval, msg);
+    fresh->pin = NULL;
+    return rc;
+}
+
+// ---- the exchange, under `io_lock` ------------------------------------------------------------------------
+// The source may be compacted less far than this log, or further. So the next pass must look at the patch,
+// and recovery must accept its gaps.
+static int prepare_compacted(struct plog_patch *p, struct partition_log *log, struct errmsg *msg)
+{
+    const struct batch_hole *hole = p->hole;
+    mutex_lock(p->owner.lock);
+    log_offset clean = plog__load(&log->clean_offset), limit = log->loaded->gap_limit;
+    limit = limit > hole->to ? limit : hole->to;
+    limit = limit > clean ? limit : clean;
+    mutex_unlock(p->owner.lock);
+    int rc = plog__gap_limit_write(log, limit, true, msg);
+    if (rc)
+        return rc;
+    mutex_lock(p->owner.lock);
+    log->loaded->gap_limit = limit;
+    plog__store(&log->clean_offset, clean < hole->from ? clean : hole->from);
+    mutex_unlock(p->owner.lock);
+    log_dir__touch(log->dir, false);
+    return log_dir_checkpoint_now(log->dir, msg);
+}
+
+// An epoch file that was rebuilt while the hole existed lacks the epochs that begin in it.
+static void correct_epochs(const struct plog_patch *p, struct epoch_cache *c)
+{
+    bool agree = true;
+    for (unsigned k = 0; k < p->epochs.count; k++)
+        agree = agree && epoch_cache_at(c, p->epochs.list[k].start) == p->epochs.list[k].epoch;
+    if (agree)
+        return;
+    struct epoch_cache merged;
+    epoch_cache_init(&merged);
+    unsigned k = 0;
+    for (; k < c->count && c->list[k].start < p->epochs.list[0].start; k++)
+        (void)epoch_cache_observe(&merged, c->list[k].epoch, c->list[k].start);
+    for (unsigned n = 0; n < p->epochs.count; n++)
+        (void)epoch_cache_observe(&merged, p->epochs.list[n].epoch, p->epochs.list[n].start);
+    for (; k < c->count; k++)
+        if (c->list[k].epoch > epoch_cache_last(&merged))
+            (void)epoch_cache_observe(&merged, c->list[k].epoch,
+                                      c->list[k].start > p->next ? c->list[k].start : p->next);
+    epoch_cache_fini(c);
+    *c = merged;
+    c->dirty = true;
+}
+
+// Returns the index of `fresh`. Under `lock`.
+static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct segment *fresh)
+{
+    struct log_loaded *l = log->loaded;
+    unsigned i = plog__segment_index(log, p->segment);
+    struct segment *old = l->segments[i];
+    fresh->created = old->created;
+    fresh->max_timestamp = fresh->index->max_timestamp;
+    log->size += fresh->size;
+    if (p->separate) {
+        struct batch_hole front = old->holes[p->hole - p->holes];
+        plog__hole_remove(log, old, &old->holes[p->hole - p->holes]);
+        front.to = p->base;
+        if (front.from < front.to)
+            (void)plog__hole_add(log, old, front);
+        plog__segment_insert(log, ++i, fresh);
+    } else {
+        fresh->has_aborted = old->has_aborted;
+        if (segment_checksum(old, LAYOUT_TXNINDEX) != CHECKSUM_UNKNOWN)
+            segment_set_checksum(fresh, LAYOUT_TXNINDEX, old->checksums[LAYOUT_TXNINDEX]);
+        log->size -= old->size;
+        segment_free(old, log_dir__files(log->dir));
+        l->segments[i] = fresh;
+    }
+    plog__hole_patched(log, p->hole);
+    correct_epochs(p, &l->epochs);
+    plog__hints_clear(log);
+    plog__holes_changed(log);
+    l->generation++;
+    l->names_changed++;
+    log->changed = true;
+    return i;
+}
+
+// Marks the hole if the transaction indexes lack the patch's transactions although no replay has passed it:
+// the index was lost with its segment, or compaction has dropped the entries of aborted records that the
+// source still has. The mark is stored, so a load completes what a crash interrupts.
+static void mark_unindexed(const struct plog_patch *p, struct batch_hole *hole)
+{
+    if (p->has_transactions && (p->sparse || hole->pos == hole->end))
+        (void)plog__hole_passed(hole, NULL, p->sparse);
+}
+
+// On a full disk the old files must go, because they describe the damaged segment.
+static int write_indexes(struct partition_log *log, struct segment *s, const struct segment_place *at,
+                         struct errmsg *msg)
+{
+    int rc = segment_write_indexes(s, at, msg);
+    if (rc != ERR_NOSPACE)
+        return rc;
+    rc = 0;
+    for (int kind = LAYOUT_INDEX; kind <= LAYOUT_TIMEINDEX && rc == 0; kind++) {
+        char name[LAYOUT_PATH_BYTES];
+        (void)snprintf(name, sizeof name, "%020lld%s", (long long)s->base, layout_suffix[kind]);
+        rc = plog__remove_file(log, name, msg);
+    }
+    return rc;
+}
+
+// *postponed: the disk is full, so the transaction indexes are left to the first read that needs them.
+static int rebuild_state(const struct plog_patch *p, struct partition_log *log, unsigned i, bool *postponed,
+                         struct errmsg *msg)
+{
+    const struct batch_hole *hole = p->hole;
+    if (hole->skipped && p->has_producers)
+        return plog__rebuild_or_postpone(log, i, postponed, msg);
+    if (hole->undecided < 0 || !p->has_transactions)
+        return 0;
+    int rc = plog__rebuild_aborted(log, i, msg);
+    *postponed = rc == ERR_NOSPACE;
+    if (*postponed)
+        plog__distrust_aborted(log, i, i + 1);
+    return *postponed ? 0 : rc;
+}
+
+static int sync_side_files(struct plog_patch *p, const struct segment_place *at, struct errmsg *msg)
+{
+    for (int kind = LAYOUT_INDEX; kind <= LAYOUT_TXNINDEX; kind++) {
+        char path[LAYOUT_PATH_BYTES];
+        struct vfs_file *file;
+        int rc = layout_path(path, p->dir, p->base, (enum layout_kind)kind, LAYOUT_PLAIN)
+                     ? file_cache_open_other(at->files, at->fs, path, VFS_WRITE, &file, msg)
+                     : ERR_TOO_LARGE;
+        if (rc == 0) {
+            rc = plog__sync(file);
+            vfs_file_unref(file);
+        }
+        if (rc && rc != ERR_NOTFOUND)
+            return err_set(msg, rc, "cannot sync %s: %s", path, err_text(rc));
+    }
+    return plog__checksums_sync(at, msg);
+}
+
+static int rename_file(const struct plog_patch *p, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs *fs = p->file->fs;
+    int rc = layout_path(path, p->dir, p->base, LAYOUT_LOG, LAYOUT_PLAIN) ? fs->ops->rename(fs, p->path, path)
+                                                                          : ERR_TOO_LARGE;
+    return rc ? err_set(msg, rc, "cannot rename %s: %s", p->path, err_text(rc)) : 0;
+}
+
+// Takes *fresh once the file has its name.
+static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
+{
+    struct partition_log *log = *p->owner.log;
+    struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
+    mutex_lock(p->owner.lock);
+    const struct segment *old = plog_patch__segment(p);
+    int rc = old ? 0 : err_set(msg, ERR_CANCELED, "the log has changed");
+    if (old && p->file)
+        rc = rename_file(p, msg);
+    if (!old || rc) {
+        mutex_unlock(p->owner.lock);
+        return rc;
+    }
+    struct segment *s = *fresh;
+    *fresh = NULL;
+    unsigned i = exchange(p, log, s);
+    bool postponed = false;
+    rc = write_indexes(log, s, &at, msg);
+    if (rc == 0)
+        rc = rebuild_state(p, log, i, &postponed, msg);
+    if (rc == 0)
+        rc = plog__checksums_write(log, msg);
+    mutex_unlock(p->owner.lock);
+    if (rc == 0)
+        rc = sync_side_files(p, &at, msg);
+    if (rc)
+        return plog__failed(log, ERR_IO, msg, "cannot complete a repair");
+    mutex_lock(p->owner.lock);
+    if (p->hole->skipped) // the producer state on disk is outdated until then
+        rc = plog_flush_all(log, NULL);
+    if (rc == 0 && !postponed && log->loaded->checksums.written != CHECKSUM_UNKNOWN)
+        log->loaded->patched = (struct batch_hole){0};
+    mutex_unlock(p->owner.lock);
+    (void)plog__holes_store_owned(&p->owner, NULL);
+    return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
+}
+
+int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
+{
+    struct segment *fresh = segment_new(p->base);
+    mark_unindexed(p, p->hole);
+    int rc = p->file ? finish_file(p, msg) : close_old(p, msg);
+    if (rc == 0)
+        rc = describe_fresh(p, fresh, msg);
+    if (rc == ERR_CORRUPT)
+        rc = plog_patch__more_damage(p, msg);
+    mutex_lock(p->owner.io_lock);
+    mutex_lock(p->owner.lock);
+    struct segment *old = plog_patch__segment(p);
+    if (rc == 0 && old)
+        mark_unindexed(p, &old->holes[p->hole - p->holes]);
+    else if (rc == 0)
+        rc = err_set(msg, ERR_CANCELED, "the log has changed");
+    mutex_unlock(p->owner.lock);
+    if (rc == 0)
+        rc = plog__holes_store_owned(&p->owner, msg);
+    if (rc == 0 && p->sparse && p->file)
+        rc = prepare_compacted(p, *p->owner.log, msg);
+    if (rc == 0)
+        rc = install(p, &fresh, msg);
+    mutex_unlock(p->owner.io_lock);
+    if (!fresh) {
+        plog_patch__free(p);
+        return rc;
+    }
+    segment_free(fresh, log_dir__files(p->log_dir));
+    plog_patch_abort(p);
+    return rc;
+}
