@@ -42,13 +42,15 @@ static void discard(struct twin *t)
     t->shard = NULL;
 }
 
-static bool replay_segment(struct sim *sim, const struct shard_model *m, struct twin *t, struct slice bytes)
+static bool replay_segment(struct sim *sim, const struct shard_model *m, struct twin *t,
+                           const struct vfs_faulty *disk, const char *path, struct slice bytes)
 {
     struct batch_iter it = batch_iter_of(bytes);
     while (batch_iter_next(&it)) {
         if (batch_last_offset(it.batch) < t->next)
             continue;
-        if (batch_check_crc(it.batch, NULL) != 0)
+        if (batch_check_crc(it.batch, NULL) != 0 ||
+            vfs_faulty_is_misdirected(disk, path, (uint64_t)(it.batch - bytes.data)))
             return false;
         struct errmsg why = {""};
         if (shard_twin_replay(t->shard, it.batch, &why) != 0)
@@ -75,7 +77,8 @@ static bool catch_up(struct sim *sim, const struct sim_node *n, const struct sha
             continue;
         MUST(layout_path(path, dir, s->base, LAYOUT_LOG, LAYOUT_PLAIN));
         struct slice file = vfs_faulty_peek(disk, path, false);
-        if (s->pin || file.len < s->size || !replay_segment(sim, m, t, slice_of(file.data, s->size)))
+        if (s->pin || file.len < s->size ||
+            !replay_segment(sim, m, t, disk, path, slice_of(file.data, s->size)))
             return false;
     }
     return t->next == plog_end_offset(log) ||

@@ -10,6 +10,7 @@
 
 struct pick {
     log_offset base, offset; // best so far (-1: none), wanted
+    char path[1024];         // of the segment that was picked
 };
 
 static void note_segment(void *data, const char *name)
@@ -34,23 +35,27 @@ static struct slice batch_at(struct slice file, size_t pos)
 // The bytes of the segment that holds p->offset; SLICE_NULL: there is none.
 static struct slice pick_segment(const struct vfs_faulty *disk, const char *dir, bool durable, struct pick *p)
 {
-    char path[1024];
     vfs_faulty_peek_names(disk, dir, durable, note_segment, p);
     if (p->base < 0)
         return SLICE_NULL;
-    (void)snprintf(path, sizeof path, "%s/%020lld.log", dir, (long long)p->base);
-    return vfs_faulty_peek(disk, path, durable);
+    (void)snprintf(p->path, sizeof p->path, "%s/%020lld.log", dir, (long long)p->base);
+    return vfs_faulty_peek(disk, p->path, durable);
+}
+
+static bool is_intact(const struct vfs_faulty *disk, const struct pick *p, size_t pos, struct slice batch)
+{
+    return batch_check_crc(batch.data, NULL) == 0 && !vfs_faulty_is_misdirected(disk, p->path, pos);
 }
 
 struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log_offset offset,
                              struct disk_log_cursor *cursor)
 {
-    struct pick p = {-1, offset};
+    struct pick p = {.base = -1, .offset = offset};
     struct slice file = pick_segment(disk, dir, false, &p);
     for (size_t pos = 0; pos < file.len; pos++) {
         struct slice b = batch_at(file, pos);
         if (!slice_is_null(b) && batch_base_offset(b.data) <= offset && batch_last_offset(b.data) >= offset &&
-            batch_check_crc(b.data, NULL) == 0) {
+            is_intact(disk, &p, pos, b)) {
             *cursor = (struct disk_log_cursor){p.base, batch_base_offset(b.data), pos};
             return b;
         }
@@ -61,7 +66,7 @@ struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log
 struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_offset offset, bool durable,
                            struct disk_log_cursor *cursor)
 {
-    struct pick p = {-1, offset};
+    struct pick p = {.base = -1, .offset = offset};
     struct slice file = pick_segment(disk, dir, durable, &p);
     size_t pos = 0;
     if (cursor->segment == p.base && cursor->offset <= offset) {
@@ -72,7 +77,7 @@ struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_o
     for (struct slice b; !slice_is_null(b = batch_at(file, pos)); pos += b.len) {
         *cursor = (struct disk_log_cursor){p.base, batch_base_offset(b.data), pos};
         if (batch_last_offset(b.data) >= offset)
-            return batch_base_offset(b.data) <= offset && batch_check_crc(b.data, NULL) == 0 ? b : SLICE_NULL;
+            return batch_base_offset(b.data) <= offset && is_intact(disk, &p, pos, b) ? b : SLICE_NULL;
     }
     return SLICE_NULL;
 }

@@ -12,8 +12,8 @@ struct disk_log_cursor {
     log_offset offset;  // of the batch at `pos`
     size_t pos;         // in the file
 };
-// The whole batch that holds `offset`, with a good checksum; SLICE_NULL: there is none. Borrowed until the
-// disk changes.
+// The whole batch that holds `offset`, intact and not misdirected; SLICE_NULL: there is none. Borrowed until
+// the disk changes.
 struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_offset offset, bool durable,
                            struct disk_log_cursor *cursor);
 // The same, but tries every position of the segment, so that it finds a batch behind damage.

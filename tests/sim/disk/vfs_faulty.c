@@ -754,6 +754,29 @@ int vfs_faulty_overwrite(struct vfs_faulty *v, const char *path, uint64_t pos, s
     return 0;
 }
 
+int vfs_faulty_misdirect(struct vfs_faulty *v, const char *path, uint64_t pos, struct slice bytes)
+{
+    struct fdisk_node *n = fdisk_find(&v->disk, path, NULL, NULL);
+    if (n && pos < n->now.size) {
+        size_t len = bytes.len < n->now.size - pos ? bytes.len : (size_t)(n->now.size - pos);
+        struct fdisk_range *r = n->stray;
+        while (r + 1 < n->stray + FDISK_LOST_MAX && r->from < r->to)
+            r++;
+        if (memcmp(n->now.data + pos, bytes.data, len) != 0)
+            *r = (struct fdisk_range){pos, pos + len};
+    }
+    return vfs_faulty_overwrite(v, path, pos, bytes);
+}
+
+bool vfs_faulty_is_misdirected(const struct vfs_faulty *v, const char *path, uint64_t pos)
+{
+    const struct fdisk_node *n = fdisk_look(&v->disk, path, false);
+    for (unsigned i = 0; n && i < FDISK_LOST_MAX; i++)
+        if (n->stray[i].from <= pos && pos < n->stray[i].to)
+            return true;
+    return false;
+}
+
 int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos)
 {
     static const uint8_t zeros[FDISK_PAGE_BYTES];

@@ -108,6 +108,9 @@ void vfs_faulty_restore(struct vfs_faulty *v, const struct vfs_image *image);
 int vfs_faulty_corrupt(struct vfs_faulty *v, const char *path, uint64_t pos, uint8_t xor_mask);
 // Overwrites bytes inside a file likewise, as a lost or misdirected write would.
 int vfs_faulty_overwrite(struct vfs_faulty *v, const char *path, uint64_t pos, struct slice bytes);
+// The same for bytes that may look valid. Checkers recognize them until they are written over or cut off.
+int vfs_faulty_misdirect(struct vfs_faulty *v, const char *path, uint64_t pos, struct slice bytes);
+bool vfs_faulty_is_misdirected(const struct vfs_faulty *v, const char *path, uint64_t pos);
 // Zeroes the file's block of 4096 bytes that holds `pos`. A read of it then fails with ERR_IO, and so does a
 // write of only a part of it, until it is written whole or cut off.
 int vfs_faulty_lose_block(struct vfs_faulty *v, const char *path, uint64_t pos);

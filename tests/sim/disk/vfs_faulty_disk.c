@@ -319,6 +319,9 @@ void fdisk_write(struct fdisk *d, struct fdisk_node *n, const void *data, size_t
     if (len == 0)
         return;
     renew_pages(n, pos, pos + len);
+    for (struct fdisk_range *r = n->stray; r < n->stray + FDISK_LOST_MAX; r++)
+        if (r->from < pos + len && pos < r->to)
+            r->to = 0;
     bytes_write(&n->now, data, len, pos);
     struct fdisk_change *c = change_add(n, len);
     c->pos = pos;
@@ -329,6 +332,8 @@ void fdisk_write(struct fdisk *d, struct fdisk_node *n, const void *data, size_t
 void fdisk_truncate(struct fdisk *d, struct fdisk_node *n, uint64_t size)
 {
     renew_pages(n, size, UINT64_MAX);
+    for (struct fdisk_range *r = n->stray; r < n->stray + FDISK_LOST_MAX; r++)
+        r->to = r->to < size ? r->to : size;
     bytes_resize(&n->now, (size_t)size);
     struct fdisk_change *c = change_add(n, 0);
     c->is_truncate = true;
@@ -620,6 +625,7 @@ static void copy_below(struct fdisk *to, struct fdisk_node *dir, const struct fd
         struct fdisk_node *n = node_new(to, e->node->is_dir);
         n->mtime = e->node->mtime;
         n->rotten = e->node->rotten;
+        memcpy(n->stray, e->node->stray, sizeof n->stray);
         entry_put(&dir->names, e->name, n);
         entry_put(&dir->durable_names, e->name, n);
         fdisk_unref(n); // the names hold it

@@ -36,6 +36,10 @@ struct fdisk_entries {
     unsigned count, cap;      // used, room
 };
 
+struct fdisk_range {
+    uint64_t from, to; // empty unless `from` is lower
+};
+
 struct fdisk_node {
     struct fdisk_node *next, **link; // all nodes of the disk
     unsigned refs;                   // names (of now and durable), name changes, handles
@@ -50,6 +54,7 @@ struct fdisk_node {
     unsigned lost_count;                       // of them
     uint64_t evicted[FDISK_LOST_MAX];          // file: positions of pages that are not cached
     unsigned evicted_count;                    // of them
+    struct fdisk_range stray[FDISK_LOST_MAX];  // file: bytes of misdirected writes
     struct fdisk_entries names, durable_names; // directory: entries
     unsigned lock_generation;                  // generation that holds the lock; 0 none
     unsigned warm_epoch;                       // cold epoch in which readahead brought it in

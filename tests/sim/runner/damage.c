@@ -273,6 +273,8 @@ static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
         draw_foreign_block(r, d, block);
     if (d->event->a == PLAN_DAMAGE_UNREADABLE)
         (void)vfs_faulty_lose_block(disk, d->path, pos);
+    else if (d->event->a == PLAN_DAMAGE_FOREIGN)
+        (void)vfs_faulty_misdirect(disk, d->path, pos, slice_of(block, sizeof block));
     else
         (void)vfs_faulty_overwrite(disk, d->path, pos, slice_of(block, sizeof block));
 }
