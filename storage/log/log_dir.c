@@ -522,13 +522,14 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
     const struct hmap_slot *slot;
     while ((slot = hmap_next(&d->closed, &at)) != NULL) {
         const struct log_dir_saved *s = slot->value;
+        log_offset recovery = s->damaged ? s->end - 1 : s->recovery; // makes plog_open load the log
         manifest_add(&w, &(struct manifest_entry){.topic = slice_of(s->name, s->topic_len),
                                                   .partition = s->partition,
                                                   .topic_id = s->topic_id,
                                                   .start = s->start,
                                                   .end = s->end,
                                                   .watermark = s->watermark,
-                                                  .recovery = s->recovery,
+                                                  .recovery = recovery,
                                                   .size = s->size,
                                                   .last_epoch = s->last_epoch});
     }
@@ -551,8 +552,8 @@ static int sync_closed(struct log_dir *d, struct errmsg *msg)
     const struct hmap_slot *slot;
     while (rc == 0 && (slot = hmap_next(&d->closed, &at)) != NULL) {
         struct log_dir_saved *s = slot->value;
-        if (s->manifest) // a recovery point below the end makes plog_open load the log
-            s->recovery = s->end - s->damaged;
+        if (s->manifest)
+            s->recovery = s->end;
     }
     return rc;
 }

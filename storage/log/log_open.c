@@ -181,8 +181,11 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             log->size = saved.size;
             log->last_epoch = saved.last_epoch;
             log->metadata_written = true;
-            if (saved.recovery < saved.end) // it is damaged; an error comes again with its first use
-                (void)plog_load(log, NULL);
+            if (saved.recovery < saved.end) { // marks a damaged log, which was synced like the others
+                plog__store(&log->recovery, saved.end);
+                if (plog_load(log, NULL) != 0) // the error comes again with its first use
+                    plog__store(&log->recovery, saved.recovery);
+            }
         } else {
             rc = check_metadata(log, args->clean, report, msg);
             if (rc == 0)

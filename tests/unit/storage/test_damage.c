@@ -574,6 +574,27 @@ static void a_flipped_bit_stays_out_of_a_rebuilt_epoch_history(void **state)
                 rebuild_epochs_over_flipped_bit(batches[i], bytes[k], (uint8_t)(1U << bit));
 }
 
+// Only the history shows that the last batch has a wrong epoch, and only below the recovery point.
+static void the_last_batch_of_a_damaged_log_stays_synced_over_a_clean_stop(void **state)
+{
+    for (enum restart next = STOPPED; next <= KILLED; next++) {
+        struct replica r;
+        replica_init(&r, NULL, true);
+        flip(&r, BATCHES - 1, 12, 1);
+        (void)check_all(&r, UINT64_MAX);
+        go_down(&r, STOPPED);
+        come_up(&r, STOPPED);
+        go_down(&r, next);
+        come_up(&r, next);
+        assert_int_equal(plog_recovery_point(r.locks.log), END);
+        (void)check_all(&r, UINT64_MAX);
+        assert_int_equal(only_damage(&r).to, END);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&r);
+    }
+}
+
 static void a_log_that_started_over_does_not_miss_its_old_segments(void **state)
 {
     struct replica r;
@@ -608,6 +629,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched),
         cmocka_unit_test(batches_without_a_leader_epoch_are_not_damage),
+        cmocka_unit_test(the_last_batch_of_a_damaged_log_stays_synced_over_a_clean_stop),
         cmocka_unit_test(digests_do_not_depend_on_the_steps),
         cmocka_unit_test(readers_stop_in_front_of_the_damage_and_can_go_on_behind_it),
         cmocka_unit_test(recovery_ends_the_log_at_new_damage_among_unflushed_records),
