@@ -171,6 +171,8 @@ struct follower_action follower_on_offset(const struct follower_position *at, en
         return step(FOLLOWER_ASK_START);
     if (offset > at->log_end)
         return (struct follower_action){.step = FOLLOWER_RESTART, .offset = offset};
+    if (at->last_epoch > at->epoch) // no leader has had it: recovery took a flipped bit for a new epoch
+        return (struct follower_action){.step = FOLLOWER_TRUNCATE, .epoch = at->epoch, .offset = at->log_end};
     return pause_with(FOLLOWER_RETRY, why, "the fetch offset was out of range, but no longer is");
 }
 

@@ -251,6 +251,17 @@ static void a_batch_in_doubt_is_cut_only_if_the_leader_has_another_as_it_was_wri
     assert_int_equal(follower_on_fetch(&from, &empty, NULL).step, FOLLOWER_ACCEPT_END);
 }
 
+static void an_epoch_that_no_leader_has_had_is_cut_off(void **state)
+{
+    struct follower_position from = at;
+    assert_int_equal(follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 0, NULL).step, FOLLOWER_RETRY);
+    from.last_epoch |= 1 << 24;
+    struct follower_action a = follower_on_offset(&from, FOLLOWER_ASK_START, KE_NONE, 0, NULL);
+    assert_int_equal(a.step, FOLLOWER_TRUNCATE);
+    assert_int_equal(a.epoch, at.epoch);
+    assert_int_equal(follower_truncation_offset(&from, &a, 7), 7);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -264,6 +275,7 @@ int main(void)
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
         cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
         cmocka_unit_test(a_batch_in_doubt_is_cut_only_if_the_leader_has_another_as_it_was_written),
+        cmocka_unit_test(an_epoch_that_no_leader_has_had_is_cut_off),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),
         cmocka_unit_test(offsets_that_fall_or_overflow_are_rejected),
         cmocka_unit_test(an_empty_log_restarts_at_a_batch_that_spans_its_start),
