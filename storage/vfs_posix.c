@@ -421,9 +421,15 @@ static int posix_unlink(struct vfs *fs, const char *path)
     return unlink(path) == 0 ? 0 : err_from_errno(errno);
 }
 
+// The last reference frees the directory's blocks, which can wait for a discard. Without the descriptor, that
+// would happen under the lock of the parent, which every other removal, rename and creation there needs.
 static int posix_rmdir(struct vfs *fs, const char *path)
 {
-    return rmdir(path) == 0 ? 0 : err_from_errno(errno);
+    int fd = open(path, O_PATH | O_CLOEXEC);
+    int rc = rmdir(path) == 0 ? 0 : err_from_errno(errno);
+    if (fd >= 0)
+        (void)close(fd);
+    return rc;
 }
 
 static int posix_stat(struct vfs *fs, const char *path, struct vfs_stat *out)
