@@ -14,6 +14,7 @@ import urllib.request
 import pytest
 
 import kraft
+import monitoring
 import quorum
 import releases
 import replicated
@@ -85,6 +86,9 @@ def folders(node, pattern='events-*'):
 @pytest.mark.slow
 def test_a_dead_broker_is_replaced_and_its_old_copies_are_deleted_when_it_returns(cluster):
     brokers = replicated.start(cluster, brokers=5, extra={**QUICK, 'kraft.autopilot.dead.after.ms': 3_600_000})
+    controller, = brokers.controllers
+    controller.stop()
+    monitoring.enable(controller).start()
     create_events(brokers, 10, 3)
     brokers.create_topic('lone', [[15]])
     assert 'only one replica: lone-0' in run(brokers, 'health').stdout
@@ -102,6 +106,9 @@ def test_a_dead_broker_is_replaced_and_its_old_copies_are_deleted_when_it_return
     shown = run(brokers, 'autopilot').stdout
     assert 'blocked: cannot replace lost replicas for lone-0' in shown and 'replace lost replicas: 6 moves' in shown
     assert len(folders(brokers[15])) == 6
+    metrics = monitoring.Metrics(controller)
+    assert metrics.values('kraft_autopilot_blocked') == metrics.values('kraft_autopilot_mode', mode='heal') == [1]
+    assert metrics.values('kraft_autopilot_moves_total') == [6]
     brokers[15].start()
     kraft.wait_for('deletion of the old copies', lambda: not folders(brokers[15]), 60, 0.1)
     assert brokers.wait_leader('lone').id == 15

@@ -516,6 +516,18 @@ static void new_topics_avoid_crowded_disks_and_follow_capacity(void **state)
     assert_int_equal(cluster_create(&f->k, "wide", 2, 4), KE_NONE);
 }
 
+static void small_new_topics_are_not_led_by_a_busy_broker(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_ADVISE, 3, 0, 1, 3);
+    broker_id busy = cluster_part(&f->k, "t", 0)->leader;
+    f->parts[0].traffic = 10000000;
+    fly(f, 10);
+    for (int i = 0; i < 12; i++)
+        assert_int_equal(cluster_create(&f->k, arena_printf(&f->k.arena, "new%d", i), 2, 3), KE_NONE);
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_LEADER, busy), 1);
+}
+
 // ---- reports ----
 
 static int deletions(struct flight *f, leader_epoch epoch, int64_t written_ms)
@@ -695,6 +707,7 @@ int main(void)
         flight_test(one_hot_partition_moves_nothing),
         flight_test(leaders_return_within_a_minute_of_a_full_restart),
         flight_test(new_topics_avoid_crowded_disks_and_follow_capacity),
+        flight_test(small_new_topics_are_not_led_by_a_busy_broker),
         flight_test(an_old_copy_goes_only_when_its_partition_is_whole),
         flight_test(an_old_copy_outlives_an_unclean_election),
         flight_test(clean_elections_keep_no_old_copy),
