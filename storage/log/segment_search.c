@@ -12,6 +12,7 @@
 
 #define RUN_BYTES_MAX (2U << 20)   // a run this long is no misdirected write, and is not followed further
 #define FLIP_BYTES_MAX (16U << 20) // of a batch; locating a flipped bit takes eight steps for each byte
+#define MISSES_MAX 4               // bad checksums in a search, after which a long batch needs more evidence
 #define CRC32C_POLYNOMIAL 0x82f63b78U
 
 static bool may_have_gaps(const struct segment_reader *r)
@@ -96,16 +97,37 @@ static uint64_t first_candidate(struct segment_reader *r, uint64_t bad, log_offs
     return fits ? r->scan.pos : bad + 1;
 }
 
+// Whether the header at the scan's position deserves a checksum. Records are full of bytes that pass for a
+// header by chance, and each of those may claim the rest of the segment.
+static bool is_worth_checking(struct segment_reader *r, uint64_t limit, unsigned misses)
+{
+    uint8_t b[BATCH_HEADER_BYTES], following[BATCH_HEADER_BYTES];
+    if (!batch_scan_peek(&r->scan, b) || batch_base_offset(b) < r->next ||
+        batch_base_offset(b) - r->base > INT32_MAX)
+        return false;
+    if (misses < MISSES_MAX || batch_size(b) <= RUN_BYTES_MAX)
+        return true;
+    r->scan.pos += batch_size(b);
+    return r->scan.pos == limit ||
+           (batch_scan_peek(&r->scan, following) && batch_base_offset(following) == batch_next_offset(b));
+}
+
 struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, log_offset from,
                                         uint64_t limit)
 {
     struct batch_run best = {0};
     uint64_t pos = bad < r->unindexed_from ? r->unindexed_from : first_candidate(r, bad, from, limit);
+    unsigned misses = 0;
     for (uint64_t stop = limit; pos < stop;) {
         r->scan.pos = pos;
         if (!batch_scan_find_header(&r->scan, stop))
             break;
-        struct batch_run run = follow_run(r, r->scan.pos, limit, RUN_BYTES_MAX, may_have_gaps(r));
+        uint64_t header = r->scan.pos;
+        pos = header + 1;
+        if (!is_worth_checking(r, limit, misses))
+            continue;
+        struct batch_run run = follow_run(r, header, limit, RUN_BYTES_MAX, may_have_gaps(r));
+        misses += run.end == run.pos;
         pos = run.end + (run.end == run.pos);
         if (run.end == run.pos || run.first == r->next)
             continue;

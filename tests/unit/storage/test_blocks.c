@@ -170,6 +170,35 @@ static void the_records_between_and_behind_bad_blocks_need_no_index(void **state
     replica_fini(&r);
 }
 
+// Records can be full of such bytes: compressed ones with any offset, arrays of integers with a fitting one.
+static void the_search_does_not_checksum_the_segment_for_each_chance_header(void **state)
+{
+    enum { LARGE_BYTES = 3 << 20, LARGE_COUNT = 4, STRIDE = 64 };
+    for (int fitting = 0; fitting < 2; fitting++) {
+        struct replica r;
+        uint8_t block[BLOCK] = {0};
+        for (uint8_t *b = block; b < block + BLOCK; b += STRIDE) {
+            batch_set_base_offset(b, fitting ? COUNT : INT64_MAX / 3);
+            batch_set_length(b, (LARGE_COUNT - 1) * LARGE_BYTES);
+            batch_set_magic(b, BATCH_MAGIC);
+        }
+        init(&r);
+        uint64_t pos = (COUNT - SECOND) * r.batch_bytes / BLOCK * BLOCK; // takes the first large batch along
+        append(&r, r.locks.log, LARGE_COUNT, (struct batch_spec){.value_bytes = LARGE_BYTES, .producer = 1});
+        stop(&r, AFTER_FLUSH);
+        assert_int_equal(
+            vfs_faulty_overwrite(r.store.disk, segment_path(SECOND, ".log"), pos, slice_of(block, BLOCK)), 0);
+        uint64_t reads = vfs_faulty_calls(r.store.disk, VFS_CALL_READ);
+        start(&r, AFTER_FLUSH);
+        assert_in_range(vfs_faulty_calls(r.store.disk, VFS_CALL_READ) - reads, 1, fitting ? 500 : 100);
+        struct plog_damage damage;
+        assert_int_equal(plog_end_offset(r.locks.log), COUNT + LARGE_COUNT);
+        assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
+        assert_int_equal(damage.to, COUNT + 1);
+        replica_fini(&r);
+    }
+}
+
 static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
 {
     struct replica r;
@@ -351,6 +380,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bad_block_costs_its_extents_and_is_never_read),
         cmocka_unit_test(the_records_between_and_behind_bad_blocks_need_no_index),
+        cmocka_unit_test(the_search_does_not_checksum_the_segment_for_each_chance_header),
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(an_unsynced_block_with_the_expected_offsets_is_in_doubt),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
