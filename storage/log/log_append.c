@@ -206,6 +206,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     if (rc)
         return rc;
     check_last_page(log->loaded, f, s->size, now);
+    log_witness__begin_change(log);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);

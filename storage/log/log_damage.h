@@ -38,7 +38,8 @@ struct plog_doubt {
     log_offset offset;   // where it begins
     uint32_t crc;        // of its first batch
     uint32_t last_crc;   // of the log's last one
-    bool cut;            // recovery has cut the log behind it
+    bool one_block;      // it is no longer than that
+    bool contradicted;   // it is one block, and the previous process left another end (log_witness.h)
     log_offset log_end;  // of the log then
     uint64_t generation; // likewise
 };

@@ -407,10 +407,10 @@ static void settle_doubt(const struct recovery *r)
     if (l->doubt.offset < plog__load(&r->log->start) || l->count == 0 || r->log->no_producers)
         return;
     const struct segment *s = l->segments[plog__segment_index(r->log, l->doubt.offset)];
-    if (r->report->cut || s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES)
+    l->doubt.one_block = s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES;
+    if (r->report->cut || l->doubt.one_block)
         l->doubt.log_end = r->next;
     l->doubt.generation = l->generation;
-    l->doubt.cut = r->report->cut;
 }
 
 bool plog_doubt(const struct partition_log *log, struct plog_doubt *out)

@@ -10,6 +10,7 @@
 
 #define WITNESS_MAGIC 0x325449574652414bULL // a new layout needs a new one
 #define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
+#define CRC_CHANGING 1U                     // in place of a checksum, during a write or a truncation
 
 // The process can die between any two stores, so their order matters and each is atomic.
 struct witness_slot {
@@ -29,6 +30,7 @@ struct witness_table {
     _Atomic uint32_t count;
     _Atomic uint32_t is_void;
     uint32_t first_free;
+    uint32_t has_crcs; // release 0.2 left this 0
     struct witness_slot slots[];
 };
 
@@ -64,13 +66,23 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
-    struct plog_doubt doubt;
-    if (plog_doubt(log, &doubt) &&
-        (end > noted->end ? doubt.cut : noted->crc != 0 && noted->crc != doubt.last_crc))
-        return false;
     if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
         return end == noted->end || noted->end <= plog__load(&log->start);
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
+}
+
+// A log that was not being changed has exactly the noted end, unless a block there is bad.
+static bool check_log(const struct witness_table *t, struct partition_log *log,
+                      const struct witness_slot *noted)
+{
+    struct plog_doubt doubt;
+    if (log && !plog_is_damaged(log) && t->has_crcs && noted->crc != CRC_CHANGING &&
+        noted->topic == topic_of(log) && plog_doubt(log, &doubt) &&
+        (doubt.log_end != noted->end || (noted->crc != 0 && noted->crc != doubt.last_crc))) {
+        log->loaded->doubt.contradicted = doubt.one_block;
+        return false;
+    }
+    return reaches(log, noted);
 }
 
 static const char *check(struct log_dir *d, const struct vfs_memory *memory)
@@ -80,8 +92,6 @@ static const char *check(struct log_dir *d, const struct vfs_memory *memory)
         return "the machine or container was restarted";
     if (t->is_void || d->in_doubt)
         return "a write or sync had failed";
-    if (t->epoch < 0)
-        return "the last process had not registered";
     struct hmap logs;
     hmap_init(&logs, HMAP_U64);
     LIST_FOR_EACH(it, &d->logs)
@@ -90,9 +100,11 @@ static const char *check(struct log_dir *d, const struct vfs_memory *memory)
         (void)hmap_put_u64(&logs, key_of(log), log);
     }
     bool whole = true;
-    for (const struct witness_slot *s = t->slots; whole && s < t->slots + t->count; s++)
-        whole = s->key == 0 || reaches(hmap_get_u64(&logs, s->key), s);
+    for (const struct witness_slot *s = t->slots; s < t->slots + t->count; s++)
+        whole &= s->key == 0 || check_log(t, hmap_get_u64(&logs, s->key), s);
     hmap_fini(&logs);
+    if (t->epoch < 0)
+        return "the last process had not registered";
     return whole ? NULL : "a log is damaged, or differs from what the last process wrote";
 }
 
@@ -123,6 +135,7 @@ const char *log_witness_start(struct log_dir *d)
     t->epoch = -1;
     t->magic = WITNESS_MAGIC;
     t->first_free = 0;
+    t->has_crcs = true;
     t->count = 0;
     t->is_void = false;
     atomic_store(&d->witness, memory);
@@ -174,7 +187,9 @@ void log_witness__add(struct partition_log *log)
         t->is_void = true;
         return;
     }
-    log_witness__note(log, last_batch_epoch(log), 0);
+    struct plog_doubt doubt; // a contradiction must outlast another crash
+    bool contradicted = plog_doubt(log, &doubt) && doubt.contradicted;
+    log_witness__note(log, last_batch_epoch(log), contradicted ? ~doubt.last_crc : 0);
     log->witness->key = key_of(log);
 }
 
@@ -199,6 +214,12 @@ void log_witness__note(struct partition_log *log, leader_epoch last, uint32_t cr
     atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
     atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
     atomic_store_explicit(&log->witness->crc, crc, memory_order_release);
+}
+
+void log_witness__begin_change(struct partition_log *log)
+{
+    if (log->witness)
+        atomic_store_explicit(&log->witness->crc, CRC_CHANGING, memory_order_release);
 }
 
 void log_witness__close(struct log_dir *d)

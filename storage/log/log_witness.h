@@ -24,8 +24,9 @@ void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch);
 broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
-void log_witness__add(struct partition_log *log);    // under the directory's mutex
-void log_witness__remove(struct partition_log *log); // its files are about to go
+void log_witness__add(struct partition_log *log);          // under the directory's mutex
+void log_witness__remove(struct partition_log *log);       // its files are about to go
+void log_witness__begin_change(struct partition_log *log); // its end is about to move
 // The log's end has changed. `last` and `crc` are the leader epoch and the checksum of its last batch, or -1
 // and 0 if they are not known.
 void log_witness__note(struct partition_log *log, leader_epoch last, uint32_t crc);

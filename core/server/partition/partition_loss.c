@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_damage.h"
 
 bool partition_has_successor_locked(const struct partition *p)
 {
@@ -178,12 +179,15 @@ enum loss_state partition_loss_advance(struct partition *p, enum loss_state stat
     return state;
 }
 
-// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
+// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs. A block that may be another file's must win no election.
 static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
 {
     MUST_HOLD(&p->lock);
-    out->end_offset = plog_end_offset(p->log);
-    out->high_watermark = p->state.high_watermark;
+    struct plog_doubt doubt;
+    out->end_offset =
+        plog_doubt(p->log, &doubt) && doubt.contradicted ? doubt.offset : plog_end_offset(p->log);
+    out->high_watermark =
+        p->state.high_watermark < out->end_offset ? p->state.high_watermark : out->end_offset;
     out->former_end = p->loss.former_end;
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;

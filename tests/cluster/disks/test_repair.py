@@ -161,6 +161,21 @@ def test_another_topics_block_in_an_unsynced_log_is_replaced_after_a_crash(broke
     brokers.wait_isr('own', ALL)
 
 
+def test_another_topics_block_wins_no_election(cluster):
+    brokers = replicated.start(cluster, 2)
+    log = fill(brokers, 'own', [11, 12])
+    brokers.create_topic('other', [[11]])
+    for _ in range(BATCHES + 1):
+        brokers.produce('other', wire.batch([b'o']))
+    brokers[12].kill()
+    brokers.wait_isr('own', [11])
+    brokers[11].kill()
+    shutil.copyfile(segments(brokers[11], 'other')[0], segments(brokers[11], 'own')[0])
+    kraft.start_all(brokers.nodes)
+    brokers.wait_isr('own', [11, 12])
+    assert is_stored(brokers, 'own', log, [11, 12])
+
+
 def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
     log = fill(brokers, 'bad')
     for i in ALL:
