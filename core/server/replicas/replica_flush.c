@@ -48,6 +48,7 @@ struct flusher {
     struct node_job sweep;
     unsigned created;         // logs, by the running sweep
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
+    atomic_bool stopping;     // sweeps create no more files
 };
 
 // ---- one partition ----------------------------------------------------------------------------------------
@@ -353,7 +354,7 @@ static void flush_if_wanted(void *data, struct partition *p)
     bool rolled_only = wanted && !plog_flush_promised(p->log, node_wall(node));
     log_offset end = wanted ? plog_end_offset(p->log) : -1;
     log_offset flushed = wanted ? plog_recovery_point(p->log) : -1;
-    bool creates = f->created < CREATED_PER_SWEEP && awaits_files(p);
+    bool creates = f->created < CREATED_PER_SWEEP && !atomic_load(&f->stopping) && awaits_files(p);
     mutex_unlock(&p->lock);
     if (creates)
         create_files(f, p);
@@ -383,6 +384,11 @@ void flusher_sweep(struct flusher *f)
 {
     if (atomic_fetch_add(&f->sweeps_asked, 1) == 0)
         node_pool_run(f->pool, &f->sweep);
+}
+
+void flusher_stop(struct flusher *f)
+{
+    atomic_store(&f->stopping, true);
 }
 
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir)

@@ -77,6 +77,7 @@ struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
 void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
 void flusher_want(struct partition *p);  // broker_env.want_flush: joins the directory's group commit
 void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
+void flusher_stop(struct flusher *f);    // ends the creation of files, which would delay a stop. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
 void replica_take_sync_point(struct partition *p);                          // blocks
 // replica_removal.c

@@ -321,6 +321,11 @@ void upkeep_start(struct broker *b)
 
 void upkeep_stop(struct broker *b)
 {
+    for (struct replica_dir *d = b->replicas->dirs; d < b->replicas->dirs + b->replicas->dirs_count; d++) {
+        if (d->dir != NULL) {
+            flusher_stop(d->flusher);
+        }
+    }
     node_loop_post(b->upkeep->scheduler.loop, &b->upkeep->stop_task);
 }
 

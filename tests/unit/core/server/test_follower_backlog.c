@@ -47,20 +47,29 @@ static void produce(struct sim_node *leader, const char *topic, int16_t acks, si
     assert_int_equal(out->responses[0].partition_responses[0].error_code, KE_NONE);
 }
 
-// Broker 11 leads it, and 12 follows.
-static void create_replicated_topic(struct sim_node *s, const char *topic)
+// Broker 11 leads them, and 12 follows.
+static void create_replicated_partitions(struct sim_node *s, const char *topic, int32_t count)
 {
-    struct kp_create_topics_request_creatable_replica_assignment replicas = {
-        .broker_ids = (int32_t[]){11, 12}, .broker_ids_count = 2};
+    int32_t ids[] = {11, 12};
+    struct kp_create_topics_request_creatable_replica_assignment *replicas =
+        arena_alloc(&s->all->arena, (size_t)count * sizeof *replicas);
+    for (int32_t i = 0; i < count; i++)
+        replicas[i] = (struct kp_create_topics_request_creatable_replica_assignment){
+            .partition_index = i, .broker_ids = ids, .broker_ids_count = 2};
     struct kp_create_topics_request_creatable_topic t = {.name = slice_str(topic),
                                                          .num_partitions = -1,
                                                          .replication_factor = -1,
-                                                         .assignments = &replicas,
-                                                         .assignments_count = 1};
+                                                         .assignments = replicas,
+                                                         .assignments_count = count};
     struct kp_create_topics_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS};
     const struct kp_create_topics_response *out = nodes_ask(s->all, s, KP_API_CREATE_TOPICS, 7, &in, LONG_MS);
     assert_non_null(out);
     assert_int_equal(out->topics[0].error_code, KE_NONE);
+}
+
+static void create_replicated_topic(struct sim_node *s, const char *topic)
+{
+    create_replicated_partitions(s, topic, 1);
 }
 
 static int32_t isr_count(const struct sim_node *s, const char *topic)
@@ -169,12 +178,31 @@ static void the_first_synced_write_finds_its_files_on_every_replica(void **state
     nodes_free(&n);
 }
 
+static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **state)
+{
+    const int32_t partitions = 640;
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *follower = nodes_get(&n, 12);
+    uint64_t before = files_created(follower);
+    world_host_set_job_us(follower->host, 200000, 200000);
+    create_replicated_partitions(nodes_get(&n, 11), "t", partitions);
+    while (files_created(follower) < before + 50)
+        world_run(n.world, 10);
+    node_end(follower);
+    assert_in_range(files_created(follower) - before, 0, partitions); // each log has several
+    nodes_free(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
         cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
-        cmocka_unit_test(the_first_synced_write_finds_its_files_on_every_replica)};
+        cmocka_unit_test(the_first_synced_write_finds_its_files_on_every_replica),
+        cmocka_unit_test(a_stop_does_not_wait_for_the_files_of_a_new_synced_topic)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
