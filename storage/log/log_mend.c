@@ -17,12 +17,14 @@ static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
 }
 
 // In a compacted log the source may have batches that this log has removed, so what is left of the bad batch
-// must identify its copy.
+// must identify its copy, unless this log has never been compacted.
 static bool is_copy_of(const struct plog_patch *p, const uint8_t *b, const uint8_t *bad)
 {
     bool same_crc = batch_crc(b) == batch_crc(bad);
     bool same_rest = memcmp(b + BATCH_CRC_START, bad + BATCH_CRC_START, batch_size(b) - BATCH_CRC_START) == 0;
-    if (!p->sparse || (same_crc && same_rest && batch_base_offset(b) == p->next))
+    bool whole = batch_count(b) > batch_last_offset_delta(b) && !batch_has_delete_horizon(b);
+    if (!p->sparse ||
+        (((same_crc && same_rest) || (p->as_written && whole)) && batch_base_offset(b) == p->next))
         return true;
     return batch_base_offset(b) == batch_base_offset(bad) && (same_crc || same_rest);
 }

@@ -65,6 +65,8 @@ static void describe(struct plog_patch *p, struct partition_log *log, const stru
     p->hole = p->holes + (hole - s->holes);
     p->separate = hole->pos == s->size && s->size > 0;
     p->sparse = plog__may_be_compacted(log);
+    p->as_written =
+        log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 && !log->dir->used_by_others;
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;
     p->base = p->separate ? hole->from : s->base;
