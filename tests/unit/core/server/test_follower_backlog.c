@@ -178,6 +178,18 @@ static void the_first_synced_write_finds_its_files_on_every_replica(void **state
     nodes_free(&n);
 }
 
+static void stop_server(void *data)
+{
+    server_stop(((struct sim_node *)data)->server);
+}
+
+// A real process ends only when its pools are idle, which node_end does not wait for.
+static bool can_exit(void *data)
+{
+    const struct sim_node *s = data;
+    return s->stopped && world_host_jobs(s->host) == 0;
+}
+
 static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **state)
 {
     const int32_t partitions = 640;
@@ -191,7 +203,8 @@ static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **stat
     create_replicated_partitions(nodes_get(&n, 11), "t", partitions);
     while (files_created(follower) < before + 50)
         world_run(n.world, 10);
-    node_end(follower);
+    assert_true(world_call(world_host_node(follower->host), stop_server, follower));
+    assert_true(world_run_until(n.world, LONG_MS, can_exit, follower));
     assert_in_range(files_created(follower) - before, 0, partitions); // each log has several
     nodes_free(&n);
 }
