@@ -38,6 +38,7 @@ def fall_behind(bench, trio, topic, batches):
     trio.nodes[2].end()
     bench.load(trio, 'produce', '--topic', topic, '--acks', -1, '--partitions', 12, '--batch-bytes', MIB // 4, '--requests', batches)
     os.sync()
+    bench.prime(batches * MIB // 8)  # or the host's page faults would set the rate
     trio.nodes[2].launch()
     trio.nodes[2].wait_ready()
 

@@ -190,6 +190,6 @@ def run(bench, rows):
                 fill_cold_topics(bench, peer)
             for row in rows if peer.name == 'kafka' else ():  # warms the JVM
                 LOADS[row](bench, peer)
-        for row in rows * bench.opts.pairs:
-            for peer in peers:
+        for row in rows:
+            for peer in bench.in_turns(peers):
                 bench.record(row, peer, LOADS[row](bench, peer))

@@ -15,8 +15,7 @@
 //   FETCHING --belongs to the twin--> CROSSING --no request in flight--> REMOVED, and FETCHING there
 //
 // Fetchers come in pairs on one loop. The catch-up fetcher copies the replicas that are outside the ISR and
-// behind the high watermark, in small responses unless the loop is otherwise idle. Its twin copies those that
-// acknowledgements may wait for.
+// behind the high watermark, in small responses. Its twin copies those that acknowledgements may wait for.
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
 

@@ -19,7 +19,8 @@
 // acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
 #define CATCH_UP_BYTES_MIN (512 << 10)
 #define CATCH_UP_BYTES_PER_US 256
-#define IDLE_US 10000000 // without other appends on the loop, after which responses have their full size
+#define IDLE_US 10000000              // without other appends on the loop
+#define CATCH_UP_BYTES_IDLE (2 << 20) // from then on; the next write may wait for one such response
 
 struct fetch_builder {
     struct kp_fetch_request request;                         // so far
@@ -133,9 +134,11 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
     r->max_bytes = c->replica_fetch_response_max_bytes;
-    if (f->catches_up && node_now(f->loop) < f->home->data->awaited_at + IDLE_US) {
+    if (f->catches_up) {
+        bool idle = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
+        uint64_t least = idle ? CATCH_UP_BYTES_IDLE : CATCH_UP_BYTES_MIN;
         uint64_t bytes = f->round_trip * CATCH_UP_BYTES_PER_US;
-        bytes = bytes > CATCH_UP_BYTES_MIN ? bytes : CATCH_UP_BYTES_MIN;
+        bytes = bytes > least ? bytes : least;
         r->max_bytes = bytes < (uint64_t)r->max_bytes ? (int32_t)bytes : r->max_bytes;
     }
     r->session_id = f->session_id;
