@@ -8,9 +8,10 @@ Y4  one node with 30,000 written partitions: an orderly stop, and their deletion
 """
 import os
 import signal
+import struct
 import time
 
-from brokers import kraft
+from brokers import kraft, wire
 from rows_sustained import create_topic
 
 ROWS = ['Y1', 'Y2', 'Y3', 'Y4']
@@ -58,7 +59,10 @@ def sync_points(bench, name):
         node.settings['kraft.log.sync.point.interval.ms'] = 1000 * interval
     try:
         node.start()
-        create_topic(node, 'keyed', 10_000, {})
+        create_topic(node, 'keyed', 5000, {})  # one request creates fewer than 10,000
+        with wire.Client(node.port, timeout=WAIT_SECONDS) as client:
+            grown = wire.string('keyed') + struct.pack('>ii', 10_000, -1)
+            client.call(wire.CREATE_PARTITIONS, 0, wire.array([grown]) + struct.pack('>ib', 60000, 0))
         load = keyed(bench, node, 'keyed', 10_000)
         load('--rate', 100, '--seconds', interval * 5 // 6)  # until the first sync points are due
         return node, load('--rate', 100, '--seconds', interval)

@@ -84,7 +84,7 @@ def create_topic(node, topic, partitions, configs):
     layout = wire.string(topic) + struct.pack('>ih', partitions, 1) + wire.array([]) + settings
     with wire.Client(node.port, timeout=60) as client:
         client.call(wire.CREATE_TOPICS, 4, wire.array([layout]) + struct.pack('>ib', 60000, 0))
-        kraft.wait_for(f'the leader of {topic}', lambda: client.list_offset(topic, -1)[0] == 0, 60, step=0.05)
+        kraft.wait_for(f'leader of {topic}', lambda: client.list_offset(topic, -1)[0] == 0, 60, step=0.05)
 
 
 def sustained_produce(bench, name, seconds):

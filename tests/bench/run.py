@@ -4,8 +4,8 @@
 
 Usage: tests/bench/run.py [--rows P1,P3,...] [--pairs 5] [--peers kraft,kafka,null] [--build DIR] [--json FILE] [--markdown FILE]
 
-A row is run by every peer in turn (A B C, A B C, ...), each time on a fresh topic. What is printed is the median of the
-ratios of neighbouring runs, and the median and range of each figure. docs/benchmarks.md has the method.
+A row is run by every peer in turn (A B C, C B A, ...), each time on a fresh topic. What is printed is the median of the
+ratios of neighbouring runs, and the median and range of each figure. README.md has the method.
 
 The single-node rows are in this file. Every rows_*.py beside it adds rows by defining ROWS (names) and run(bench, rows),
 and optionally FIGURES, MARKS and LIMITS in the form that they have here.
