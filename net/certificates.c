@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
 #include "core/config/check.h"
+#include "core/config/mirror_config.h"
 #include "core/config/pools.h"
 #include "net/tls/checks.h"
 #include "net/tls/mapping_rules.h"
@@ -335,10 +336,13 @@ static bool status(struct tls_provider *p, unsigned index, struct tls_status *ou
 int certificates_load(const struct server_config *config, struct log_sink *log, struct tls_provider **out,
                       struct errmsg *msg)
 {
+    size_t room = config->listeners_count + 2;
+    for (const struct mirror_credentials *m = config->mirror_credentials; m; m = m->next)
+        room++;
     struct certificates *c = mem_alloc(sizeof *c);
     *c = (struct certificates){.provider = {find, validate, configure, status},
                                .log = log,
-                               .listeners = mem_calloc(config->listeners_count + 1, sizeof *c->listeners),
+                               .listeners = mem_calloc(room, sizeof *c->listeners),
                                .start.run = start_cb,
                                .timer.fire = timer_cb,
                                .job.work = renew_all};
@@ -364,6 +368,8 @@ int certificates_load(const struct server_config *config, struct log_sink *log, 
         err = add_listener(
             c, (struct tls_use){&config->values, HTTP_LISTENER_NAME, SECURITY_SASL_SSL, .accepts = true},
             msg);
+    for (const struct mirror_credentials *m = config->mirror_credentials; !err && m; m = m->next)
+        err = add_listener(c, (struct tls_use){&m->values, m->label, m->protocol, .dials = true}, msg);
     *out = !err && c->count > 0 ? &c->provider : NULL;
     if (!*out)
         certificates_free(&c->provider);

@@ -23,6 +23,7 @@ config_lib = static_library('config', files(
     'keys_group.c',
     'keys_topic.c',
     'listener_config.c',
+    'mirror_config.c',
     'normalize.c',
     'pools.c',
     'resolve.c',

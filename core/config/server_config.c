@@ -8,6 +8,7 @@
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/config/normalize.h"
+#include "core/config/mirror_config.h"
 #include "core/config/server_internal.h"
 #include "core/config/store_config.h"
 
@@ -188,7 +189,8 @@ static int check_keys(struct server_config *c, const struct config_warn *w, stru
             warn_twice(w, e);
         }
         if (!key) {
-            if (!config_is_provider_setting(e->key) && !store_config_covers(e->key)) {
+            if (!config_is_provider_setting(e->key) && !mirror_config_covers(e->key) &&
+                !store_config_covers(e->key)) {
                 warn_unknown(w, e);
             }
             continue;
@@ -569,6 +571,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
     rc = rc ? rc : make_quorum(c, msg);
     rc = rc ? rc : make_authorizer(c, msg);
     rc = rc ? rc : config__make_http(c, msg);
+    rc = rc || !c->is_broker ? rc : mirror_config_read(&c->values, &c->mirror_credentials, msg);
     if (rc == 0) {
         make_rest(c);
         rc = check_times(c, msg);
@@ -586,6 +589,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
 void server_config_free(struct server_config *c)
 {
     if (c) {
+        mirror_config_free(c->mirror_credentials);
         config_values_fini(&c->values);
         arena_fini(&c->arena);
         mem_free(c);

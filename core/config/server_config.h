@@ -105,7 +105,8 @@ struct server_config {
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms
     int64_t file_delete_delay_ms;         // log.segment.delete.delay.ms
 
-    struct http_config http; // the HTTP listener
+    struct http_config http;                       // the HTTP listener
+    struct mirror_credentials *mirror_credentials; // a list (mirror_config.h)
 
     // replication
     int32_t replica_lag_time_ms_max;          // replica.lag.time.max.ms

@@ -9,6 +9,7 @@
 #include "core/base/strbuf.h"
 #include "core/config/java_options.h"
 #include "core/config/key.h"
+#include "core/config/mirror_config.h"
 #include "core/config/store_config.h"
 
 void config_values_init(struct config_values *v)
@@ -197,7 +198,7 @@ void config_values_add_environment(struct config_values *v, char *const *environ
                 strbuf_init(&own);
                 strbuf_printf(&own, "kraft.%s", strbuf_text(&key));
                 if (config_find(CONFIG_KIND_BROKER, strbuf_slice(&own)) ||
-                    store_config_covers(strbuf_slice(&own))) {
+                    store_config_covers(strbuf_slice(&own)) || mirror_config_covers(strbuf_slice(&own))) {
                     set_from_variable(v, strbuf_slice(&own), name, equals);
                     strbuf_fini(&own);
                     continue;
@@ -205,7 +206,7 @@ void config_values_add_environment(struct config_values *v, char *const *environ
                 strbuf_fini(&own);
             }
             if (config_find(CONFIG_KIND_BROKER, k) || config_removed(k) || config_is_provider_setting(k) ||
-                store_config_covers(k) || config_nearest(CONFIG_KIND_BROKER, k)) {
+                store_config_covers(k) || mirror_config_covers(k) || config_nearest(CONFIG_KIND_BROKER, k)) {
                 set_from_variable(v, k, name, equals);
             }
         }

@@ -6,6 +6,7 @@
 // disk has the directories but no such evidence. A process that has been replaced never gets the id back.
 #include "core/base/bytes.h"
 #include "core/controller/controller_logs.h"
+#include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
 #include "core/controller/tier_store.h"
@@ -221,6 +222,8 @@ static struct refusal check_registration(struct controller *c,
         no = check_dirs(c, in);
     if (no.code == KE_NONE)
         no = tier_store__check_broker(c, in->broker_id, release_asking(in));
+    if (no.code == KE_NONE)
+        no = mirrors__check_broker(c, in->broker_id, release_asking(in));
     return no;
 }
 

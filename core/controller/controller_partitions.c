@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreatePartitions: more partitions for a topic, on the brokers that its striping has come to.
+#include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
@@ -73,6 +74,12 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
     return no;
 }
 
+struct refusal controller__grow_topic(struct controller *c, struct slice name, int32_t count,
+                                      struct record_list *records)
+{
+    return add_partitions(c, &(asked_topic){.name = name, .count = count, .assignments_count = -1}, records);
+}
+
 void controller_create_partitions(struct controller *c, const struct kp_create_partitions_request *in,
                                   struct kp_create_partitions_response *out, struct record_list *records)
 {
@@ -99,6 +106,8 @@ void controller_create_partitions(struct controller *c, const struct kp_create_p
         if (hmap_get(&twice, in->topics[i].name))
             no = controller__refuse(c, KE_INVALID_REQUEST, "The topic is named twice in this request.");
         else
+            no = mirrors__check_writable(c, image_topic_named(c->image, in->topics[i].name));
+        if (no.code == KE_NONE)
             no = add_partitions(c, &in->topics[i], records);
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;

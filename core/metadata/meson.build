@@ -13,6 +13,7 @@ metadata_lib = static_library('metadata',
     'image_sets.c',
     'imap.c',
     'metadata_version.c',
+    'mirrors.c',
     'record_list.c',
     'release.c',
     'replay.c',
@@ -23,6 +24,6 @@ metadata_lib = static_library('metadata',
     'topic_name.c',
   ),
   include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep])
+  dependencies: [base_dep, protocol_dep, config_dep])
 metadata_dep = declare_dependency(link_with: metadata_lib, include_directories: root_inc,
-  dependencies: [base_dep, protocol_dep])
+  dependencies: [base_dep, protocol_dep, config_dep])

@@ -32,6 +32,7 @@ static const struct {
     [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
     [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
     [CAPABILITY_STREAMS_GROUPS] = {RELEASE_HAND_OVER, true, "serve streams groups", "streams.version", NULL},
+    [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

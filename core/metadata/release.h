@@ -47,6 +47,7 @@ enum capability {
     CAPABILITY_SHRINK_CHECK, // replicas that stay verify their logs before others go; stock nodes lack it too
     CAPABILITY_AUTOPILOT,    // load reports, and moves that nobody has asked for; stock nodes lack it too
     CAPABILITY_STREAMS_GROUPS, // streams.version, which earlier releases advertise without serving it
+    CAPABILITY_MIRRORING,      // read-only copies of another cluster's topics; stock nodes lack it too
     CAPABILITY_COUNT
 };
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of topics and partitions, with their epochs.
 #include "core/metadata/image_priv.h"
+#include "core/metadata/mirrors.h"
 
 #include "core/base/mem.h"
 #include "core/metadata/unclean_epoch.h"
@@ -44,6 +45,10 @@ int replay__remove_topic(struct image *img, const struct kp_remove_topic_record 
         sets__update(img, info->ordinal, (partition_id)index, p, NULL);
         img->partition_count--;
     }
+    char section[MIRROR_SECTION_BYTES];
+    bool mirrored = image_config(img, MIRROR_RESOURCE, mirrored_section(info->id, -1, section)) != NULL;
+    for (partition_id i = -1; mirrored && i < topic_partition_count(t); i++)
+        config__remove_all(img, MIRROR_RESOURCE, mirrored_section(info->id, i, section));
     config__remove_all(img, CONFIG_RESOURCE_TOPIC, info->name);
     (void)pmap_remove(&img->topic_ids, &info->id);
     (void)pmap_remove(&img->topic_names, &info->name);

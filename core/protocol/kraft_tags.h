@@ -54,6 +54,9 @@
 // Fetch response to a follower, per partition with records: struct log_purge as int64 and uint32.
 #define KP_TAG_PURGED 10000
 #define KP_TAG_PURGED_BYTES 12
+// Fetch request of a mirror: it wants KP_TAG_PURGED too, followed by delete.retention.ms (int64). Empty.
+#define KP_TAG_MIRROR 10030
+#define KP_TAG_PURGED_MIRROR_BYTES 20
 // DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
 #define KP_TAG_CONTROLLER_LISTENER 10000
 // DescribeCluster response of a controller that follows the quorum without being a voter. Empty.

@@ -7,6 +7,7 @@ protocol_lib = static_library('protocol',
   files(
     'api.c',
     'client_tally.c',
+    'mirror_report.c',
     'codec_decode.c',
     'codec_encode.c',
     'codec_init.c',

@@ -6,6 +6,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+// The fork of a promoted mirror is a run of abort markers with this coordinator epoch: first one of a
+// producer that nobody else can be, then one for each open transaction. The first makes a log forget all
+// producers without a transaction, and each of the others its own. Clients see ordinary markers.
+#define MARKER_FORK_EPOCH INT32_MAX
+#define MARKER_FORK_PRODUCER INT64_MAX
+
 struct txn_marker {
     int64_t producer_id;
     int16_t producer_epoch;

@@ -28,6 +28,7 @@ subdir('active')
 subdir('coordinator')
 subdir('share')
 subdir('tier')
+subdir('mirror')
 subdir('api')
 
 server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep, recovery_dep]

@@ -25,6 +25,7 @@
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
 #include "core/server/broker/store_identity.h"
+#include "core/server/mirror/mirror_service.h"
 #include "core/server/tier/tier.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
@@ -525,6 +526,7 @@ void server_free(struct server *s)
     txn_service_free(&s->broker);
     group_service_free(&s->broker);
     replica_fetchers_free(s->fetchers);
+    mirror_service_free(s->broker.mirrors);
     tier_free(s->broker.tier);
     // After a registration that may have succeeded, the old epoch would pass for an old copy of the disk.
     if (s->broker_ready && s->registration_in_doubt)

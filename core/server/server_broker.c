@@ -18,6 +18,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/controller_client/metadata_history.h"
+#include "core/server/mirror/mirror_service.h"
 #include "core/server/tier/tier.h"
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
@@ -527,6 +528,7 @@ static void close_lines(struct server *s)
     if (s->metadata)
         controller_channel_close(s->metadata);
     replica_fetchers_stop(s->fetchers);
+    mirror_service_stop(s->broker.mirrors);
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
     load_reports_stop(s->load_reports);
@@ -617,6 +619,7 @@ void server_broker_start(struct server *s)
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
     s->fetchers = replica_fetchers_start(&s->broker);
+    s->broker.mirrors = mirror_service_start(&s->broker);
     if (!c->is_controller)
         start_follower(s);
     watch_other_brokers(s);

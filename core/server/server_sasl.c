@@ -2,6 +2,7 @@
 // SASL in the assembly: the listeners' policies, this node's own logins, and the refresh of OAuth documents
 // and Kerberos tickets.
 #include "core/base/mem.h"
+#include "core/config/mirror_config.h"
 #include "core/config/pools.h"
 #include "core/server/controller_client/voter_directory.h"
 #include "core/server/link/broker_endpoint.h"
@@ -33,6 +34,8 @@ struct server_sasl {
     struct arena arena;                                // holds everything below
     struct login_listener *listeners;                  // for each of config->listeners
     struct peer_identity *to_brokers, *to_controllers; // NULL: no login
+    struct dial_security *to_sources;                  // for each of config->mirror_credentials
+    size_t sources_count;                              // of them
     struct refresher *refreshers;                      // a list
     struct node_pool *pool;                            // of the listeners
     atomic_bool stopping;                              // ends the refreshes
@@ -89,6 +92,8 @@ static void want_tickets(struct refresher *r)
         mem_free(voters);
         return;
     }
+    if (!s->sasl->to_brokers || r->tickets != s->sasl->to_brokers->credentials.tickets)
+        return; // a mirror asks for its tickets when it connects
     const struct image *image = s->broker_ready ? broker_image(&s->broker) : NULL;
     for (const struct image_broker *b = NULL; image && (b = image_broker_next(image, b));) {
         const struct image_endpoint *e = broker_endpoint(b, &s->to_brokers, ENDPOINT_FOR_REQUESTS, NULL);
@@ -242,6 +247,39 @@ static void make_probe_identity(struct server *s)
     }
 }
 
+static int make_source_login(struct server *s, const struct mirror_credentials *m, struct dial_security *out,
+                             struct errmsg *msg)
+{
+    *out = (struct dial_security){.listener = m->label,
+                                  .protocol = (int16_t)m->protocol,
+                                  .tls = s->opts.tls ? s->opts.tls->find(s->opts.tls, m->label) : NULL};
+    if (!sasl_is_required(m->protocol))
+        return 0;
+    struct peer_identity *identity = out->login = arena_zalloc(&s->sasl->arena, sizeof *identity);
+    struct sasl_config config = config_of(s, NULL);
+    config.values = &m->values;
+    identity->log = s->log;
+    int err = sasl_credentials_init(&identity->credentials, config, "sasl.mechanism", msg);
+    err = err ? err : keep_fresh(s, identity->credentials.tokens, msg);
+    if (err == 0 && identity->credentials.tickets)
+        add_refresher(s, fetch_tickets_work)->tickets = identity->credentials.tickets;
+    if (err != 0)
+        err_prefix(msg, MIRROR_KEY_PREFIX "%s", m->name);
+    return err;
+}
+
+static int make_source_logins(struct server *s, struct errmsg *msg)
+{
+    struct server_sasl *sasl = s->sasl;
+    int err = 0;
+    for (const struct mirror_credentials *m = s->config->mirror_credentials; err == 0 && m; m = m->next) {
+        sasl->to_sources =
+            mem_realloc(sasl->to_sources, (sasl->sources_count + 1) * sizeof *sasl->to_sources);
+        err = make_source_login(s, m, &sasl->to_sources[sasl->sources_count++], msg);
+    }
+    return err;
+}
+
 int server_sasl_create(struct server *s, struct errmsg *msg)
 {
     const struct server_config *c = s->config;
@@ -259,7 +297,7 @@ int server_sasl_create(struct server *s, struct errmsg *msg)
         err = make_identity(s, c->inter_broker_listener, BROKER_MECHANISM, &sasl->to_brokers, msg);
     if (err == 0 && !c->is_broker && sasl->to_controllers)
         make_probe_identity(s);
-    return err;
+    return err ? err : make_source_logins(s, msg);
 }
 
 int server_check_sasl(const struct server_opts *opts, struct errmsg *msg)
@@ -282,6 +320,7 @@ void server_sasl_start(struct server *s)
 {
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
+    s->broker.mirror_security = s->sasl->to_sources;
     for (struct refresher *r = s->sasl->refreshers; r; r = r->next) {
         r->pool = pool_create(s->node, r->tickets ? POOL_KERBEROS : POOL_OAUTH);
         r->job.loop = server_signal_loop(s);
@@ -327,6 +366,10 @@ void server_sasl_free(struct server *s)
         sasl_credentials_fini(&sasl->to_brokers->credentials);
     if (sasl->to_controllers)
         sasl_credentials_fini(&sasl->to_controllers->credentials);
+    for (size_t i = 0; i < sasl->sources_count; i++)
+        if (sasl->to_sources[i].login)
+            sasl_credentials_fini(&((struct peer_identity *)sasl->to_sources[i].login)->credentials);
+    mem_free(sasl->to_sources);
     arena_fini(&sasl->arena);
     mem_free(sasl);
 }

@@ -77,7 +77,7 @@ static enum marker note_marker(struct compaction *c, const uint8_t *b)
     if (!plog__marker(b, batch_size(b), &commit, &coordinator_epoch))
         return MARKER_NONE;
     if (!hmap_remove_u64(&c->transactions, (uint64_t)batch_producer_id(b)))
-        return MARKER_WITHOUT_DATA;
+        return coordinator_epoch == MARKER_FORK_EPOCH ? MARKER_NONE : MARKER_WITHOUT_DATA; // a fork stays
     return commit ? MARKER_COMMITS_DATA : MARKER_ABORTS_DATA;
 }
 

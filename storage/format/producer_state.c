@@ -401,6 +401,29 @@ void producer_states_replace(struct producer_states *p, struct producer_states *
 }
 
 // ---- transactions -----------------------------------------------------------------------------------------
+// The fork's own producer stays, so that a truncation sees that markers have shaped this state.
+static void forget_at_fork(struct producer_states *p, struct producer_entry *e)
+{
+    if (e->producer_id != MARKER_FORK_PRODUCER) {
+        forget(p, LIST_ENTRY(e, struct producer_slot, e));
+        return;
+    }
+    for (unsigned i = p->count; i-- > 0;)
+        if (&p->list[i]->e != e && p->list[i]->e.txn_first_offset < 0)
+            forget(p, p->list[i]);
+}
+
+static void decide(struct producer_states *p, struct producer_entry *e, log_offset marker)
+{
+    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->open);
+    if (p->decided_count == p->decided_cap) {
+        p->decided_cap = p->decided_cap ? p->decided_cap * 2 : 4;
+        p->decided = mem_realloc(p->decided, p->decided_cap * sizeof(*p->decided));
+    }
+    p->decided[p->decided_count++] = (struct decided_txn){e->txn_first_offset, marker};
+    e->txn_first_offset = -1;
+}
+
 bool producer_states_marker(struct producer_states *p, const struct producer_batch *b, bool commit,
                             int32_t coordinator_epoch, log_offset *txn_first)
 {
@@ -416,17 +439,12 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
     const struct verification *v = hmap_get_u64(&p->verifications, (uint64_t)b->producer_id);
     if (v && !(v->bumps_epoch && v->epoch == b->producer_epoch))
         drop_verification(p, b->producer_id);
-    if (e->txn_first_offset < 0)
-        return false;
     *txn_first = e->txn_first_offset;
-    e->txn_first_offset = -1;
-    list_remove(&LIST_ENTRY(e, struct producer_slot, e)->open);
-    if (p->decided_count == p->decided_cap) {
-        p->decided_cap = p->decided_cap ? p->decided_cap * 2 : 4;
-        p->decided = mem_realloc(p->decided, p->decided_cap * sizeof(*p->decided));
-    }
-    p->decided[p->decided_count++] = (struct decided_txn){*txn_first, b->last_offset};
-    return true;
+    if (*txn_first >= 0)
+        decide(p, e, b->last_offset);
+    if (coordinator_epoch == MARKER_FORK_EPOCH)
+        forget_at_fork(p, e);
+    return *txn_first >= 0;
 }
 
 void producer_states_forget_transaction(struct producer_states *p, int64_t producer_id)
@@ -452,6 +470,11 @@ static log_offset first_open_but(const struct producer_states *p, int64_t except
 log_offset producer_states_first_open(const struct producer_states *p)
 {
     return first_open_but(p, -1);
+}
+
+const struct producer_entry *producer_states_oldest_open(const struct producer_states *p)
+{
+    return list_is_empty(&p->open) ? NULL : &LIST_ENTRY(list_first(&p->open), struct producer_slot, open)->e;
 }
 
 log_offset producer_states_stable_after(const struct producer_states *p, int64_t producer_id,
@@ -555,6 +578,8 @@ enum producer_verdict producer_states_admit(const struct producer_states *p, con
 enum producer_verdict producer_states_check_marker(const struct producer_states *p,
                                                    const struct txn_marker *marker)
 {
+    if (marker->coordinator_epoch == MARKER_FORK_EPOCH) // only a promotion may write it
+        return PRODUCER_OLD_MARKER;
     const struct producer_entry *e = producer_states_find(p, marker->producer_id);
     if (!e)
         return PRODUCER_OK;

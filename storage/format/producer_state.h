@@ -116,6 +116,7 @@ log_offset producer_states_end(const struct producer_states *p); // everything b
 void producer_states_set_end(struct producer_states *p, log_offset end);
 log_offset producer_states_first_open(
     const struct producer_states *p); // smallest first offset of an open transaction; -1 none
+const struct producer_entry *producer_states_oldest_open(const struct producer_states *p); // NULL none
 // Has a marker at or above `offset` decided a transaction?
 bool producer_states_decided_from(const struct producer_states *p, log_offset offset);
 // First offset of the oldest transaction that is open, or decided by a marker at or above the high watermark;

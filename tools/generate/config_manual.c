@@ -93,6 +93,8 @@ static const char rules[] =
     "An invalid value or a conflict between keys prevents startup. An unknown key, a key that Kafka 4.0\n"
     "removed, a repeated key and a repeated list element cause a warning.\n"
     "\n"
+    "The keys `kraft.mirror.NAME.KEY` are the [credentials of mirrors](mirroring.md#keep-a-standby).\n"
+    "\n"
     "## Config providers\n"
     "\n"
     "With `config.providers=env,file,dir`, a value may contain these references:\n"

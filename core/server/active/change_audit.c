@@ -4,6 +4,7 @@
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
 #include "core/metadata/acl_index.h"
+#include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
@@ -148,6 +149,11 @@ static struct audit_line request_line(struct controller_op *op)
     if (plan && (uint8_t)plan->action < sizeof actions / sizeof *actions)
         return LINE(op, "move plan changed", "action=%s goal=%s moves=%d", actions[(uint8_t)plan->action],
                     AUDIT_TEXT(plan->goal), plan->moves_count);
+    static const char *const steps[] = {"create", "alter", "pause", "resume", "promote", "force", "delete"};
+    const struct kp_alter_mirror_request *mirror = op->rq->api_key == KP_API_ALTER_MIRROR ? op->in : NULL;
+    if (mirror) // one with an unknown action has no records
+        return LINE(op, "mirror changed", "mirror=%s action=%s", AUDIT_TEXT(mirror->name),
+                    steps[mirror->action]);
     return LINE(op, "metadata changed", "request=%s", kp_api_find(op->rq->api_key)->name);
 }
 

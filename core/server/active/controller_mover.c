@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Queues the steps of the move plan, and of growing internal topics, on the active controller.
+// Queues the steps of the move plan, of growing internal topics and of large promotions.
 #include "core/base/mem.h"
+#include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_moves.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -16,8 +17,11 @@ struct step {
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     struct step *step = (struct step *)op;
-    step->of_plan = controller_plan_active(c->image);
-    if (step->of_plan)
+    bool promotes = controller_mirrors_promoting(c->image);
+    step->of_plan = !promotes && controller_plan_active(c->image);
+    if (promotes)
+        controller_step_mirrors(c, records);
+    else if (step->of_plan)
         controller_step_plan(c, &op->node->mover_cursor, records);
     else
         controller_grow_topics(c, records);
@@ -47,7 +51,8 @@ void controller_node_move_replicas(struct controller_node *cn)
     static const struct controller_op_type type = {
         .name = "move replicas", .decide = decide, .fail = fail, .reply = reply};
     if (cn->state != CONTROLLER_SERVING || cn->stopping || cn->mover_queued ||
-        !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed)))
+        !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed) ||
+          controller_mirrors_promoting(cn->committed)))
         return;
     struct step *step = mem_zalloc(sizeof *step);
     arena_init(&step->arena);

@@ -57,16 +57,18 @@ struct broker {
     struct failure_detector *detector;        // which brokers are silent; NULL when turned off
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
-    void *ops_data;                  // the assembly's own
-    struct thread_plan threads;      // sizes of loops, fetchers and pools
-    struct node_pool *pool_short;    // syncs and checkpoints
-    struct node_pool *pool_read;     // cold reads and searches by time
-    struct node_pool *pool_unpack;   // validation of large compressed batches
-    struct node_pool *pool_failover; // log loads, truncation and the ISR review
-    struct node_pool *pool_load;     // coordinator loads
-    struct node_pool *pool_long;     // recovery, deletion
-    struct broker_loop *loops;       // one per data loop
-    unsigned loops_count;            // number of them
+    const struct dial_security *mirror_security; // for each of config->mirror_credentials
+    struct mirror_service *mirrors;              // copies the topics of other clusters
+    void *ops_data;                              // the assembly's own
+    struct thread_plan threads;                  // sizes of loops, fetchers and pools
+    struct node_pool *pool_short;                // syncs and checkpoints
+    struct node_pool *pool_read;                 // cold reads and searches by time
+    struct node_pool *pool_unpack;               // validation of large compressed batches
+    struct node_pool *pool_failover;             // log loads, truncation and the ISR review
+    struct node_pool *pool_load;                 // coordinator loads
+    struct node_pool *pool_long;                 // recovery, deletion
+    struct broker_loop *loops;                   // one per data loop
+    unsigned loops_count;                        // number of them
     struct broker_env env; // what the partitions see of it; the assembly sets `ops` and `disk_stats`
     struct replica_manager *replicas;  // this broker's partitions
     struct upkeep *upkeep;             // their background work (upkeep.h)

@@ -3,11 +3,13 @@
 #include "core/server/link/peer_line.h"
 
 #include "core/base/arena.h"
+#include "core/base/bytes.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/errors.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_login.h"
 
@@ -161,14 +163,14 @@ static int take_versions(struct peer_line *l, const void *message)
     return 0;
 }
 
-static void ask_versions(struct peer_line *l)
+static void ask_versions(struct peer_line *l, int16_t version)
 {
     struct kp_api_versions_request request;
     kp_api_versions_request_init(&request);
     request.client_software_name = SLICE_LIT("kraft");
     request.client_software_version = SLICE_LIT(KRAFT_VERSION);
     l->state = PEER_LINE_VERSIONS;
-    peer_line_call(l, KP_API_API_VERSIONS, API_VERSIONS_VERSION, &request, take_versions);
+    peer_line_call(l, KP_API_API_VERSIONS, version, &request, take_versions);
     if (l->opts.versions_timeout_ms)
         peer_line_expect(l, l->opts.versions_timeout_ms);
 }
@@ -185,6 +187,11 @@ static int frame_cb(struct node_conn *c, uint8_t *data, size_t len)
     if (l->login && correlation == SASL_CORRELATION)
         return peer_login_receive(l->login, frame);
     node_timer_stop(l->opts.loop, &l->timer);
+    if (l->state == PEER_LINE_VERSIONS && l->version > 0 && len >= 6 &&
+        bytes_load_be16(data + 4) == KE_UNSUPPORTED_VERSION) { // a mirror's source may be Kafka before 2.4
+        ask_versions(l, 0);
+        return 0;
+    }
     if (l->on_response)
         return finish_call(l, correlation, frame);
     return l->opts.ops->answer ? l->opts.ops->answer(l, correlation, frame) : ERR_MALFORMED;
@@ -222,7 +229,7 @@ static void dial_cb(struct node_conn *c, int err, void *data)
     if (err)
         lose(l, err);
     else
-        ask_versions(l);
+        ask_versions(l, API_VERSIONS_VERSION);
 }
 
 void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)

@@ -11,6 +11,7 @@
 #include "core/server/partition/partition_query.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_loan.h"
@@ -81,6 +82,7 @@ void partition_unref(struct partition *p)
     traffic_release(p->hot.traffic);
     partition_state_fini(&p->state);
     mem_free(p->tier);
+    mem_free(p->mirror);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
     mem_free(p);
@@ -411,6 +413,9 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
+        if (p->mirror != NULL) {
+            partition_mirror_resign_locked(p);
+        }
     }
     partition_loss_rejoined_locked(p);
     if (change == PARTITION_CHANGE_LEADER) {
@@ -473,6 +478,9 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
     bool gives_up = error == KE_NONE && partition_ends_lost_range_locked(p, offset);
     if (error == KE_NONE && !p->rules->log->cleanup_delete && !gives_up) {
         error = KE_POLICY_VIOLATION; // a compacted topic keeps the last value of every key
+    }
+    if (error == KE_NONE && p->mirror != NULL && !gives_up) {
+        error = partition_mirror_refusal(partition_mirror_admit_locked(p, false));
     }
     if (error == KE_NONE) {
         log_offset to = offset == -1 ? p->state.high_watermark : offset;

@@ -128,6 +128,7 @@ struct partition_read_args {
     bool committed;                       // isolation read_committed
     bool any_replica;                     // a follower may answer too (KIP-392)
     bool repair;                          // for a replica that repairs itself; it reads like a consumer
+    bool mirror;                          // for a mirror, which is told of purges like a follower
     bool unverified;                      // it wants the remains of a damaged range too (plog_remains_find)
     broker_id replica;                    // asking follower; -1 a consumer
     broker_epoch replica_epoch;           // its broker epoch; -1 unknown
@@ -161,6 +162,7 @@ struct partition_read {
     struct chunk *memory;         // replicas only: `range` lies in it instead of a file; release it
     bool tells_purge;             // `purge` is set: a follower reads a compacted log
     struct log_purge purge;       // at the moment of the read
+    int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
     unsigned aborted_count;       // number of them
 };

@@ -13,6 +13,7 @@
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
 #include "storage/log/log_prepare.h"
@@ -148,6 +149,20 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     return false;
 }
 
+// The same for a partition that is or was mirrored.
+static bool check_mirror(struct stretch *s, struct append_entry *e)
+{
+    enum mirror_verdict verdict = partition_mirror_admit_locked(s->p, e->marker != NULL);
+    if (verdict == MIRROR_ADMIT) {
+        return true;
+    }
+    if (verdict == MIRROR_ADMIT_DUPLICATE && !check_producer(s, e) && e->duplicate) {
+        return false;
+    }
+    fail(s->p, e, (int16_t)(verdict == MIRROR_IGNORE ? KE_NONE : partition_mirror_refusal(verdict)));
+    return false;
+}
+
 static bool is_ready(const struct stretch *s, struct append_entry *e)
 {
     batch_set_base_offset(e->batch, s->next);
@@ -215,6 +230,8 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             fail(p, e, refused);
         } else if (e->only_in_epoch && e->epoch != p->state.epoch) {
             fail(p, e, KE_NOT_LEADER_OR_FOLLOWER);
+        } else if (p->mirror != NULL && !check_mirror(&s, e)) {
+            continue;
         } else if (e->acks == -1 && partition_state_under_min_isr(&p->state)) {
             fail(p, e, KE_NOT_ENOUGH_REPLICAS);
         } else if (s.failed != KE_NONE) {

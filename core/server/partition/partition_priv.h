@@ -72,6 +72,7 @@ struct partition {
     struct partition_meter meter;     // its traffic
     struct damage_state damage;       // see partition_damage.h
     struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
+    struct partition_mirror *mirror;  // see partition_mirror.h; NULL unless it is or was mirrored
 };
 #define PARTITION_MAGIC 0x50415254u
 

@@ -300,7 +300,8 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
             read_bytes(p, args, now, out);
         }
     }
-    if (follower && out->range.len > 0) {
+    if ((follower || args->mirror) && out->range.len > 0) {
+        out->delete_retention_ms = p->rules->log->delete_retention_ms;
         out->purge = plog_purge_state(p->log);
         out->tells_purge = out->purge.below > 0 || p->rules->log->cleanup_compact;
     }

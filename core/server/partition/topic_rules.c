@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/topic_config.h"
 #include "core/metadata/image.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/image_configs.h"
@@ -29,6 +30,16 @@ static void pause_cleanup(struct slice topic, struct log_config *log, struct tie
     tier->local_retention_ms = tier->local_retention_bytes = -1;
     if (!topic_name_is_internal(topic))
         log->min_compaction_lag_ms = INT64_MAX;
+}
+
+// Otherwise a copy could delete what its source still has.
+static bool follows_source_start(const struct image *image, struct slice name)
+{
+    const struct image_topic *t = mirror_count(image) > 0 ? image_topic_named(image, name) : NULL;
+    struct mirrored_topic origin;
+    struct mirror m;
+    return t != NULL && mirrored_topic_of(image, topic_id(t), &origin) && !origin.promoted &&
+           mirror_find(image, origin.mirror, &m) && !m.keep;
 }
 
 struct topic_rules *topic_rules_make(const struct image *image, const struct broker_settings *s,
@@ -65,6 +76,8 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     tier_config_resolve(&chain, &r->tier);
     if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY))
         pause_cleanup(topic, &log, &r->tier);
+    if (follows_source_start(image, topic))
+        log.retention_ms = log.retention_bytes = -1;
     r->log = log_config_new(&log);
     r->tier.enabled = r->tier.enabled && !topic_name_is_internal(topic);
     r->min_isr = c.min_insync_replicas;

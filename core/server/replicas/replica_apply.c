@@ -11,6 +11,7 @@
 #include "core/server/replicas/partition_cache.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
@@ -289,6 +290,15 @@ static bool is_held(const struct replica_manager *m, const char *topic, partitio
     return false;
 }
 
+static void set_mirror(const struct image *image, struct partition *p)
+{
+    struct mirrored_topic origin;
+    if (mirrored_topic_of(image, p->topic_id, &origin)) {
+        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
+        partition_set_mirror(p, &role);
+    }
+}
+
 // NULL: the walk was abandoned.
 static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
@@ -335,6 +345,7 @@ static struct partition *create(struct applying *a, const struct delta_partition
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
     mutex_unlock(&p->lock);
+    set_mirror(a->image, p);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
@@ -626,8 +637,13 @@ static void apply_configs(struct applying *a)
     bool all = false;
     for (int64_t i = 0; i < a->delta->configs_count; i++) {
         const struct delta_config *c = &a->delta->configs[i];
-        if (c->type == CONFIG_RESOURCE_BROKER) {
+        struct uuid id;
+        partition_id index;
+        bool of_mirror = mirror_section_parse(c->type, c->name, &id, &index);
+        if (c->type == CONFIG_RESOURCE_BROKER || (of_mirror && uuid_is_zero(id))) {
             all = true; // the default of every topic may have changed
+        } else if (of_mirror && index < 0 && image_topic(a->image, id) != NULL) {
+            set_topic_rules(a, image_topic(a->image, id));
         } else if (c->type == CONFIG_RESOURCE_TOPIC && !all) {
             const struct image_topic *t = image_topic_named(a->image, c->name);
             if (t != NULL) {
@@ -661,6 +677,28 @@ static void apply_heads(struct applying *a)
             partition_set_head(p, &head, &a->wl);
             (void)step_end(a);
             partition_unref(p);
+        }
+    }
+}
+
+// Before the roles too: a leader must not serve its new epoch as it did the last one.
+static void apply_mirrors(struct applying *a)
+{
+    for (int64_t i = 0; i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct uuid id;
+        partition_id index;
+        const struct image_topic *t =
+            mirror_section_parse(c->type, c->name, &id, &index) ? image_topic(a->image, id) : NULL;
+        partition_id end = t == NULL ? 0 : index < 0 ? topic_partition_count(t) : index + 1;
+        for (index = index < 0 ? 0 : index; index < end && !a->abandoned; index++) {
+            struct partition *p = replica_manager_find(a->m, &id, index);
+            if (p != NULL) {
+                step_begin(a, p->dir);
+                set_mirror(a->image, p);
+                (void)step_end(a);
+                partition_unref(p);
+            }
         }
     }
 }
@@ -706,6 +744,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);
     }
     apply_heads(&a);
+    apply_mirrors(&a);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

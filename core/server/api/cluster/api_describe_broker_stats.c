@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeBrokerStats (Kraft only): traffic, disks, replicas, groups and transactions of this broker.
 //
-// A collection visits the coordinators' shards on their loops, one per turn, then the loops for their
-// clients, and does the rest on a pool.
+// A collection visits the mirror service, then the coordinators' shards on their loops, one per turn, then
+// the loops for their clients, and does the rest on a pool.
 #include "core/base/mem.h"
 #include "core/group/group.h"
 #include "core/group/summary.h"
+#include "core/metadata/mirrors.h"
+#include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/api/api.h"
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/api/cluster/client_census.h"
 #include "core/server/api/cluster/tier_report.h"
 #include "core/server/coordinator/coordinator.h"
+#include "core/server/mirror/mirror_service.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/request/request_stats.h"
@@ -307,6 +310,16 @@ static void visit_cb(struct node_task *t)
     advance(c);
 }
 
+static void visit_mirrors_cb(struct node_task *t)
+{
+    struct collection *c = LIST_ENTRY(t, struct collection, visit);
+    struct kp_describe_mirrors_response mirrors;
+    mirror_service_describe(c->broker->mirrors, c->image, SLICE_NULL, &c->arena, &mirrors);
+    c->out.mirrors = embed(c, &kp_describe_mirrors_response_type, &mirrors);
+    c->visit.run = visit_cb;
+    advance(c);
+}
+
 bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,
                           struct node_loop *loop, void *data, void (*done)(void *data, struct rope *body))
 {
@@ -336,7 +349,12 @@ bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stat
     if (in->positions_count > 0)
         c->in.positions =
             arena_dup(&c->arena, in->positions, (size_t)in->positions_count * sizeof *in->positions);
-    advance(c);
+    if (in->mirrors && mirror_count(c->image) > 0) {
+        c->visit.run = visit_mirrors_cb;
+        node_loop_post(mirror_service_loop(b->mirrors), &c->visit);
+    } else {
+        advance(c);
+    }
     return true;
 }
 

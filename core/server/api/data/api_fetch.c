@@ -385,6 +385,7 @@ static void handle(struct request *rq)
     rq->times.follower = op->replica >= 0;
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
+    op->mirror = !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_MIRROR));
     op->unverified = op->repair && slice_equal(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR), SLICE_LIT("\2"));
     op->may_redirect = op->any_replica && !op->repair && nearest_replica_applies(b, in->rack_id);
     op->max_bytes = in->max_bytes;

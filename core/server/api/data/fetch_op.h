@@ -45,6 +45,7 @@ struct fetch_op {
     struct fetch_session *session;  // in use by us
     bool incremental;               // tell only what changed
     bool denied;                    // claims to be a follower without the right: every partition is refused
+    bool mirror;                    // the leader of a partition that mirrors this one
     bool repair;                    // a replica that repairs itself: a consumer with a follower's rights
     bool unverified;                // it asks for the remains of a damaged range
     bool committed;                 // isolation read_committed

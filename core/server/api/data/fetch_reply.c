@@ -76,12 +76,14 @@ static void tell_source_state(struct request *rq, struct partition *p, partition
     kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
 }
 
-static void tell_purge(struct request *rq, struct log_purge purge, partition_answer *a)
+static void tell_purge(struct fetch_op *op, const struct partition_read *r, partition_answer *a)
 {
-    uint8_t value[KP_TAG_PURGED_BYTES];
-    bytes_store_be64(value, (uint64_t)purge.below);
-    bytes_store_be32(value + 8, purge.count);
-    kp_tag_add(&a->unknown_tags, KP_TAG_PURGED, slice_of(value, sizeof value), &rq->arena);
+    uint8_t value[KP_TAG_PURGED_MIRROR_BYTES];
+    bytes_store_be64(value, (uint64_t)r->purge.below);
+    bytes_store_be32(value + 8, r->purge.count);
+    bytes_store_be64(value + KP_TAG_PURGED_BYTES, (uint64_t)r->delete_retention_ms);
+    kp_tag_add(&a->unknown_tags, KP_TAG_PURGED,
+               slice_of(value, op->mirror ? sizeof value : KP_TAG_PURGED_BYTES), &op->rq->arena);
 }
 
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)
@@ -121,7 +123,7 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         }
     }
     if (r->tells_purge && rq->version >= TAGS_FROM) {
-        tell_purge(rq, r->purge, a);
+        tell_purge(op, r, a);
     }
     if (rq->loop->stats != NULL) {
         request_stats_error(rq, a->error_code);

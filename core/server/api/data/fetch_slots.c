@@ -176,6 +176,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .any_replica = op->any_replica,
                                        .verified = &s->verified,
                                        .repair = op->repair,
+                                       .mirror = op->mirror,
                                        .unverified = op->unverified,
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,

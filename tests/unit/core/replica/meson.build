@@ -13,3 +13,5 @@ test('replica_liveness', executable('test_liveness', 'test_liveness.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
 test('replica_isr_removal', executable('test_isr_removal', 'test_isr_removal.c',
     dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+test('replica_mirror_rules', executable('test_mirror_rules', 'test_mirror_rules.c',
+    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')

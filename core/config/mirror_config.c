@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sorts the keys kraft.mirror.NAME.KEY by their NAME.
+#include "core/config/mirror_config.h"
+
+#include "core/base/mem.h"
+#include "core/config/check.h"
+
+#define PREFIX_BYTES (sizeof MIRROR_KEY_PREFIX - 1)
+
+bool mirror_config_covers(struct slice key)
+{
+    return key.len > PREFIX_BYTES && memcmp(key.data, MIRROR_KEY_PREFIX, PREFIX_BYTES) == 0;
+}
+
+static struct mirror_credentials *obtain(struct mirror_credentials **list, struct slice name)
+{
+    while (*list && !slice_equal_str(name, (*list)->name))
+        list = &(*list)->next;
+    if (!*list) {
+        struct mirror_credentials *c = *list = mem_zalloc(sizeof *c);
+        config_values_init(&c->values);
+        c->name = arena_printf(&c->values.arena, SLICE_FMT, SLICE_ARG(name));
+        c->label = arena_printf(&c->values.arena, "mirror:%s", c->name);
+    }
+    return *list;
+}
+
+static int add(struct mirror_credentials **list, const struct config_entry *e, struct errmsg *msg)
+{
+    const char *name = (const char *)e->key.data + PREFIX_BYTES, *dot = strchr(name, '.');
+    struct slice key = slice_str(dot ? dot + 1 : "");
+    bool is_protocol = slice_equal_str(key, "security.protocol");
+    if (!dot || dot == name ||
+        !(is_protocol || strncmp(dot, ".ssl.", 5) == 0 || strncmp(dot, ".sasl.", 6) == 0))
+        return err_set(msg, ERR_INVALID,
+                       SLICE_FMT " is not known: after " MIRROR_KEY_PREFIX
+                                 "NAME. comes security.protocol, or a client's ssl.* or sasl.* key",
+                       SLICE_ARG(e->key));
+    struct mirror_credentials *c = obtain(list, slice_of(name, (size_t)(dot - name)));
+    config_values_set(&c->values, key, e->value, e->origin, e->line);
+    const struct config_key *known = config_find(CONFIG_KIND_BROKER, key);
+    int err = known ? config_check(known, e->value, msg) : 0;
+    if (is_protocol && !security_protocol_parse(config_trim(e->value), &c->protocol))
+        err = err_set(msg, ERR_INVALID, "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+    if (err != 0)
+        err_prefix(msg, SLICE_FMT, SLICE_ARG(e->key));
+    return err;
+}
+
+int mirror_config_read(const struct config_values *values, struct mirror_credentials **out,
+                       struct errmsg *msg)
+{
+    int err = 0;
+    for (size_t i = 0; err == 0 && i < values->count; i++)
+        if (mirror_config_covers(values->items[i]->key))
+            err = add(out, values->items[i], msg);
+    for (const struct mirror_credentials *c = *out; err == 0 && c; c = c->next)
+        if (slice_is_null(config_values_get(&c->values, "security.protocol")))
+            err = err_set(msg, ERR_INVALID, MIRROR_KEY_PREFIX "%s.security.protocol is missing", c->name);
+    return err;
+}
+
+void mirror_config_free(struct mirror_credentials *list)
+{
+    for (struct mirror_credentials *next; list; list = next) {
+        next = list->next;
+        config_values_fini(&list->values);
+        mem_free(list);
+    }
+}

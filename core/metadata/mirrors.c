@@ -1,0 +1,354 @@
+// SPDX-License-Identifier: Apache-2.0
+// Reads and writes the state of mirrors. Each value is a row of words, of which the last may have spaces:
+//
+//   mirror     STATE VERSION ID SOURCE-CLUSTER
+//   topic      MIRROR MIRROR-ID SOURCE-TOPIC-ID PROMOTED ROUND ADOPTED CREATED SOURCE-CLUSTER
+//   partition  ROUND CUT-EPOCH CUT-OFFSET CUT-DONE FORK-EPOCH FORK-OFFSET STOP
+#include "core/metadata/mirrors.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "core/config/check.h"
+#include "core/config/endpoint.h"
+#include "core/metadata/delta.h"
+#include "core/metadata/record_list.h"
+
+#define LIST SLICE_LIT("mirrors")
+#define SETTINGS_PREFIX "mirror/"
+#define TOPIC_PREFIX "mirrored/"
+#define ROW SLICE_LIT("state") // the only key of a topic or partition
+#define SETTING_BYTES_MAX 8192
+
+static const char *const state_names[] = {"mirroring", "paused", "draining", "promoting", "promoted"};
+
+const char *mirror_state_name(enum mirror_state state)
+{
+    return state_names[state];
+}
+
+static struct slice take_word(struct slice *row)
+{
+    const uint8_t *space = row->len > 0 ? memchr(row->data, ' ', row->len) : NULL;
+    struct slice word = slice_of(row->data, space ? (size_t)(space - row->data) : row->len);
+    size_t taken = word.len + (space != NULL);
+    *row = slice_of(row->data + taken, row->len - taken);
+    return word;
+}
+
+static int64_t take_number(struct slice *row)
+{
+    int64_t number;
+    return config_read_long(take_word(row), &number) ? number : -1;
+}
+
+static bool take_prefix(struct slice *text, struct slice prefix)
+{
+    if (text->len < prefix.len || memcmp(text->data, prefix.data, prefix.len) != 0)
+        return false;
+    *text = slice_of(text->data + prefix.len, text->len - prefix.len);
+    return true;
+}
+
+static struct slice settings_section(struct slice name, char out[MIRROR_SECTION_BYTES])
+{
+    (void)snprintf(out, MIRROR_SECTION_BYTES, SETTINGS_PREFIX SLICE_FMT, SLICE_ARG(name));
+    return slice_str(out);
+}
+
+struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES])
+{
+    size_t at = sizeof TOPIC_PREFIX - 1;
+    memcpy(out, TOPIC_PREFIX, at);
+    uuid_format(topic, out + at);
+    at += UUID_TEXT_BYTES - 1;
+    if (index >= 0)
+        (void)snprintf(out + at, MIRROR_SECTION_BYTES - at, "/%d", index);
+    return slice_str(out);
+}
+
+// ---- mirrors
+
+static struct mirror parse_mirror(struct slice name, struct slice row)
+{
+    struct mirror m = {.name = name, .state = MIRROR_PAUSED, .replication_factor = -1};
+    struct slice state = take_word(&row);
+    for (enum mirror_state s = 0; s <= MIRROR_PROMOTED; s++)
+        if (slice_equal_str(state, state_names[s]))
+            m.state = s;
+    m.version = take_number(&row);
+    m.id = take_number(&row);
+    m.source_cluster = row;
+    return m;
+}
+
+static struct mirror with_settings(const struct image *image, struct mirror m)
+{
+    static const struct image_config none;
+    char buffer[MIRROR_SECTION_BYTES];
+    struct slice section = settings_section(m.name, buffer);
+#define SETTING(key) image_config_value(image, MIRROR_RESOURCE, section, SLICE_LIT(key))
+    m.source = SETTING(MIRROR_SOURCE);
+    m.topics = SETTING(MIRROR_TOPICS);
+    m.exclude = SETTING(MIRROR_EXCLUDE);
+    m.groups = SETTING(MIRROR_GROUPS);
+    m.credentials = SETTING(MIRROR_CREDENTIALS);
+    m.acls = slice_equal_str(SETTING(MIRROR_ACLS), "true");
+    m.keep = slice_equal_str(SETTING(MIRROR_KEEP), "true");
+    m.failback = slice_equal_str(SETTING(MIRROR_FAILBACK), "true");
+    struct slice throttle = SETTING(MIRROR_THROTTLE), factor = SETTING(MIRROR_REPLICATION_FACTOR);
+#undef SETTING
+    if (throttle.len > 0)
+        m.throttle = take_number(&throttle);
+    if (factor.len > 0)
+        m.replication_factor = (int16_t)take_number(&factor);
+    m.settings = image_config(image, MIRROR_RESOURCE, section);
+    m.settings = m.settings ? m.settings : &none;
+    return m;
+}
+
+int32_t mirror_count(const struct image *image)
+{
+    const struct image_config *list = image_config(image, MIRROR_RESOURCE, LIST);
+    return list ? list->entries_count : 0;
+}
+
+struct mirror mirror_at(const struct image *image, int32_t index)
+{
+    const struct image_config_entry *e = &image_config(image, MIRROR_RESOURCE, LIST)->entries[index];
+    return with_settings(image, parse_mirror(e->key, e->value));
+}
+
+bool mirror_find(const struct image *image, struct slice name, struct mirror *out)
+{
+    const struct image_config *list = image_config(image, MIRROR_RESOURCE, LIST);
+    for (int32_t i = 0; list && i < list->entries_count; i++) {
+        if (slice_equal(list->entries[i].key, name)) {
+            *out = mirror_at(image, i);
+            return true;
+        }
+    }
+    return false;
+}
+
+broker_id mirror_sync_broker(const struct image *image)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        if (image_broker_active(b))
+            return b->id;
+    return -1;
+}
+
+bool mirror_name_is_valid(struct slice name)
+{
+    for (size_t i = 0; i < name.len; i++)
+        if (name.data[i] > 127 || name.data[i] == 0 ||
+            !(isalnum(name.data[i]) || strchr("._-", name.data[i])))
+            return false;
+    return name.len > 0 && name.len <= MIRROR_NAME_BYTES_MAX;
+}
+
+struct slice mirror_config_key(struct slice setting)
+{
+    return take_prefix(&setting, SLICE_LIT(MIRROR_CONFIG_PREFIX)) ? setting : SLICE_NULL;
+}
+
+static bool is_address_list(struct slice list)
+{
+    struct slice one, host;
+    uint16_t port;
+    int count = 0;
+    for (; config_list_next(&list, &one); count++)
+        if (endpoint_parse_host_port(one, &host, &port, NULL) != 0 || host.len == 0 || port == 0)
+            return false;
+    return count > 0;
+}
+
+static bool is_number(struct slice text, int64_t least, int64_t most)
+{
+    int64_t number;
+    return config_read_long(text, &number) && config_trim(text).len == text.len && number >= least &&
+           number <= most;
+}
+
+// NULL: the value is good.
+static const char *what_is_needed(struct slice key, struct slice value)
+{
+    if (value.len > SETTING_BYTES_MAX)
+        return "at most 8192 bytes long";
+    if (slice_equal_str(key, MIRROR_SOURCE))
+        return is_address_list(value) ? NULL : "a list of HOST:PORT";
+    if (slice_equal_str(key, MIRROR_TOPICS))
+        return value.len > 0 ? NULL : "a pattern of topic names";
+    if (slice_is_null(value))
+        return NULL;
+    if (slice_equal_str(key, MIRROR_CREDENTIALS))
+        return mirror_name_is_valid(value) && !memchr(value.data, '.', value.len)
+                   ? NULL
+                   : "the NAME in the brokers' keys kraft.mirror.NAME.*";
+    if (slice_equal_str(key, MIRROR_THROTTLE))
+        return is_number(value, 0, INT64_MAX) ? NULL : "a number of bytes per second";
+    if (slice_equal_str(key, MIRROR_REPLICATION_FACTOR))
+        return is_number(value, 1, INT16_MAX) ? NULL : "a number of replicas";
+    if (slice_equal_str(key, MIRROR_ACLS) || slice_equal_str(key, MIRROR_KEEP) ||
+        slice_equal_str(key, MIRROR_FAILBACK))
+        return slice_equal_str(value, "true") || slice_equal_str(value, "false") ? NULL : "true or false";
+    return NULL;
+}
+
+int mirror_check_setting(struct slice key, struct slice value, struct errmsg *why)
+{
+    static const char *const keys[] = {MIRROR_SOURCE,   MIRROR_TOPICS, MIRROR_EXCLUDE,
+                                       MIRROR_GROUPS,   MIRROR_ACLS,   MIRROR_CREDENTIALS,
+                                       MIRROR_THROTTLE, MIRROR_KEEP,   MIRROR_REPLICATION_FACTOR,
+                                       MIRROR_FAILBACK};
+    bool known = mirror_config_key(key).len > 0;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        known = known || slice_equal_str(key, keys[i]);
+    if (!known)
+        return err_set(why, ERR_INVALID, "A mirror has no setting '" SLICE_FMT "'.", SLICE_ARG(key));
+    const char *needed = what_is_needed(key, value);
+    return needed ? err_set(why, ERR_INVALID, "The setting " SLICE_FMT " must be %s.", SLICE_ARG(key), needed)
+                  : 0;
+}
+
+// ---- topics and partitions
+
+bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirrored_topic *out)
+{
+    char section[MIRROR_SECTION_BYTES];
+    struct slice row = image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, -1, section), ROW);
+    if (slice_is_null(row))
+        return false;
+    *out = (struct mirrored_topic){.mirror = take_word(&row)};
+    out->mirror_id = take_number(&row);
+    (void)uuid_parse(take_word(&row), &out->source_id);
+    out->promoted = take_number(&row) > 0;
+    out->round = (int32_t)take_number(&row);
+    out->adopted = (int32_t)take_number(&row);
+    out->created = take_number(&row);
+    out->source_cluster = row;
+    struct slice owner = image_config_value(image, MIRROR_RESOURCE, LIST, out->mirror);
+    if (slice_is_null(owner) || parse_mirror(out->mirror, owner).id != out->mirror_id)
+        out->mirror.len = 0;
+    return true;
+}
+
+const struct image_topic *mirrored_topic_next(const struct image *image, struct slice mirror,
+                                              const struct image_topic *after, struct mirrored_topic *out)
+{
+    while ((after = image_topic_next(image, after)) != NULL)
+        if (mirrored_topic_of(image, topic_id(after), out) && slice_equal(out->mirror, mirror))
+            break;
+    return after;
+}
+
+struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
+                                                const struct mirrored_topic *t, partition_id index)
+{
+    char section[MIRROR_SECTION_BYTES];
+    struct mirrored_partition p = {
+        .cut_epoch = -1, .cut_offset = -1, .fork_epoch = -1, .fork_offset = -1, .stop = SLICE_LIT("")};
+    struct slice row =
+        image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, index, section), ROW);
+    if (!slice_is_null(row) && take_number(&row) == t->round) {
+        p.cut_epoch = (leader_epoch)take_number(&row);
+        p.cut_offset = take_number(&row);
+        p.cut_done = take_number(&row) > 0;
+        p.fork_epoch = (leader_epoch)take_number(&row);
+        p.fork_offset = take_number(&row);
+        p.stop = row;
+    }
+    if (p.fork_epoch > 0)
+        p.mode = MIRROR_MODE_PROMOTED;
+    else if (p.fork_epoch < 0 && !t->promoted)
+        p.mode = index < t->adopted && p.cut_epoch < 0 ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
+    return p;
+}
+
+bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
+{
+    *topic = UUID_ZERO;
+    *index = -1;
+    if (type != MIRROR_RESOURCE)
+        return false;
+    if (!take_prefix(&name, SLICE_LIT(TOPIC_PREFIX)))
+        return slice_equal(name, LIST) || take_prefix(&name, SLICE_LIT(SETTINGS_PREFIX));
+    if (name.len > UUID_TEXT_BYTES) {
+        struct slice number = slice_of(name.data + UUID_TEXT_BYTES, name.len - UUID_TEXT_BYTES);
+        *index = (partition_id)take_number(&number);
+        name.len = UUID_TEXT_BYTES - 1;
+    }
+    return uuid_parse(name, topic);
+}
+
+static int is_mirror_section(const struct image_config *c, void *data)
+{
+    return mirror_section_parse(c->type, c->name, &(struct uuid){0}, &(partition_id){0});
+}
+
+bool mirror_delta_matters(const struct image_delta *delta)
+{
+    for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++)
+        if (is_mirror_section(c->after ? c->after : c->before, NULL))
+            return true;
+    return false;
+}
+
+bool mirror_in_use(const struct image *image)
+{
+    return image_config_each(image, is_mirror_section, NULL) != 0;
+}
+
+// ---- records
+
+static void put(struct record_list *records, struct slice section, struct slice key, struct slice value)
+{
+    struct kp_config_record *r = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
+    r->resource_type = MIRROR_RESOURCE;
+    r->resource_name = arena_dup_slice(records->arena, section);
+    r->name = arena_dup_slice(records->arena, key);
+    r->value = arena_dup_slice(records->arena, value);
+}
+
+void mirror_write(struct record_list *records, const struct mirror *m)
+{
+    put(records, LIST, m->name,
+        slice_str(arena_printf(records->arena, "%s %" PRId64 " %" PRId64 " " SLICE_FMT, state_names[m->state],
+                               m->version, m->id, SLICE_ARG(m->source_cluster))));
+}
+
+void mirror_write_setting(struct record_list *records, struct slice name, struct slice key,
+                          struct slice value)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, settings_section(name, section), key, value);
+}
+
+void mirror_write_removal(struct record_list *records, const struct mirror *m)
+{
+    put(records, LIST, m->name, SLICE_NULL);
+    for (int32_t i = 0; i < m->settings->entries_count; i++)
+        mirror_write_setting(records, m->name, m->settings->entries[i].key, SLICE_NULL);
+}
+
+void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t)
+{
+    char section[MIRROR_SECTION_BYTES], source[UUID_TEXT_BYTES];
+    uuid_format(t->source_id, source);
+    put(records, mirrored_section(topic, -1, section), ROW,
+        slice_str(arena_printf(records->arena, SLICE_FMT " %" PRId64 " %s %d %d %d %" PRId64 " " SLICE_FMT,
+                               SLICE_ARG(t->mirror), t->mirror_id, source, t->promoted, t->round, t->adopted,
+                               t->created, SLICE_ARG(t->source_cluster))));
+}
+
+void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
+                              partition_id index, const struct mirrored_partition *p)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, mirrored_section(topic, index, section), ROW,
+        slice_str(arena_printf(records->arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, t->round,
+                               p->cut_epoch, p->cut_offset, p->cut_done, p->fork_epoch, p->fork_offset,
+                               SLICE_ARG(p->stop))));
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+// Mirrors of other clusters in an image, and the records that change them.
+//
+// They are private state (core/controller/private_state.h) in these sections:
+//
+//   mirrors                  for each mirror: its state, version and source cluster
+//   mirror/NAME              its settings
+//   mirrored/TOPIC-ID        where a topic comes from. It stays after a promotion, and goes with the topic
+//   mirrored/TOPIC-ID/INDEX  a partition's stop, cut and fork
+//
+// Slices point into the image.
+#ifndef KRAFT_METADATA_MIRRORS_H
+#define KRAFT_METADATA_MIRRORS_H
+
+#include "core/base/err.h"
+#include "core/metadata/image.h"
+
+struct image_delta;
+struct record_list;
+
+#define MIRROR_RESOURCE 127 // the resource type of private state
+#define MIRROR_SECTION_BYTES 80
+#define MIRRORS_MAX 32
+#define MIRROR_NAME_BYTES_MAX 64    // of letters, digits, '.', '_' and '-'
+#define MIRROR_REASON_BYTES_MAX 240 // of a stop
+
+// The settings. Patterns have RE2 syntax and match whole names.
+#define MIRROR_SOURCE "source"                         // HOST:PORT,...; required
+#define MIRROR_TOPICS "topics"                         // a pattern; required
+#define MIRROR_EXCLUDE "exclude"                       // a pattern of topics to leave out
+#define MIRROR_GROUPS "groups"                         // a pattern; all by default, none if empty
+#define MIRROR_ACLS "acls"                             // true: copy ACLs
+#define MIRROR_CREDENTIALS "credentials"               // names keys in the brokers' files (mirror_config.h)
+#define MIRROR_THROTTLE "throttle"                     // bytes per second for each broker; 0: no limit
+#define MIRROR_KEEP "keep"                             // true: local retention instead of the source's start
+#define MIRROR_FAILBACK "failback"                     // true: adopt topics that the source has mirrored
+#define MIRROR_REPLICATION_FACTOR "replication.factor" // of new topics; by default the cluster's
+#define MIRROR_CONFIG_PREFIX "config."                 // and a topic config, which overrides the source's
+
+enum mirror_action { // of AlterMirror
+    MIRROR_CREATE,
+    MIRROR_CHANGE,
+    MIRROR_PAUSE,
+    MIRROR_RESUME, // also ends draining, and lets stopped partitions try again
+    MIRROR_PROMOTE,
+    MIRROR_FORCE,
+    MIRROR_DELETE,
+};
+
+enum mirror_state {
+    MIRROR_MIRRORING,
+    MIRROR_PAUSED,
+    MIRROR_DRAINING,  // copies on, and is promoted once it has caught up
+    MIRROR_PROMOTING, // has more partitions than one batch of records can promote
+    MIRROR_PROMOTED,
+};
+const char *mirror_state_name(enum mirror_state state);
+
+struct mirror {
+    struct slice name;
+    enum mirror_state state;
+    int64_t version;                                           // metadata offset of the last AlterMirror
+    int64_t id;                                                // the version at its creation
+    struct slice source_cluster;                               // its id; empty until it has answered
+    struct slice source, topics, exclude, groups, credentials; // null if not set
+    int64_t throttle;
+    int16_t replication_factor; // -1 if not set
+    bool acls, keep, failback;
+    const struct image_config *settings; // all that are set, as text; never NULL
+};
+
+int32_t mirror_count(const struct image *image);
+struct mirror mirror_at(const struct image *image, int32_t index); // by name
+bool mirror_find(const struct image *image, struct slice name, struct mirror *out);
+// The broker that follows the topics and groups of all sources: the lowest active one. -1 none.
+broker_id mirror_sync_broker(const struct image *image);
+bool mirror_name_is_valid(struct slice name);
+struct slice mirror_config_key(struct slice setting); // what follows MIRROR_CONFIG_PREFIX; else null
+// Checks a setting, except the syntax of a pattern and the value of a topic config. ERR_INVALID.
+int mirror_check_setting(struct slice key, struct slice value, struct errmsg *why);
+
+struct mirrored_topic {
+    struct slice mirror; // its name; empty once that mirror is deleted
+    int64_t mirror_id;
+    struct slice source_cluster; // its id
+    struct uuid source_id;       // of the topic there; zero if the source has no topic ids
+    bool promoted;               // all partitions are, and new ones are ordinary
+    int32_t round;               // rises with every failback, which voids what its partitions had
+    int32_t adopted;             // partitions that it had at the failback; else 0
+    time_ms created;             // as an empty copy; 0 after a failback
+};
+// False: the topic has never been mirrored.
+bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirrored_topic *out);
+// Walks the topics of a mirror, promoted ones too: NULL first, then the last answer. Costs all topics.
+const struct image_topic *mirrored_topic_next(const struct image *image, struct slice mirror,
+                                              const struct image_topic *after, struct mirrored_topic *out);
+
+enum mirror_mode {
+    MIRROR_MODE_NONE,     // an ordinary partition
+    MIRROR_MODE_WAITING,  // failback: read-only, until the source is promoted and names the cut
+    MIRROR_MODE_COPY,     // read-only; its leader copies the source
+    MIRROR_MODE_PROMOTED, // writable once its leader has written the fork
+};
+
+struct mirrored_partition {
+    enum mirror_mode mode;
+    leader_epoch cut_epoch;  // records of earlier epochs end at `cut_offset`; -1 none
+    log_offset cut_offset;   // -1 none
+    bool cut_done;           // a leader has made that cut
+    leader_epoch fork_epoch; // the first epoch without copied records; -1 none, 0 if there were never any
+    log_offset fork_offset;  // where it began; -1 until a leader has reported that
+    struct slice stop;       // why it copies no more; empty if it is not stopped
+};
+struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
+                                                const struct mirrored_topic *t, partition_id index);
+
+// The section of a partition, or for the index -1 of its topic.
+struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES]);
+// Whether the section holds state of mirrors. *topic is zero unless it is of a topic or partition, and *index
+// is -1 unless it is of a partition.
+bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
+bool mirror_delta_matters(const struct image_delta *delta); // it changes such a section
+bool mirror_in_use(const struct image *image);              // there is one; costs all configs
+
+// ---- records
+void mirror_write(struct record_list *records, const struct mirror *m); // state, version and source cluster
+// A null value deletes the setting.
+void mirror_write_setting(struct record_list *records, struct slice name, struct slice key,
+                          struct slice value);
+void mirror_write_removal(struct record_list *records, const struct mirror *m);
+void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t);
+void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
+                              partition_id index, const struct mirrored_partition *p);
+
+#endif

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+// A partition is taken from the broker that both responses name as its leader.
+#include "core/protocol/mirror_report.h"
+
+mirror_report *mirror_report_find(const mirrors_report *r, struct slice name)
+{
+    for (int32_t i = 0; i < r->mirrors_count; i++)
+        if (slice_equal(r->mirrors[i].name, name))
+            return &r->mirrors[i];
+    return NULL;
+}
+
+struct slice mirror_report_setting(const mirror_report *m, const char *name)
+{
+    for (int32_t i = 0; i < m->settings_count; i++)
+        if (slice_equal_str(m->settings[i].name, name))
+            return m->settings[i].value;
+    return SLICE_NULL;
+}
+
+// Brokers list topics in the same order, so the search begins behind the last match.
+static const mirror_topic_report *find_topic(const mirror_report *m, struct uuid id, int32_t *next)
+{
+    for (int32_t tried = 0; tried < m->topics_count; tried++) {
+        const mirror_topic_report *t = &m->topics[*next];
+        *next = (*next + 1) % m->topics_count;
+        if (uuid_equal(t->topic_id, id))
+            return t;
+    }
+    return NULL;
+}
+
+static void merge_mirror(mirror_report *into, int32_t broker, const mirror_report *from)
+{
+    if (from->sync_broker == broker) {
+        into->sync_age_ms = from->sync_age_ms;
+        into->problems = from->problems;
+        into->problems_count = from->problems_count;
+        into->missing_users = from->missing_users;
+        into->missing_users_count = from->missing_users_count;
+        into->source_ahead = from->source_ahead;
+    }
+    for (int32_t t = 0, next = 0; t < into->topics_count; t++) {
+        const mirror_topic_report *own = &into->topics[t], *other = find_topic(from, own->topic_id, &next);
+        for (int32_t i = 0; other && i < own->partitions_count && i < other->partitions_count; i++)
+            if (own->partitions[i].leader_id == broker && other->partitions[i].leader_id == broker)
+                own->partitions[i] = other->partitions[i];
+    }
+}
+
+void mirror_report_merge(mirrors_report *into, int32_t broker, const mirrors_report *from)
+{
+    for (int32_t i = 0; i < into->mirrors_count; i++) {
+        const mirror_report *other = mirror_report_find(from, into->mirrors[i].name);
+        if (other)
+            merge_mirror(&into->mirrors[i], broker, other);
+    }
+}
+
+// A source can claim any offset.
+static int64_t add_saturating(int64_t sum, int64_t value)
+{
+    return value < 0 ? sum : sum > INT64_MAX - value ? INT64_MAX : sum + value;
+}
+
+void mirror_sum_add(struct mirror_sum *sum, const mirror_partition_report *p)
+{
+    bool copying = slice_equal_str(p->state, "copying"), retrying = slice_equal_str(p->state, "retrying");
+    sum->partitions++;
+    sum->copied_bytes = add_saturating(sum->copied_bytes, p->copied_bytes);
+    if (slice_equal_str(p->state, "promoted")) {
+        sum->promoted++;
+        return;
+    }
+    sum->copying += copying;
+    sum->retrying += retrying;
+    sum->stopped += slice_equal_str(p->state, "stopped");
+    sum->waiting += slice_equal_str(p->state, "waiting");
+    sum->late += (copying || retrying) && p->lag_ms > MIRROR_LATE_MS;
+    sum->unmeasured += p->lag_records < 0;
+    sum->lag_records = add_saturating(sum->lag_records, p->lag_records);
+    sum->lag_ms = p->lag_ms > sum->lag_ms ? p->lag_ms : sum->lag_ms;
+}
+
+static void add_topic(struct mirror_sum *sum, const mirror_topic_report *t)
+{
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        mirror_sum_add(sum, &t->partitions[i]);
+}
+
+struct mirror_sum mirror_sum_of_topic(const mirror_topic_report *t)
+{
+    struct mirror_sum sum = {0};
+    add_topic(&sum, t);
+    return sum;
+}
+
+struct mirror_sum mirror_sum_of(const mirror_report *m)
+{
+    struct mirror_sum sum = {0};
+    for (int32_t i = 0; i < m->topics_count; i++)
+        add_topic(&sum, &m->topics[i]);
+    return sum;
+}

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// Makes a broker's answer to DescribeMirrors from the image and the partitions that it leads.
+#include "core/server/mirror/mirror_priv.h"
+
+#include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/server/mirror/mirror_sync.h"
+#include "core/server/replicas/replica_manager.h"
+
+typedef struct kp_describe_mirrors_response_partition partition_answer;
+
+static void add_progress(const struct mirror_status *status, struct arena *arena, partition_answer *out)
+{
+    if (status->reason[0])
+        out->reason = arena_dup_slice(arena, slice_str(status->reason));
+    out->log_start = status->log_start;
+    out->high_watermark = status->high_watermark;
+    out->log_end = status->log_end;
+    out->source_end = status->source_end;
+    out->lag_records = status->lag_records;
+    out->lag_ms = status->lag_ms;
+    out->copied_bytes = status->copied_bytes;
+    out->transactions = arena_alloc(arena, status->transactions_count * sizeof *out->transactions + 1);
+    for (unsigned i = 0; i < status->transactions_count; i++)
+        out->transactions[out->transactions_count++] = (struct kp_describe_mirrors_response_transaction){
+            .producer_id = status->transactions[i].producer_id,
+            .first_offset = status->transactions[i].first_offset};
+}
+
+static void describe_partition(struct mirror_service *s, struct uuid topic,
+                               const struct mirrored_partition *state, struct arena *arena,
+                               partition_answer *out)
+{
+    struct mirror_status status = {.phase = MIRROR_PHASE_UNKNOWN};
+    struct partition *p = out->leader_id == s->broker->settings.id
+                              ? replica_manager_find(s->broker->replicas, &topic, out->partition_index)
+                              : NULL;
+    if (p && partition_mirror_status(p, mirror__now(s), &status))
+        add_progress(&status, arena, out);
+    partition_unref(p);
+    out->fork_offset = state->fork_offset;
+    out->cut_offset = state->cut_offset;
+    if (state->stop.len > 0) {
+        status.phase = MIRROR_PHASE_STOPPED;
+        out->reason = state->stop;
+    } else if (state->mode == MIRROR_MODE_PROMOTED && state->fork_offset < 0) {
+        status.phase = MIRROR_PHASE_PROMOTING;
+    } else if (status.phase == MIRROR_PHASE_UNKNOWN &&
+               (state->mode == MIRROR_MODE_PROMOTED || state->mode == MIRROR_MODE_NONE)) {
+        status.phase = MIRROR_PHASE_PROMOTED;
+    }
+    out->state = slice_str(mirror_phase_name(status.phase));
+}
+
+static void describe_topic(struct mirror_service *s, const struct image *image, const struct image_topic *t,
+                           const struct mirrored_topic *origin, struct arena *arena,
+                           struct kp_describe_mirrors_response_topic *out)
+{
+    *out = (struct kp_describe_mirrors_response_topic){
+        .name = topic_name(t),
+        .topic_id = topic_id(t),
+        .source_cluster_id = origin->source_cluster,
+        .source_topic_id = origin->source_id,
+        .partitions = arena_alloc(arena, (size_t)topic_partition_count(t) * sizeof *out->partitions + 1),
+        .partitions_count = topic_partition_count(t)};
+    for (partition_id i = 0; i < out->partitions_count; i++) {
+        struct mirrored_partition state = mirrored_partition_of(image, out->topic_id, origin, i);
+        kp_describe_mirrors_response_partition_init(&out->partitions[i]);
+        out->partitions[i].partition_index = i;
+        out->partitions[i].leader_id = topic_partition(t, i)->leader;
+        describe_partition(s, out->topic_id, &state, arena, &out->partitions[i]);
+    }
+}
+
+static void describe_mirror(struct mirror_service *s, const struct image *image, const struct mirror *m,
+                            struct arena *arena, struct kp_describe_mirrors_response_mirror *out)
+{
+    kp_describe_mirrors_response_mirror_init(out);
+    out->name = m->name;
+    out->state = slice_str(mirror_state_name(m->state));
+    out->version = m->version;
+    out->source_cluster_id = m->source_cluster.len > 0 ? m->source_cluster : SLICE_NULL;
+    out->settings = arena_alloc(arena, (size_t)m->settings->entries_count * sizeof *out->settings + 1);
+    for (int32_t i = 0; i < m->settings->entries_count; i++)
+        out->settings[out->settings_count++] = (struct kp_describe_mirrors_response_setting){
+            .name = m->settings->entries[i].key, .value = m->settings->entries[i].value};
+    struct mirrored_topic origin;
+    size_t count = 0;
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin)) != NULL;)
+        count++;
+    out->topics = arena_alloc(arena, count * sizeof *out->topics + 1);
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin)) != NULL;)
+        describe_topic(s, image, t, &origin, arena, &out->topics[out->topics_count++]);
+    out->sync_broker = mirror_sync_broker(image);
+    if (s->sync && out->sync_broker == s->broker->settings.id)
+        mirror_sync_describe(s->sync, out, arena);
+}
+
+void mirror_service_describe(struct mirror_service *s, const struct image *image, struct slice name,
+                             struct arena *arena, struct kp_describe_mirrors_response *out)
+{
+    kp_describe_mirrors_response_init(out);
+    out->mirrors = arena_alloc(arena, (size_t)mirror_count(image) * sizeof *out->mirrors + 1);
+    for (int32_t i = 0; i < mirror_count(image); i++) {
+        struct mirror m = mirror_at(image, i);
+        if (slice_is_null(name) || slice_equal(name, m.name))
+            describe_mirror(s, image, &m, arena, &out->mirrors[out->mirrors_count++]);
+    }
+    if (!slice_is_null(name) && out->mirrors_count == 0) {
+        out->error_code = KE_RESOURCE_NOT_FOUND;
+        out->error_message = SLICE_LIT("There is no mirror of that name.");
+    }
+}

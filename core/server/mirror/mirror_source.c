@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks a source who leads its partitions, and where they start and end.
+#include "core/server/mirror/mirror_priv.h"
+
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "core/protocol/gen/metadata_response.h"
+
+#define METADATA_VERSION_MIN 7     // has leader epochs
+#define LIST_OFFSETS_VERSION_MIN 4 // checks them
+#define STALE_ANSWERS_MAX 10       // then the source's epochs have really gone back
+#define TIMESTAMP_LATEST (-1)
+#define TIMESTAMP_EARLIEST (-2)
+
+static struct copy *waiting(struct list_node *n)
+{
+    return LIST_ENTRY(n, struct copy, wait);
+}
+
+static void retry_all(struct list *copies, const char *reason)
+{
+    while (!list_is_empty(copies))
+        copy__retry(waiting(list_first(copies)), reason);
+}
+
+// ---- Metadata
+
+static void build_metadata(struct cluster_call *call, void *request, struct arena *arena)
+{
+    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
+    struct kp_metadata_request *q = request;
+    struct hmap named;
+    hmap_init(&named, HMAP_SLICE);
+    q->allow_auto_topic_creation = false;
+    q->topics = arena_zalloc(arena, (hmap_count(&s->service->copies) + 1) * sizeof *q->topics);
+    q->topics_count = 0;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->service->copies, &at)) != NULL;) {
+        struct copy *c = slot->value;
+        if (c->source == s && (c->state == COPY_LOCATING || (s->refreshes && c->fetcher)) &&
+            !hmap_put(&named, slice_str(c->topic), c))
+            q->topics[q->topics_count++].name = slice_str(c->topic);
+    }
+    hmap_fini(&named);
+    list_splice_tail(&s->located, &s->locating);
+    s->refreshes = false;
+    s->metadata_sent = node_now(s->service->loop);
+}
+
+// An epoch that goes back is stale metadata, unless the source cannot tell that the topic was created again.
+static void place(struct mirror_source *s, struct copy *c,
+                  const struct kp_metadata_response_metadata_response_partition *p)
+{
+    bool stale = !uuid_is_zero(c->source_key.topic_id) && p->leader_epoch < c->at.source_epoch &&
+                 c->failures < STALE_ANSWERS_MAX;
+    if (c->state != COPY_LOCATING) { // a deposed leader may go on answering
+        if (c->state == COPY_FETCHING && p->leader_epoch > c->at.source_epoch)
+            copy__retry(c, "the source has a new leader");
+    } else if (p->leader_id < 0 || stale) {
+        copy__retry(c, "the source's partition has no leader");
+    } else {
+        mirror_on_leader(&c->at, p->leader_epoch);
+        source_fetcher__join(s, p->leader_id, c);
+        copy__proceed(c);
+    }
+}
+
+// A missing topic stops nothing, since a broker of the source may be behind.
+static void read_topic(struct mirror_source *s, const struct kp_metadata_response_metadata_response_topic *t)
+{
+    const struct image_topic *own =
+        slice_is_null(t->name) ? NULL : image_topic_named(s->service->image, t->name);
+    for (partition_id i = 0; own && i < topic_partition_count(own); i++) {
+        struct copy *c = mirror__find(s->service, topic_id(own), i);
+        if (!c || c->source != s || c->state != COPY_LOCATING)
+            continue;
+        if (t->error_code != KE_NONE)
+            copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
+                                                                          : kafka_error_name(t->error_code));
+        else if (!uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(t->topic_id) &&
+                 !uuid_equal(t->topic_id, c->source_key.topic_id))
+            copy__stop(c, "the source's topic was created again; delete the topic here to copy it anew");
+    }
+    for (int32_t i = 0; own && i < t->partitions_count; i++) {
+        struct copy *c = mirror__find(s->service, topic_id(own), t->partitions[i].partition_index);
+        if (c && c->source == s)
+            place(s, c, &t->partitions[i]);
+    }
+}
+
+static void metadata_done(struct cluster_call *call, const void *response, const char *failure)
+{
+    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
+    const struct kp_metadata_response *r = response;
+    if (!r) {
+        list_splice_tail(&s->located, &s->locating);
+        retry_all(&s->located, failure);
+        return;
+    }
+    mono_us took = node_now(s->service->loop) - s->metadata_sent + 1;
+    if (s->round_trip == 0 || took < s->round_trip)
+        s->round_trip = took;
+    for (int32_t i = 0; i < r->topics_count; i++)
+        read_topic(s, &r->topics[i]);
+    retry_all(&s->located, "the source has no such partition");
+    if (!list_is_empty(&s->locating) && !cluster_call_is_active(call))
+        cluster_client_send(s->client, call);
+}
+
+void source__locate(struct mirror_source *s, struct copy *c)
+{
+    if (c)
+        list_add_tail(&s->locating, &c->wait);
+    else
+        s->refreshes = true;
+    if (cluster_call_is_active(&s->metadata))
+        return;
+    s->metadata = (struct cluster_call){.api = KP_API_METADATA,
+                                        .version_min = METADATA_VERSION_MIN,
+                                        .version_max = KP_METADATA_REQUEST_MAX_VERSION,
+                                        .broker = CLUSTER_ANY_BROKER,
+                                        .build = build_metadata,
+                                        .done = metadata_done};
+    cluster_client_send(s->client, &s->metadata);
+}
+
+// ---- ListOffsets
+
+static void build_offsets(struct cluster_call *call, void *request, struct arena *arena)
+{
+    struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
+    struct kp_list_offsets_request *q = request;
+    q->replica_id = -1;
+    q->topics = arena_alloc(arena, (f->briefly_away + 1) * sizeof *q->topics);
+    list_splice_tail(&f->asked, &f->asking);
+    LIST_FOR_EACH(node, &f->asked)
+    {
+        const struct copy *c = waiting(node);
+        struct kp_list_offsets_request_list_offsets_partition p = {
+            .partition_index = c->key.index,
+            .current_leader_epoch = c->at.source_epoch,
+            .timestamp = c->asks == MIRROR_STEP_ASK_END ? TIMESTAMP_LATEST : TIMESTAMP_EARLIEST};
+        q->topics[q->topics_count++] = (struct kp_list_offsets_request_list_offsets_topic){
+            .name = slice_str(c->topic), .partitions = arena_dup(arena, &p, sizeof p), .partitions_count = 1};
+        waiting(node)->asked = true;
+    }
+}
+
+static void offsets_done(struct cluster_call *call, const void *response, const char *failure)
+{
+    struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
+    struct mirror_service *service = f->source->service;
+    const struct kp_list_offsets_response *r = response;
+    for (int32_t t = 0; r && t < r->topics_count; t++) {
+        for (int32_t i = 0; i < r->topics[t].partitions_count; i++) {
+            const struct kp_list_offsets_response_list_offsets_partition_response *p =
+                &r->topics[t].partitions[i];
+            struct copy *c = mirror__find_named(service, r->topics[t].name, p->partition_index);
+            struct errmsg why = {""};
+            if (c && c->fetcher == f && c->state == COPY_ASKING && c->asked)
+                copy__take_step(
+                    c,
+                    mirror_on_offset(&c->at, c->asks, p->error_code, p->offset, mirror__now(service), &why),
+                    &why);
+        }
+    }
+    if (!r)
+        list_splice_tail(&f->asked, &f->asking);
+    retry_all(&f->asked, r ? "the ListOffsets response omits the partition" : failure);
+    if (!list_is_empty(&f->asking) && !cluster_call_is_active(call))
+        cluster_client_send(f->source->client, call);
+}
+
+void source__ask(struct source_fetcher *f, struct copy *c)
+{
+    c->asked = false;
+    list_add_tail(&f->asking, &c->wait);
+    if (cluster_call_is_active(&f->offsets))
+        return;
+    f->offsets = (struct cluster_call){.api = KP_API_LIST_OFFSETS,
+                                       .version_min = LIST_OFFSETS_VERSION_MIN,
+                                       .version_max = KP_LIST_OFFSETS_REQUEST_MAX_VERSION,
+                                       .broker = f->fetch.broker,
+                                       .build = build_offsets,
+                                       .done = offsets_done};
+    cluster_client_send(f->source->client, &f->offsets);
+}

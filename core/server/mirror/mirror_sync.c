@@ -1,0 +1,380 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs the rounds in which each mirror follows its source.
+//
+// A round compares the source with this cluster and commits the difference, so any broker can take over at
+// any time. It is a row of stages. A stage sends calls, and may name a step that runs when all are answered.
+//
+// - A call that fails is listed as a problem, and the next round tries again.
+// - An AlterMirror closes the clients, which drops all calls, and starts a new round.
+// - The pause between rounds grows with their length. During a switch, short rounds run in between.
+#include "core/server/mirror/mirror_sync.h"
+
+#include <stdio.h>
+#include "core/base/mem.h"
+#include "core/group/pattern.h"
+#include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/server/mirror/mirror_sync_priv.h"
+
+#define PAUSE_FACTOR 8 // times the length of a round
+#define PAUSE_US_MIN 1000000
+#define PAUSE_US_MAX 10000000
+#define URGENT_PAUSE_MS 100
+#define URGENT_US 60000000 // after which a switch that still waits is checked less often
+#define WARNING_US 60000000
+#define LINE_BYTES_MAX 480
+
+struct mirror_sync {
+    struct broker_loop *home;
+    struct list tasks;
+};
+
+struct sync_call {
+    struct cluster_call call; // first member
+    struct sync_task *task;
+    const struct sync_api *api;
+    void *data;
+};
+
+typedef sync_step *stage_start;
+static const stage_start stages[SYNC_STAGES] = {
+    sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status, sync__lower_groups,
+    sync__cut,         sync__copy_groups,         sync__copy_acls,   sync__list_users,  sync__compare_ends,
+};
+
+static struct node_loop *loop_of(const struct sync_task *t)
+{
+    return t->home->requests.loop;
+}
+
+// ---- problems
+
+char *sync__printable(struct slice text)
+{
+    text.len = text.len < LINE_BYTES_MAX ? text.len : LINE_BYTES_MAX;
+    bool utf8 = slice_is_utf8(text);
+    char *copy = mem_zalloc(text.len + 1);
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.data[i];
+        copy[i] = (char)(c < ' ' || c == 0x7f || (c > 0x7f && !utf8) ? '?' : c);
+    }
+    return copy;
+}
+
+void sync__note(struct sync_task *t, const char *fmt, ...)
+{
+    if (t->found.count++ >= SYNC_LINES_MAX)
+        return;
+    char line[LINE_BYTES_MAX];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(line, sizeof line, fmt, args);
+    va_end(args);
+    t->found.lines[t->found.count - 1] = sync__printable(slice_str(line));
+}
+
+const char *sync__error(struct sync_task *t, int16_t code, struct slice message)
+{
+    if (message.len == 0 || t->found.count >= SYNC_LINES_MAX)
+        return kafka_error_name(code);
+    message.len = message.len < LINE_BYTES_MAX ? message.len : LINE_BYTES_MAX;
+    return arena_printf(&t->round.arena, "%s: " SLICE_FMT, kafka_error_name(code), SLICE_ARG(message));
+}
+
+static void clear_problems(struct sync_problems *p)
+{
+    for (size_t i = 0; i < SYNC_LINES_MAX; i++)
+        mem_free(p->lines[i]);
+    *p = (struct sync_problems){0};
+}
+
+static void publish_problems(struct sync_task *t)
+{
+    struct sync_problems *old = &t->problems[t->stage];
+    const char *line = t->found.lines[0];
+    if (line && !slice_equal_str(slice_str(old->lines[0]), line) &&
+        log_limit_allow(&t->warnings, node_now(loop_of(t)), WARNING_US, SYNC_LINES_MAX, NULL))
+        log_warn(t->home->broker->log, "mirror", "problem in following the source", "mirror=%s problem=%s",
+                 t->name, line);
+    clear_problems(old);
+    *old = t->found;
+    t->found = (struct sync_problems){0};
+}
+
+// ---- rounds
+
+static void free_round(struct sync_task *t)
+{
+    image_unref(t->round.image);
+    hmap_fini(&t->round.by_name);
+    arena_fini(&t->round.arena);
+    arena_fini(&t->batch);
+    arena_init(&t->batch);
+    t->round = (struct sync_round){0};
+    arena_init(&t->round.arena);
+    hmap_init_for_peers(&t->round.by_name, HMAP_SLICE);
+}
+
+static void end_round(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    mono_us now = node_now(loop_of(t));
+    if (r->thorough) {
+        mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
+        pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
+        t->thorough_due = now + (pause < PAUSE_US_MAX ? pause : PAUSE_US_MAX);
+        if (!r->failed)
+            t->completed = r->started;
+    }
+    if (r->aborted)
+        t->level = 0;
+    uint64_t pause_ms = t->thorough_due > now ? (t->thorough_due - now) / 1000 + 1 : 0;
+    if (!r->aborted && (r->changed || r->waiting || t->state == MIRROR_DRAINING))
+        pause_ms = r->changed || now < t->urgent_until ? URGENT_PAUSE_MS : PAUSE_US_MIN / 1000;
+    if (r->changed)
+        t->urgent_until = now + URGENT_US;
+    free_round(t);
+    node_timer_start(loop_of(t), &t->timer, pause_ms);
+}
+
+static void run(struct sync_task *t)
+{
+    while (t->pending == 0) {
+        sync_step *step = t->next;
+        t->next = NULL;
+        if (!step) {
+            // A short round has not looked at all that the listed problems are about.
+            if (t->round.thorough || t->found.count > 0 || stages[t->stage] == sync__compare_ends)
+                publish_problems(t);
+            if (++t->stage == SYNC_STAGES) {
+                end_round(t);
+                return;
+            }
+            t->round.cursor = 0;
+            step = stages[t->stage];
+        }
+        if (!t->round.aborted)
+            step(t);
+    }
+}
+
+static void start_round(struct node_timer *timer)
+{
+    struct sync_task *t = LIST_ENTRY(timer, struct sync_task, timer);
+    struct sync_round *r = &t->round;
+    r->image = broker_image(t->home->broker);
+    if (!mirror_find(r->image, slice_str(t->name), &r->mirror) || r->mirror.version != t->version ||
+        r->mirror.state != t->state) {
+        free_round(t);
+        node_timer_start(loop_of(t), timer, URGENT_PAUSE_MS); // mirror_sync_apply is on its way
+        return;
+    }
+    r->started = node_now(loop_of(t));
+    r->thorough = r->started >= t->thorough_due || t->level > 0;
+    t->stage = 0;
+    t->next = stages[0];
+    run(t);
+}
+
+// ---- calls
+
+static void finish(void *data, const void *response, const char *failure)
+{
+    const struct sync_call *c = data;
+    struct sync_task *t = c->task;
+    if (response)
+        c->api->take(t, c->data, response, c->call.version);
+    else if (c->api->fail)
+        c->api->fail(t, failure);
+    else if (c->api->what)
+        sync__fail(t, "cannot %s: %s", c->api->what, failure);
+    t->pending--;
+    run(t);
+}
+
+static void call_done(struct cluster_call *call, const void *response, const char *failure)
+{
+    finish(call, response, failure);
+}
+
+static void call_build(struct cluster_call *call, void *request, struct arena *arena)
+{
+    const struct sync_call *c = LIST_ENTRY(call, struct sync_call, call);
+    if (c->api->build)
+        c->api->build(c->task, c->data, request, call->version, arena);
+}
+
+static struct sync_call *new_call(struct sync_task *t, const struct sync_api *api, void *data)
+{
+    struct sync_call call = {.task = t, .api = api, .data = data};
+    t->pending++;
+    return arena_dup(&t->round.arena, &call, sizeof call);
+}
+
+void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker, const struct sync_api *api,
+                void *data)
+{
+    struct sync_call *c = new_call(t, api, data);
+    c->call = (struct cluster_call){.api = api->key,
+                                    .version_min = api->version_min,
+                                    .version_max = api->version_max,
+                                    .broker = broker,
+                                    .build = call_build,
+                                    .done = call_done};
+    cluster_client_send(to, &c->call);
+}
+
+void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data)
+{
+    cluster_client_forward(t->local, api->key, api->version_max, request, new_call(t, api, data), finish);
+}
+
+// ---- tasks
+
+bool sync__matches(struct pattern *p, struct slice name)
+{
+    return p && slice_is_utf8(name) && pattern_match(p, name) == PATTERN_MATCH;
+}
+
+static void stop_task(struct sync_task *t)
+{
+    node_timer_stop(loop_of(t), &t->timer);
+    cluster_client_close(t->source);
+    cluster_client_close(t->local);
+    t->source = t->local = NULL;
+    pattern_free(t->topics);
+    pattern_free(t->exclude);
+    pattern_free(t->groups);
+    t->topics = t->exclude = t->groups = NULL;
+    free_round(t);
+    t->pending = t->level = 0;
+    t->thorough_due = 0;
+    t->source_ahead = 0;
+    t->users_refused = false;
+    clear_problems(&t->found);
+    for (unsigned i = 0; i < SYNC_STAGES; i++)
+        clear_problems(&t->problems[i]);
+}
+
+static bool compile(struct sync_task *t, const char *setting, struct slice text, struct pattern **out)
+{
+    struct errmsg why = {0};
+    if (text.len == 0)
+        return true;
+    *out = pattern_compile_utf8(text, &why);
+    if (!*out)
+        sync__note(t, "the setting %s is not a valid pattern: %s", setting, why.text);
+    return *out != NULL;
+}
+
+static void restart_task(struct sync_task *t, const struct mirror *m)
+{
+    stop_task(t);
+    t->version = m->version;
+    t->state = m->state;
+    if (!m->acls || m->source_cluster.len == 0)
+        sync__free_acls(t);
+    if (m->state == MIRROR_PAUSED || m->state == MIRROR_PROMOTING)
+        return;
+    if (!compile(t, MIRROR_TOPICS, m->topics, &t->topics) ||
+        !compile(t, MIRROR_EXCLUDE, m->exclude, &t->exclude) ||
+        !compile(t, MIRROR_GROUPS, slice_is_null(m->groups) ? SLICE_LIT("(?s).*") : m->groups, &t->groups)) {
+        t->stage = 0;
+        publish_problems(t);
+        return;
+    }
+    t->source = cluster_client_open(t->home, m);
+    t->local = cluster_client_open_local(t->home);
+    t->urgent_until = node_now(loop_of(t)) + URGENT_US;
+    if (m->state == MIRROR_DRAINING) // the first check is a short one
+        t->thorough_due = node_now(loop_of(t)) + PAUSE_US_MIN;
+    node_timer_start(loop_of(t), &t->timer, 0);
+}
+
+static void free_task(struct sync_task *t)
+{
+    stop_task(t);
+    sync__free_acls(t);
+    sync__free_users(t);
+    list_remove(&t->link);
+    mem_free(t->name);
+    mem_free(t);
+}
+
+static struct sync_task *find_task(struct mirror_sync *s, struct slice name)
+{
+    LIST_FOR_EACH(it, &s->tasks)
+    {
+        struct sync_task *t = LIST_ENTRY(it, struct sync_task, link);
+        if (slice_equal_str(name, t->name))
+            return t;
+    }
+    return NULL;
+}
+
+struct mirror_sync *mirror_sync_create(struct broker_loop *home)
+{
+    struct mirror_sync *s = mem_zalloc(sizeof *s);
+    s->home = home;
+    list_init(&s->tasks);
+    return s;
+}
+
+void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
+{
+    bool here = mirror_sync_broker(image) == s->home->broker->settings.id;
+    struct mirror m;
+    LIST_FOR_EACH_SAFE(it, &s->tasks)
+    {
+        struct sync_task *t = LIST_ENTRY(it, struct sync_task, link);
+        if (!here || !mirror_find(image, slice_str(t->name), &m))
+            free_task(t);
+    }
+    for (int32_t i = 0, count = here ? mirror_count(image) : 0; i < count; i++) {
+        m = mirror_at(image, i);
+        struct sync_task *t = find_task(s, m.name);
+        if (t && t->version == m.version && t->state == m.state)
+            continue;
+        if (!t) {
+            t = mem_zalloc(sizeof *t);
+            t->home = s->home;
+            t->name = slice_dup_str(m.name);
+            t->timer.fire = start_round;
+            list_add_tail(&s->tasks, &t->link);
+        }
+        restart_task(t, &m);
+    }
+}
+
+void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_response_mirror *out,
+                          struct arena *arena)
+{
+    const struct sync_task *t = find_task(s, out->name);
+    if (!t)
+        return;
+    out->sync_age_ms = t->completed ? (int64_t)((node_now(loop_of(t)) - t->completed) / 1000) : -1;
+    out->source_ahead = t->source_ahead;
+    out->problems = SYNC_ARRAY(arena, out->problems, SYNC_STAGES * SYNC_LINES_MAX + 1);
+    out->problems_count = 0;
+    size_t all = 0;
+    for (const struct sync_problems *p = t->problems; p < t->problems + SYNC_STAGES; p++) {
+        all += p->count;
+        for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
+            out->problems[out->problems_count++] = arena_dup_slice(arena, slice_str(p->lines[i]));
+    }
+    size_t more = all - (size_t)out->problems_count;
+    if (more > 0)
+        out->problems[out->problems_count++] = slice_str(arena_printf(arena, "and %zu more", more));
+    out->missing_users = SYNC_ARRAY(arena, out->missing_users, t->users_count);
+    out->missing_users_count = (int32_t)t->users_count;
+    for (size_t i = 0; i < t->users_count; i++)
+        out->missing_users[i] = arena_dup_slice(arena, slice_str(t->users[i]));
+}
+
+void mirror_sync_destroy(struct mirror_sync *s)
+{
+    if (!s)
+        return;
+    LIST_FOR_EACH_SAFE(it, &s->tasks)
+    free_task(LIST_ENTRY(it, struct sync_task, link));
+    mem_free(s);
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// The round in which a mirror follows its source, as the files of its stages share it.
+#ifndef KRAFT_SERVER_MIRROR_SYNC_PRIV_H
+#define KRAFT_SERVER_MIRROR_SYNC_PRIV_H
+
+#include "core/base/hmap.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/commit_mirror_request.h"
+#include "core/protocol/gen/errors.h"
+#include "core/server/mirror/cluster_client.h"
+#include "core/server/mirror/mirror_sync_rules.h"
+
+#define SYNC_STAGES 10
+#define SYNC_LINES_MAX 8 // problems that one stage lists
+#define SYNC_USERS_MAX 100
+
+#define SYNC_ARRAY(arena, pointer, count) arena_zalloc((arena), (size_t)(count) * sizeof *(pointer))
+
+struct sync_task;
+typedef void sync_step(struct sync_task *t);
+
+struct sync_problems {
+    char *lines[SYNC_LINES_MAX];
+    size_t count; // may be more than it lists
+};
+
+// Lasts for one round.
+struct sync_round {
+    struct arena arena;
+    const struct image *image; // one reference; NULL between rounds
+    struct mirror mirror;      // in it
+    mono_us started;
+    struct slice cluster; // the source's id
+    broker_id *brokers;   // of the source
+    size_t brokers_count;
+    struct sync_topic **topics; // sorted by name
+    size_t topics_count;
+    struct hmap by_name;
+    size_t cursor;           // of a stage that works in batches
+    struct group_pass *pass; // of mirror_sync_groups.c
+    bool thorough;           // also does configs, groups and ACLs
+    bool waiting;            // a partition waits for its cut
+    bool switching;          // the source waits for this mirror's promotion
+    bool changed;            // topics have changed since `image`, so the next round comes soon
+    bool failed;             // something is not copied that must be
+    bool aborted;            // the remaining stages are skipped
+    bool lowering_failed;    // so no records may be cut off
+};
+
+// Follows one mirror.
+struct sync_task {
+    struct list_node link;
+    struct broker_loop *home;
+    char *name;
+    int64_t version;
+    enum mirror_state state;
+    struct cluster_client *source, *local;     // NULL while it is paused
+    struct pattern *topics, *exclude, *groups; // NULL: none
+    struct node_timer timer;
+
+    struct sync_round round;
+    struct arena batch; // for one batch of a stage
+    unsigned stage;
+    unsigned pending; // calls
+    sync_step *next;  // runs once they are done; without one the stage is over
+
+    mono_us thorough_due, urgent_until;
+    mono_us completed; // when the last complete round began; 0: none
+    unsigned level;    // rounds in a row in which a draining mirror had the same, equal ends
+    uint64_t level_sum;
+    int64_t source_ahead;
+    struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
+    struct log_limit warnings;
+    struct acl_set *acls; // of the source, when it last listed them
+    char *users[SYNC_USERS_MAX];
+    size_t users_count;
+    bool users_refused;    // by the source, so it is not asked again
+    bool asked_for_groups; // a coordinator was looked up here
+};
+
+// A request and what becomes of its response.
+struct sync_api {
+    const char *what; // "cannot WHAT: REASON"; NULL if the source need not answer
+    int16_t key, version_min, version_max;
+    void (*build)(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena);
+    void (*take)(struct sync_task *t, void *data, const void *response, int16_t version);
+    void (*fail)(struct sync_task *t, const char *why); // NULL: the round fails
+};
+void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker, const struct sync_api *api,
+                void *data);
+void sync__forward(struct sync_task *t, const struct sync_api *api, const void *request, void *data);
+
+// Lists a problem. sync__fail also keeps the round from counting, and so from promoting.
+void sync__note(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+#define sync__fail(t, ...) ((t)->round.failed = true, sync__note((t), __VA_ARGS__))
+const char *sync__error(struct sync_task *t, int16_t code, struct slice message);
+char *sync__printable(struct slice text); // a bounded copy by mem_alloc
+bool sync__matches(struct pattern *p, struct slice name);
+
+// NULL unless the topic is this mirror's and has that partition.
+struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t index);
+bool sync__follows(const struct sync_task *t, const struct sync_topic *topic);
+// Fills in what names the mirror, and sends it.
+void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request);
+
+// The stages, in their order.
+sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
+sync_step sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls, sync__list_users,
+    sync__compare_ends;
+
+void sync__free_acls(struct sync_task *t);
+void sync__free_users(struct sync_task *t);
+
+#endif

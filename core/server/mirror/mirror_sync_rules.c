@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a mirror takes over from its source, and when it has caught up.
+#include "core/server/mirror/mirror_sync_rules.h"
+
+#include "core/config/check.h"
+#include "core/config/normalize.h"
+#include "core/metadata/acl_index.h"
+#include "core/metadata/topic_name.h"
+#include "core/security/acl.h"
+
+// ---- topics
+
+bool sync_topic_is_internal(struct slice name)
+{
+    return topic_name_is_internal(name) || slice_equal_str(name, TOPIC_CLUSTER_METADATA) ||
+           slice_equal_str(name, "__remote_log_metadata");
+}
+
+bool sync_topic_is_recreated(const struct sync_topic *t)
+{
+    if (uuid_is_zero(t->source.id) || uuid_is_zero(t->local.source_id))
+        return t->local.waiting == 0 && t->source.partitions < t->local.partitions;
+    return !uuid_equal(t->source.id, t->local.source_id);
+}
+
+static enum sync_action refuse(const char **why, const char *text)
+{
+    *why = text;
+    return SYNC_REFUSE;
+}
+
+enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, const char **why)
+{
+    if (t->local.ours) {
+        // This cluster has the original, which must not be deleted.
+        if (t->local.waiting > 0 && (t->source.partitions == 0 || sync_topic_is_recreated(t)))
+            return t->source.from_here ? SYNC_ADOPT
+                                       : refuse(why, "the source has lost its copy; to write here again, "
+                                                     "promote this mirror by force");
+        if (t->source.partitions == 0)
+            return refuse(why, "the source does not list it; check the access rights, or delete it here too");
+        if (sync_topic_is_recreated(t))
+            return refuse(why, "it was created again at the source; delete it here to copy it anew");
+        return t->local.waiting > 0 ? SYNC_HOLD : SYNC_FOLLOW;
+    }
+    if (!t->source.matches || t->source.partitions == 0)
+        return SYNC_IGNORE;
+    if (t->local.partitions == 0)
+        return failback && t->source.mirrors ? SYNC_IGNORE : SYNC_CREATE;
+    if (t->local.read_only)
+        return refuse(why, "another mirror copies it here; exclude it");
+    if (!failback)
+        return refuse(why, "this cluster has its own topic of that name; delete that or exclude it");
+    if (!t->source.from_here)
+        return refuse(why, "no mirror at the source has copied it from here; delete it here or exclude it");
+    return SYNC_ADOPT;
+}
+
+// ---- configs
+
+static bool starts_with(struct slice text, struct slice prefix)
+{
+    return text.len >= prefix.len && memcmp(text.data, prefix.data, prefix.len) == 0;
+}
+
+static bool starts_with_any(struct slice name, const char *const *prefixes)
+{
+    for (; *prefixes; prefixes++)
+        if (starts_with(name, slice_str(*prefixes)))
+            return true;
+    return false;
+}
+
+static bool is_overridden(const struct mirror *m, struct slice name)
+{
+    for (int32_t i = 0; i < m->settings->entries_count; i++)
+        if (slice_equal(mirror_config_key(m->settings->entries[i].key), name))
+            return true;
+    return false;
+}
+
+enum sync_change sync_config_change(const struct mirror *m, const struct config_chain *local,
+                                    const struct sync_config *source, struct arena *arena,
+                                    struct slice *value)
+{
+    // Replication, throttles and tiering are each cluster's own.
+    static const char *const never[] = {"min.insync.", "unclean.", "leader.",   "follower.",
+                                        "remote.",     "local.",   "internal.", NULL};
+    // These decide which records exist, so they follow even where the source's topic only inherits them.
+    static const char *const effective[] = {"cleanup.policy",   "retention.",      "delete.retention.ms",
+                                            "min.compaction.",  "max.compaction.", "max.message.bytes",
+                                            "compression.type", "message.",        NULL};
+    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, source->name);
+    if (!key || slice_is_null(source->value) || starts_with_any(source->name, never) ||
+        is_overridden(m, source->name) || (m->keep && starts_with(source->name, SLICE_LIT("retention."))))
+        return SYNC_KEEP;
+
+    *value = SLICE_NULL;
+    if (source->on_topic || starts_with_any(source->name, effective)) {
+        *value = config_normalize(key, source->value, arena);
+        if (config_check(key, *value, NULL) != 0)
+            return SYNC_INVALID;
+    }
+    if (!source->on_topic && !slice_is_null(*value)) {
+        struct config_chain inherited = *local;
+        struct config_answer answer;
+        inherited.resource = (struct config_layer){0};
+        config_resolve(&inherited, key, source->name, &answer);
+        if (slice_equal(config_normalize(key, answer.value, arena), *value))
+            *value = SLICE_NULL;
+    }
+    struct slice own =
+        local->resource.get ? local->resource.get(local->resource.data, source->name) : SLICE_NULL;
+    return slice_equal(config_normalize(key, own, arena), *value) ? SYNC_KEEP : SYNC_SET;
+}
+
+// ---- partitions
+
+// In any other state the source's offsets may not mean the records that are here.
+log_offset sync_offset_limit(const struct sync_partition *p)
+{
+    return slice_equal_str(p->state, "copying") ? p->high_watermark : -1;
+}
+
+bool sync_partition_has_tail(const struct sync_partition *p)
+{
+    return p->waiting && p->source_fork >= 0 && (p->log_end < 0 || p->log_end > p->source_fork);
+}
+
+const char *sync_partition_wait(const struct sync_partition *p, bool switching, struct arena *arena)
+{
+    if (slice_is_null(p->state))
+        return "has no leader that answers";
+    if (!slice_equal_str(p->state, "copying"))
+        return arena_printf(arena, "is in state " SLICE_FMT, SLICE_ARG(p->state));
+    if (switching && !p->source_fenced)
+        return "is not read-only at the source yet";
+    if (p->source_end < 0)
+        return "has no known end at the source";
+    if (p->high_watermark != p->source_end || p->log_end != p->source_end)
+        return arena_printf(arena, "is at offset %lld, the source at %lld", (long long)p->high_watermark,
+                            (long long)p->source_end);
+    return p->open_transaction ? "has an open transaction" : NULL;
+}
+
+// ---- ACLs
+
+bool sync_acl_is_copied(const struct image_acl *acl)
+{
+    bool is_filter = (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) ||
+                     acl->operation == ACL_OPERATION_ANY || acl->permission == ACL_PERMISSION_ANY;
+    if (is_filter || !acl_codes_are_known(acl) || acl->resource.len == 0)
+        return false;
+    // This one fences the source for a switch, after which the copy must take the writes.
+    if (acl->permission == ACL_DENY && acl->operation == ACL_WRITE &&
+        slice_equal_str(acl->principal, "User:*"))
+        return false;
+    // A source does not decide who administers this cluster.
+    return acl->resource_type == ACL_TOPIC || acl->resource_type == ACL_GROUP ||
+           acl->resource_type == ACL_TRANSACTIONAL_ID;
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a mirror takes over from its source, and when it has caught up. Pure decisions.
+#ifndef KRAFT_SERVER_MIRROR_SYNC_RULES_H
+#define KRAFT_SERVER_MIRROR_SYNC_RULES_H
+
+#include "core/config/resolve.h"
+#include "core/metadata/mirrors.h"
+
+struct sync_partition {
+    broker_id source_leader;
+    log_offset source_end;              // -1 unknown, as are the other offsets
+    log_offset source_fork;             // failback: where the source stopped copying this partition
+    log_offset high_watermark, log_end; // here
+    struct slice state;                 // that its leader here gave; null if it did not answer
+    bool open_transaction;
+    bool source_fenced; // its leader there refuses writes and has committed all that it took
+    bool waiting;       // for a failback's cut
+};
+
+// A topic of the source that matches, or one that the mirror has here.
+struct sync_topic {
+    struct slice name;
+    struct {
+        int32_t partitions; // 0: it has no such topic, or gave an error
+        struct uuid id;     // zero if it has no topic ids
+        int16_t error;
+        bool matches;
+        bool mirrors;   // the topic is a copy there, and not promoted
+        bool from_here; // it is or was a copy of the local topic
+    } source;
+    struct {
+        int32_t partitions; // 0: there is none
+        struct uuid id;
+        bool read_only;        // a copy of any mirror, and not promoted
+        bool ours;             // a topic of this mirror
+        struct uuid source_id; // if it is ours
+        int32_t waiting;       // partitions
+    } local;
+    struct sync_partition *partitions; // local.partitions of them if it is ours
+};
+
+enum sync_action {
+    SYNC_IGNORE,
+    SYNC_REFUSE,
+    SYNC_CREATE,
+    SYNC_ADOPT,  // failback: make it read-only
+    SYNC_HOLD,   // failback: until its partitions are cut
+    SYNC_FOLLOW, // its partition count, configs, group offsets and ACLs
+};
+// Sets *why for SYNC_REFUSE.
+enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, const char **why);
+bool sync_topic_is_internal(struct slice name);
+bool sync_topic_is_recreated(const struct sync_topic *t); // at the source
+
+// One config of a source's topic.
+struct sync_config {
+    struct slice name, value;
+    bool on_topic; // not inherited from the broker
+};
+enum sync_change { SYNC_KEEP, SYNC_SET, SYNC_INVALID };
+// With SYNC_SET, the topic's own value must become *value, which is null to delete it. `local` is the topic's
+// chain here.
+enum sync_change sync_config_change(const struct mirror *m, const struct config_chain *local,
+                                    const struct sync_config *source, struct arena *arena,
+                                    struct slice *value);
+
+// The highest offset that a group may be given in this partition; -1 if its offsets are left alone.
+log_offset sync_offset_limit(const struct sync_partition *p);
+// Whether a failback is about to cut records off, or may be.
+bool sync_partition_has_tail(const struct sync_partition *p);
+// What a planned promotion waits for, as the end of a sentence; NULL if the partition has caught up.
+const char *sync_partition_wait(const struct sync_partition *p, bool switching, struct arena *arena);
+
+// Whether ACLs of this kind are copied at all. The caller checks the name of a topic or group.
+bool sync_acl_is_copied(const struct image_acl *acl);
+
+#endif

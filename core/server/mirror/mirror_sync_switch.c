@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares the ends of both clusters' partitions: to promote a mirror, to watch its source afterwards, and to
+// cut the logs at a failback.
+#include "core/protocol/gen/describe_mirrors_request.h"
+#include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/mirror_report.h"
+#include "core/server/mirror/mirror_sync_priv.h"
+
+#define CUTS_MAX 4000  // of one commit
+#define LEVEL_ROUNDS 2 // with equal ends, before a promotion
+#define LATEST (-1)    // the timestamp that asks for the high watermark
+#define AHEAD_MAX (INT64_MAX / 2)
+
+typedef struct kp_describe_mirrors_response_topic described_topic;
+typedef struct kp_describe_mirrors_response_partition described_partition;
+
+// ---- the source's own mirrors
+
+static void take_source_topic(struct sync_task *t, const described_topic *in, bool promoted)
+{
+    struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
+    if (!topic || !uuid_equal(in->topic_id, topic->source.id))
+        return;
+    topic->source.from_here = slice_equal_str(in->source_cluster_id, t->home->broker->settings.cluster_id) &&
+                              topic->local.partitions > 0 && uuid_equal(in->source_topic_id, topic->local.id);
+    for (int32_t i = 0; i < in->partitions_count; i++) {
+        const described_partition *from = &in->partitions[i];
+        struct sync_partition *p = sync__partition(topic, from->partition_index);
+        topic->source.mirrors |= !promoted && from->fork_offset < 0;
+        if (p && topic->source.from_here)
+            p->source_fork = from->fork_offset;
+    }
+}
+
+static void fail_source_mirrors(struct sync_task *t, const char *why)
+{
+    if (t->state == MIRROR_PROMOTED)
+        return; // it need not be Kraft
+    sync__fail(t, "a failback needs the source's list of mirrors: %s", why);
+    t->round.aborted = true;
+}
+
+static void take_source_mirrors(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_describe_mirrors_response *in = response;
+    if (in->error_code != KE_NONE) {
+        fail_source_mirrors(t, sync__error(t, in->error_code, in->error_message));
+        return;
+    }
+    for (int32_t i = 0; i < in->mirrors_count; i++)
+        for (int32_t j = 0; j < in->mirrors[i].topics_count; j++)
+            take_source_topic(t, &in->mirrors[i].topics[j],
+                              slice_equal_str(in->mirrors[i].state, mirror_state_name(MIRROR_PROMOTED)));
+}
+
+// In a planned switch, the source has a mirror of this cluster that makes its topics read-only.
+static void take_fences(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_describe_mirrors_response *in = response;
+    for (const struct kp_describe_mirrors_response_mirror *m = in->mirrors;
+         m < in->mirrors + in->mirrors_count; m++) {
+        if (!slice_equal_str(m->source_cluster_id, t->home->broker->settings.cluster_id) ||
+            !slice_equal_str(mirror_report_setting(m, MIRROR_FAILBACK), "true") ||
+            slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED)))
+            continue;
+        t->round.switching = true;
+        for (const described_topic *d = m->topics; d < m->topics + m->topics_count; d++) {
+            const struct sync_topic *topic = hmap_get(&t->round.by_name, d->name);
+            for (const described_partition *from = d->partitions; from < d->partitions + d->partitions_count;
+                 from++) {
+                struct sync_partition *p = sync__partition(topic, from->partition_index);
+                if (p && p->source_leader == *(const broker_id *)data)
+                    p->source_fenced =
+                        slice_equal_str(from->state, "waiting") && from->high_watermark == from->log_end;
+            }
+        }
+    }
+}
+
+void sync__read_source_mirrors(struct sync_task *t)
+{
+    static const struct sync_api fences = {.key = KP_API_DESCRIBE_MIRRORS, .take = take_fences};
+    for (size_t i = 0; t->state == MIRROR_DRAINING && i < t->round.brokers_count; i++)
+        sync__send(t, t->source, t->round.brokers[i], &fences, &t->round.brokers[i]);
+    static const struct sync_api api = {
+        .key = KP_API_DESCRIBE_MIRRORS, .take = take_source_mirrors, .fail = fail_source_mirrors};
+    if (t->round.mirror.failback || t->state == MIRROR_PROMOTED)
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+}
+
+// ---- the leaders here
+
+static void build_status(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    ((struct kp_describe_mirrors_request *)request)->name = t->round.mirror.name;
+}
+
+static void take_led_partitions(struct sync_task *t, broker_id broker, const described_topic *in)
+{
+    const struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
+    if (!topic || !uuid_equal(in->topic_id, topic->local.id))
+        return;
+    for (int32_t i = 0; i < in->partitions_count; i++) {
+        const described_partition *from = &in->partitions[i];
+        struct sync_partition *p = sync__partition(topic, from->partition_index);
+        if (!p || from->leader_id != broker ||
+            image_partition(t->round.image, in->topic_id, from->partition_index)->leader != broker)
+            continue;
+        p->state = arena_dup_slice(&t->round.arena, from->state);
+        p->high_watermark = from->high_watermark;
+        p->log_end = from->log_end;
+        p->open_transaction = from->transactions_count > 0;
+    }
+}
+
+static void take_status(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_describe_mirrors_response *in = response;
+    broker_id broker = *(const broker_id *)data;
+    if (in->error_code != KE_NONE)
+        sync__fail(t, "cannot ask broker %d for its partitions: %s", broker,
+                   sync__error(t, in->error_code, in->error_message));
+    for (int32_t i = 0; i < in->mirrors_count; i++)
+        for (int32_t j = 0; j < in->mirrors[i].topics_count; j++)
+            take_led_partitions(t, broker, &in->mirrors[i].topics[j]);
+}
+
+static bool has_cut_due(const struct sync_round *r)
+{
+    for (size_t i = 0; r->waiting && i < r->topics_count; i++)
+        for (int32_t j = 0; r->topics[i]->local.waiting > 0 && j < r->topics[i]->local.partitions; j++)
+            if (r->topics[i]->partitions[j].waiting && r->topics[i]->partitions[j].source_fork >= 0)
+                return true;
+    return false;
+}
+
+void sync__read_status(struct sync_task *t)
+{
+    static const struct sync_api api = {.what = "ask a broker here for its partitions",
+                                        .key = KP_API_DESCRIBE_MIRRORS,
+                                        .build = build_status,
+                                        .take = take_status};
+    struct sync_round *r = &t->round;
+    bool needed = t->state == MIRROR_DRAINING || (r->thorough && t->groups) || has_cut_due(r);
+    if (!needed || t->state == MIRROR_PROMOTED)
+        return;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
+        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
+            sync__send(t, t->local, b->id, &api, arena_dup(&r->arena, &b->id, sizeof b->id));
+}
+
+// ---- a failback's cuts
+
+static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_t *room,
+                     struct kp_commit_mirror_request_topic *out)
+{
+    *out = (struct kp_commit_mirror_request_topic){.name = topic->name,
+                                                   .source_topic_id = topic->local.source_id,
+                                                   .partitions = topic->local.partitions};
+    out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);
+    for (int32_t i = 0; i<topic->local.partitions && * room> 0; i++) {
+        const struct sync_partition *p = &topic->partitions[i];
+        if (!p->waiting || p->source_fork < 0 || (t->round.lowering_failed && sync_partition_has_tail(p)))
+            continue;
+        out->cuts[out->cuts_count++] =
+            (struct kp_commit_mirror_request_cut){.partition_index = i, .offset = p->source_fork};
+        --*room;
+    }
+}
+
+void sync__cut(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    if (!r->waiting)
+        return;
+    arena_reset(&t->batch);
+    struct kp_commit_mirror_request commit = {0};
+    commit.topics = SYNC_ARRAY(&t->batch, commit.topics, r->topics_count);
+    int32_t room = CUTS_MAX;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        if (topic->local.waiting == 0 || topic->source.partitions == 0 || sync_topic_is_recreated(topic))
+            continue;
+        if (!topic->source.from_here)
+            sync__note(t,
+                       "topic " SLICE_FMT ": the source's mirror of it is deleted, so the cut is unknown; "
+                       "promote by force, or delete the topic to copy it anew",
+                       SLICE_ARG(topic->name));
+        else if (!topic->source.mirrors && topic->source.partitions < topic->local.partitions)
+            sync__note(t, "topic " SLICE_FMT ": add partitions at the source until it has %d",
+                       SLICE_ARG(topic->name), topic->local.partitions);
+        add_cuts(t, topic, &room, &commit.topics[commit.topics_count]);
+        commit.topics_count += commit.topics[commit.topics_count].cuts_count > 0;
+    }
+    if (commit.topics_count > 0)
+        sync__commit(t, &commit);
+}
+
+// ---- the source's ends
+
+static bool is_compared(const struct sync_task *t, const struct sync_topic *topic)
+{
+    return topic->local.ours && topic->source.partitions > 0 &&
+           (t->state != MIRROR_PROMOTED || uuid_is_zero(topic->local.source_id) ||
+            !sync_topic_is_recreated(topic));
+}
+
+static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    const struct sync_round *r = &t->round;
+    broker_id broker = *(const broker_id *)data;
+    struct kp_list_offsets_request *out = request;
+    out->replica_id = -1;
+    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
+    out->topics_count = 0;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        struct kp_list_offsets_request_list_offsets_topic *to = &out->topics[out->topics_count];
+        if (!is_compared(t, topic))
+            continue;
+        for (int32_t j = 0; j < topic->local.partitions; j++) {
+            if (topic->partitions[j].source_leader != broker)
+                continue;
+            if (to->partitions_count == 0) {
+                to->name = topic->name;
+                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->local.partitions - j);
+                out->topics_count++;
+            }
+            to->partitions[to->partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
+                .partition_index = j, .current_leader_epoch = -1, .timestamp = LATEST};
+        }
+    }
+}
+
+static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_list_offsets_response *in = response;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        const struct sync_topic *topic = hmap_get(&t->round.by_name, in->topics[i].name);
+        for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
+            const struct kp_list_offsets_response_list_offsets_partition_response *from =
+                &in->topics[i].partitions[j];
+            struct sync_partition *p = sync__partition(topic, from->partition_index);
+            if (p && from->error_code == KE_NONE && p->source_leader == *(const broker_id *)data)
+                p->source_end = from->offset;
+        }
+    }
+}
+
+// The ends are read last, so the groups of this round were copied with all records in place.
+static void promote_if_level(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    uint64_t sum = 0;
+    bool level = !r->changed;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        for (int32_t j = 0; topic->local.ours && j < topic->local.partitions; j++) {
+            const char *wait = sync_partition_wait(&topic->partitions[j], r->switching, &t->batch);
+            sum += (uint64_t)topic->partitions[j].source_end;
+            if (wait)
+                sync__note(t, "partition " SLICE_FMT "-%d %s", SLICE_ARG(topic->name), j, wait);
+            level &= !wait;
+        }
+    }
+    t->level = !level ? 0 : sum == t->level_sum ? t->level + 1 : 1;
+    t->level_sum = sum;
+    if (t->level >= LEVEL_ROUNDS && !r->failed)
+        sync__commit(t, &(struct kp_commit_mirror_request){.promote = true});
+    else if (r->failed && t->level >= LEVEL_ROUNDS)
+        t->level = 0; // a lasting problem must not make every round a thorough one
+}
+
+static void count_source_ahead(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    int64_t ahead = 0;
+    bool complete = true;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        struct mirrored_topic copy;
+        // After a failback the source's records beyond the fork came from here.
+        if (!is_compared(t, topic) || topic->source.from_here || topic->source.mirrors ||
+            !mirrored_topic_of(r->image, topic->local.id, &copy))
+            continue;
+        for (int32_t j = 0; j < topic->local.partitions && j < topic->source.partitions; j++) {
+            log_offset fork = mirrored_partition_of(r->image, topic->local.id, &copy, j).fork_offset;
+            log_offset end = topic->partitions[j].source_end;
+            complete &= end >= 0;
+            if (fork >= 0 && end > fork)
+                ahead = end - fork < AHEAD_MAX - ahead ? ahead + (end - fork) : AHEAD_MAX;
+        }
+    }
+    if (complete || ahead > t->source_ahead)
+        t->source_ahead = ahead;
+}
+
+void sync__compare_ends(struct sync_task *t)
+{
+    static const struct sync_api api = {.what = "read the source's end offsets",
+                                        .key = KP_API_LIST_OFFSETS,
+                                        .version_min = 2,
+                                        .version_max = 7,
+                                        .build = build_ends,
+                                        .take = take_ends};
+    if (t->state != MIRROR_DRAINING && t->state != MIRROR_PROMOTED)
+        return;
+    arena_reset(&t->batch);
+    for (size_t i = 0; i < t->round.brokers_count; i++)
+        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    t->next = t->state == MIRROR_DRAINING ? promote_if_level : count_source_ahead;
+}

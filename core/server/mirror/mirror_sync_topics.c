@@ -1,0 +1,357 @@
+// SPDX-License-Identifier: Apache-2.0
+// Lists the topics of a mirror's source, and creates, grows, configures or adopts their copies.
+#include <stdlib.h>
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/commit_mirror_response.h"
+#include "core/protocol/gen/describe_configs_request.h"
+#include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "core/protocol/gen/metadata_response.h"
+#include "core/server/mirror/mirror_sync_priv.h"
+#include "core/server/partition/image_configs.h"
+
+#define SOURCE_BROKERS_MAX 1000
+#define BATCH_TOPICS 250           // of one DescribeConfigs and one commit
+#define BATCH_PARTITIONS 4000      // that one commit creates or adopts, unless one topic has more to adopt
+#define CONFIG_VALUE_BYTES_MAX 256 // those that follow are numbers and words
+
+typedef struct kp_metadata_response_metadata_response_topic listed_topic;
+typedef struct kp_describe_configs_response_describe_configs_result described_topic;
+
+struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t index)
+{
+    bool known = topic && topic->local.ours && index >= 0 && index < topic->local.partitions;
+    return known ? &topic->partitions[index] : NULL;
+}
+
+bool sync__follows(const struct sync_task *t, const struct sync_topic *topic)
+{
+    const char *why;
+    return topic && sync_topic_action(topic, t->round.mirror.failback, &why) == SYNC_FOLLOW;
+}
+
+// ---- the list
+
+static struct sync_topic *add_topic(struct sync_task *t, struct slice name)
+{
+    struct sync_round *r = &t->round;
+    struct sync_topic *topic = arena_zalloc(&r->arena, sizeof *topic);
+    topic->name = arena_dup_slice(&r->arena, name);
+    hmap_put(&r->by_name, topic->name, topic);
+    const struct image_topic *local = image_topic_named(r->image, name);
+    struct mirrored_topic copy;
+    if (local) {
+        topic->local.id = topic_id(local);
+        topic->local.partitions = topic_partition_count(local);
+        topic->local.read_only = mirrored_topic_of(r->image, topic->local.id, &copy) && !copy.promoted;
+    }
+    return topic;
+}
+
+static void add_own_topics(struct sync_task *t)
+{
+    struct sync_round *r = &t->round;
+    struct mirrored_topic copy;
+    for (const struct image_topic *local = NULL;
+         (local = mirrored_topic_next(r->image, r->mirror.name, local, &copy));) {
+        if (copy.promoted && t->state != MIRROR_PROMOTED) // by an earlier mirror of this name
+            continue;
+        struct sync_topic *topic = add_topic(t, topic_name(local));
+        topic->local.ours = true;
+        topic->local.source_id = copy.source_id;
+        topic->partitions = SYNC_ARRAY(&r->arena, topic->partitions, topic->local.partitions);
+        for (int32_t i = 0; i < topic->local.partitions; i++) {
+            bool waiting =
+                i < copy.adopted &&
+                mirrored_partition_of(r->image, topic->local.id, &copy, i).mode == MIRROR_MODE_WAITING;
+            topic->partitions[i] = (struct sync_partition){.source_leader = -1,
+                                                           .source_end = -1,
+                                                           .source_fork = -1,
+                                                           .high_watermark = -1,
+                                                           .log_end = -1,
+                                                           .waiting = waiting};
+            topic->local.waiting += waiting;
+        }
+        r->waiting |= topic->local.waiting > 0;
+    }
+}
+
+static void add_source_topic(struct sync_task *t, const listed_topic *in)
+{
+    if (in->is_internal || topic_name_check(in->name) || sync_topic_is_internal(in->name))
+        return;
+    struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
+    if (!topic) {
+        if (t->state == MIRROR_PROMOTED || !sync__matches(t->topics, in->name) ||
+            sync__matches(t->exclude, in->name))
+            return;
+        topic = add_topic(t, in->name);
+        topic->source.matches = true;
+    }
+    topic->source.error = in->error_code;
+    topic->source.id = in->topic_id;
+    topic->source.partitions = in->error_code == KE_NONE ? in->partitions_count : 0;
+    for (int32_t i = 0; i < topic->source.partitions; i++) {
+        struct sync_partition *p = sync__partition(topic, in->partitions[i].partition_index);
+        if (p)
+            p->source_leader = in->partitions[i].leader_id;
+    }
+}
+
+static int compare_topics(const void *a, const void *b)
+{
+    const struct sync_topic *const *x = a, *const *y = b;
+    return slice_compare((*x)->name, (*y)->name);
+}
+
+static void build_metadata(struct sync_task *t, void *data, void *request, int16_t version,
+                           struct arena *arena)
+{
+    struct kp_metadata_request *out = request;
+    out->topics_count = -1; // all
+    out->allow_auto_topic_creation = false;
+}
+
+static void fail_metadata(struct sync_task *t, const char *why)
+{
+    sync__fail(t, "cannot list the source's topics: %s", why);
+    t->round.aborted = true;
+}
+
+static const char *check_metadata(const struct kp_metadata_response *in)
+{
+    if (in->error_code != KE_NONE)
+        return kafka_error_name(in->error_code);
+    if (in->cluster_id.len == 0 || in->brokers_count == 0)
+        return "it names no cluster id or no broker";
+    return in->brokers_count > SOURCE_BROKERS_MAX ? "it has too many brokers" : NULL;
+}
+
+static void take_metadata(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_metadata_response *in = response;
+    struct sync_round *r = &t->round;
+    const char *wrong = check_metadata(in);
+    if (wrong) {
+        fail_metadata(t, wrong);
+        return;
+    }
+    r->cluster = arena_dup_slice(&r->arena, in->cluster_id);
+    r->brokers = SYNC_ARRAY(&r->arena, r->brokers, in->brokers_count);
+    for (int32_t i = 0; i < in->brokers_count; i++)
+        if (in->brokers[i].node_id >= 0)
+            r->brokers[r->brokers_count++] = in->brokers[i].node_id;
+    add_own_topics(t);
+    for (int32_t i = 0; i < in->topics_count; i++)
+        add_source_topic(t, &in->topics[i]);
+    r->topics = arena_alloc(&r->arena, hmap_count(&r->by_name) * sizeof(struct sync_topic *));
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->by_name, &at));)
+        r->topics[r->topics_count++] = slot->value;
+    qsort((void *)r->topics, r->topics_count, sizeof(struct sync_topic *), compare_topics);
+}
+
+void sync__list_topics(struct sync_task *t)
+{
+    static const struct sync_api api = {.key = KP_API_METADATA,
+                                        .version_min = 4,
+                                        .version_max = 13,
+                                        .build = build_metadata,
+                                        .take = take_metadata,
+                                        .fail = fail_metadata};
+    sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+}
+
+// ---- commits
+
+static void take_commit(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_commit_mirror_request *sent = data;
+    const struct kp_commit_mirror_response *in = response;
+    if (in->error_code != KE_NONE) {
+        sync__fail(t, "the controller refused a change: %s",
+                   sync__error(t, in->error_code, in->error_message));
+        return;
+    }
+    for (int32_t i = 0; i < sent->topics_count && i < in->results_count; i++) {
+        const struct kp_commit_mirror_request_topic *asked = &sent->topics[i];
+        const struct sync_topic *topic = hmap_get(&t->round.by_name, asked->name);
+        bool only_configs =
+            asked->partitions == topic->local.partitions && !asked->adopt && asked->cuts_count == 0;
+        if (in->results[i].error_code == KE_NONE) {
+            t->round.changed |= !only_configs;
+            continue;
+        }
+        t->round.failed |= !only_configs;
+        sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(asked->name),
+                   sync__error(t, in->results[i].error_code, in->results[i].error_message));
+    }
+}
+
+void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
+{
+    static const struct sync_api api = {
+        .what = "reach the controller", .key = KP_API_COMMIT_MIRROR, .take = take_commit};
+    request->name = t->round.mirror.name;
+    request->version = t->version;
+    request->source_cluster_id = t->round.cluster;
+    sync__forward(t, &api, request, arena_dup(&t->batch, request, sizeof *request));
+}
+
+// ---- changes, a batch of topics at a time
+
+struct topic_batch {
+    struct kp_commit_mirror_request_topic topics[BATCH_TOPICS]; // what each would commit
+    int32_t count;
+};
+
+static void add_configs(struct sync_task *t, const described_topic *in,
+                        struct kp_commit_mirror_request_topic *out)
+{
+    const struct broker_settings *own = &t->home->broker->settings;
+    struct config_chain local =
+        image_configs(t->round.image, own->config, own->id, CONFIG_RESOURCE_TOPIC, out->name);
+    int32_t room = (int32_t)config_key_count(CONFIG_KIND_TOPIC);
+    struct arena scratch;
+    arena_init(&scratch);
+    for (int32_t i = 0; i < in->configs_count && out->configs_count < room; i++) {
+        struct sync_config c = {in->configs[i].name, in->configs[i].value,
+                                in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
+        struct slice value;
+        if (c.value.len > CONFIG_VALUE_BYTES_MAX)
+            continue;
+        arena_reset(&scratch);
+        enum sync_change change = sync_config_change(&t->round.mirror, &local, &c, &scratch, &value);
+        if (change == SYNC_INVALID)
+            sync__note(t,
+                       "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
+                       " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
+                       SLICE_ARG(out->name), SLICE_ARG(c.name), SLICE_ARG(c.value), SLICE_ARG(c.name));
+        if (change != SYNC_SET)
+            continue;
+        if (out->configs_count == 0)
+            out->configs = SYNC_ARRAY(&t->batch, out->configs, room);
+        out->configs[out->configs_count++] = (struct kp_commit_mirror_request_config){
+            .name = arena_dup_slice(&t->batch, c.name), .value = arena_dup_slice(&t->batch, value)};
+    }
+    arena_fini(&scratch);
+}
+
+static void build_configs(struct sync_task *t, void *data, void *request, int16_t version,
+                          struct arena *arena)
+{
+    const struct topic_batch *batch = data;
+    struct kp_describe_configs_request *out = request;
+    out->resources = SYNC_ARRAY(arena, out->resources, batch->count);
+    out->resources_count = batch->count;
+    for (int32_t i = 0; i < batch->count; i++) {
+        out->resources[i].resource_type = CONFIG_RESOURCE_TOPIC;
+        out->resources[i].resource_name = batch->topics[i].name;
+        out->resources[i].configuration_keys_count = -1; // all
+    }
+}
+
+static const described_topic *find_described(const struct kp_describe_configs_response *in, int32_t guess,
+                                             struct slice name)
+{
+    for (int32_t i = 0; i < in->results_count && i < BATCH_TOPICS; i++) {
+        const described_topic *d = &in->results[(guess + i) % in->results_count];
+        if (slice_equal(d->resource_name, name))
+            return d;
+    }
+    return NULL;
+}
+
+static void take_configs(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    struct topic_batch *batch = data;
+    struct kp_commit_mirror_request commit = {.topics = batch->topics};
+    for (int32_t i = 0; i < batch->count; i++) {
+        struct kp_commit_mirror_request_topic change = batch->topics[i];
+        const struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
+        const described_topic *d = find_described(response, i, change.name);
+        if (!d || d->error_code != KE_NONE) {
+            sync__fail(t, "topic " SLICE_FMT ": cannot read its configs at the source: %s",
+                       SLICE_ARG(change.name),
+                       d ? sync__error(t, d->error_code, d->error_message) : "no answer");
+            if (!topic->local.ours)
+                continue;
+        } else {
+            add_configs(t, d, &change);
+        }
+        if (change.partitions > topic->local.partitions || change.configs_count > 0)
+            commit.topics[commit.topics_count++] = change;
+    }
+    if (commit.topics_count > 0)
+        sync__commit(t, &commit);
+}
+
+// What to do about a topic in this round. Lists the problem if it is refused.
+static enum sync_action plan(struct sync_task *t, const struct sync_topic *topic)
+{
+    const char *why = NULL;
+    if (topic->source.error != KE_NONE) {
+        sync__fail(t, "topic " SLICE_FMT ": the source says %s", SLICE_ARG(topic->name),
+                   kafka_error_name(topic->source.error));
+        return SYNC_IGNORE;
+    }
+    enum sync_action action = sync_topic_action(topic, t->round.mirror.failback, &why);
+    if (action == SYNC_REFUSE) {
+        t->round.failed |= topic->local.ours;
+        sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(topic->name), why);
+    }
+    bool grows = topic->source.partitions > topic->local.partitions;
+    return action == SYNC_FOLLOW && !grows && !t->round.thorough ? SYNC_IGNORE : action;
+}
+
+static void copy_batch(struct sync_task *t)
+{
+    static const struct sync_api describe = {.what = "read the source's configs",
+                                             .key = KP_API_DESCRIBE_CONFIGS,
+                                             .version_min = 1,
+                                             .version_max = 4,
+                                             .build = build_configs,
+                                             .take = take_configs};
+    struct sync_round *r = &t->round;
+    arena_reset(&t->batch);
+    struct topic_batch *copied = arena_zalloc(&t->batch, sizeof *copied);
+    struct topic_batch *adopted = arena_zalloc(&t->batch, sizeof *adopted);
+    int32_t room = BATCH_PARTITIONS;
+    while (r->cursor < r->topics_count && copied->count + adopted->count < BATCH_TOPICS && room > 0) {
+        const struct sync_topic *topic = r->topics[r->cursor];
+        int32_t more = topic->source.partitions - topic->local.partitions;
+        if (more > room && room < BATCH_PARTITIONS)
+            break; // the next batch has more room for it
+        r->cursor++;
+        enum sync_action action = plan(t, topic);
+        if (action != SYNC_CREATE && action != SYNC_FOLLOW && action != SYNC_ADOPT)
+            continue;
+        more = action == SYNC_ADOPT || more < 0 ? 0 : more;
+        more = more < room ? more : room; // the next round adds the rest
+        room -= action == SYNC_ADOPT ? topic->local.partitions : more;
+        struct topic_batch *batch = action == SYNC_ADOPT ? adopted : copied;
+        batch->topics[batch->count++] = (struct kp_commit_mirror_request_topic){
+            .name = topic->name,
+            .source_topic_id = action == SYNC_FOLLOW ? topic->local.source_id : topic->source.id,
+            .partitions = topic->local.partitions + more,
+            .adopt = action == SYNC_ADOPT};
+    }
+    if (copied->count > 0)
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &describe, copied);
+    if (adopted->count > 0)
+        sync__commit(
+            t, &(struct kp_commit_mirror_request){.topics = adopted->topics, .topics_count = adopted->count});
+    if (r->cursor < r->topics_count)
+        t->next = copy_batch;
+}
+
+void sync__copy_topics(struct sync_task *t)
+{
+    if (t->state == MIRROR_PROMOTED)
+        return;
+    if (t->round.topics_count == 0)
+        sync__note(t, "no topic of the source matches, or access to them is denied");
+    if (t->round.mirror.source_cluster.len == 0)
+        sync__commit(t, &(struct kp_commit_mirror_request){0});
+    t->next = copy_batch;
+}

@@ -1,0 +1,463 @@
+// SPDX-License-Identifier: Apache-2.0
+// The leader's work on a mirrored log: the cut of a failback, appends, and the fork of a promotion.
+//
+// The metadata names an epoch for the cut and one for the fork. Every leader compares its own log with them,
+// so neither depends on how far an earlier leader has come.
+#include "core/server/partition/partition_mirror.h"
+
+#include <stdio.h>
+
+#include "core/base/mem.h"
+#include "core/record/builder.h"
+#include "core/replica/mirror_rules.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_tier.h"
+#include "core/server/partition/traffic.h"
+#include "storage/log/log_keep.h"
+#include "storage/log/log_prepare.h"
+#include "storage/log/log_verify.h"
+
+struct partition_mirror {
+    struct mirrored_partition role; // without its stop
+    bool forked;                    // the log has had the whole fork since this replica began to lead
+    struct mirror_progress progress;
+    int64_t copied_bytes;
+    unsigned aborted_count;
+    struct plog_aborted aborted[]; // room for MIRROR_TRANSACTIONS_MAX once there is one
+};
+
+const char *mirror_phase_name(enum mirror_phase phase)
+{
+    static const char *const names[] = {"unknown", "checking", "copying",   "retrying", "paused",
+                                        "stopped", "waiting",  "promoting", "promoted"};
+    return names[phase];
+}
+
+void partition_set_mirror(struct partition *p, const struct mirrored_partition *role)
+{
+    mutex_lock(&p->lock);
+    if (!p->mirror || (p->mirror->role.mode != role->mode && role->mode != MIRROR_MODE_PROMOTED)) {
+        mem_free(p->mirror);
+        p->mirror = mem_alloc(sizeof *p->mirror);
+        *p->mirror =
+            (struct partition_mirror){.progress = {.phase = MIRROR_PHASE_CHECKING, .source_end = -1}};
+    }
+    p->mirror->forked &= p->mirror->role.fork_epoch == role->fork_epoch;
+    p->mirror->role = *role;
+    p->mirror->role.stop = SLICE_NULL;
+    mutex_unlock(&p->lock);
+}
+
+void partition_mirror_resign_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    p->mirror->forked = false;
+    p->mirror->progress = (struct mirror_progress){.phase = MIRROR_PHASE_CHECKING, .source_end = -1};
+}
+
+// Where the records of `epoch` and later ones begin, or the log start if that has passed them.
+static log_offset start_of_epoch(struct partition *p, leader_epoch epoch)
+{
+    log_offset start = plog_start_after_epoch(p->log, epoch - 1);
+    return start >= 0 && start < p->state.log_end ? start : p->state.log_end;
+}
+
+static int check_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    int16_t error = partition_check_locked(p, epoch, true);
+    if (error == KE_NONE && (!p->mirror || p->mirror->role.mode != mode))
+        error = KE_NOT_LEADER_OR_FOLLOWER;
+    return error == KE_NONE ? 0
+                            : err_set(why, ERR_NOTLEADER, "the local replica: %s", kafka_error_name(error));
+}
+
+// Takes both locks, also if it fails.
+static int begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode, struct errmsg *why)
+{
+    int16_t error = partition_load(p);
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    int err = check_locked(p, epoch, mode, why);
+    return err == 0 && error != KE_NONE ? err_set(why, ERR_IO, "the local log cannot be loaded") : err;
+}
+
+static int end(struct partition *p, int err, struct wake_list *wl)
+{
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    wake_list_send(wl);
+    return err;
+}
+
+// ---- appends
+
+// The local followers hold prefixes of this log, so the source's purges are none of theirs (log_purge.h).
+static int append_locked(struct partition *p, struct slice batches, time_ms now, struct wake_list *wl,
+                         struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);)
+        batch_set_leader_epoch((uint8_t *)(uintptr_t)it.batch, p->state.epoch);
+    int err = plog_append_copied(p->log, batches, now, why);
+    if (err == ERR_NOSPACE) // a full disk refuses without a message
+        (void)err_set(why, err, "%s", err_text(err));
+    log_offset log_end = plog_end_offset(p->log);
+    if (log_end <= p->state.log_end)
+        return err;
+    if (p->tail.len > 0)
+        log_tail_drop(&p->tail);
+    partition_appended_locked(p, batches.len);
+    p->meter.written += (int64_t)batches.len;
+    traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)batches.len);
+    traffic_add(p, TRAFFIC_RECORDS_IN, log_end - p->state.log_end);
+    if (p->mirror->role.mode == MIRROR_MODE_COPY)
+        p->mirror->copied_bytes += (int64_t)batches.len;
+    if (partition_state_appended(&p->state, log_end, now))
+        partition_high_watermark_moved_locked(p, 0, wl);
+    partition_wake_watches_locked(p, batches.len, false, wl);
+    return err;
+}
+
+// Appends as much as the active segment takes at a time, and releases the lock for the file work in between.
+static int append_in_steps(struct partition *p, struct slice rest, time_ms now, struct wake_list *wl,
+                           struct errmsg *why)
+{
+    leader_epoch epoch = p->state.epoch;
+    enum mirror_mode mode = p->mirror->role.mode;
+    int err = 0;
+    while (err == 0 && rest.len > 0) {
+        err = plog_prepare_append(p->log, rest.data, now, &p->lock, why);
+        if (err == 0 || err == ERR_NOSPACE)
+            err = check_locked(p, epoch, mode, why);
+        if (err != 0)
+            break;
+        size_t len = plog_ready_bytes(p->log, rest, now);
+        len =
+            len > 0 ? len : batch_size(rest.data); // the append does the file work, or reports the full disk
+        err = append_locked(p, slice_of(rest.data, len), now, wl, why);
+        rest = slice_of(rest.data + len, rest.len - len);
+    }
+    return err;
+}
+
+// The log was cut or emptied. Whoever waits for it must look again, and followers find that they diverge.
+static void adopt_log_locked(struct partition *p, time_ms now, struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    log_offset log_end = plog_end_offset(p->log);
+    if (p->move != NULL)
+        p->move->truncated_to = 0;
+    partition_state_restarted(&p->state, log_end, now);
+    if (plog_start_offset(p->log) == log_end && !partition_starts_remotely_locked(p))
+        (void)partition_state_log_start(&p->state, log_end);
+    (void)plog_assign_epoch(p->log, p->state.epoch, log_end, NULL);
+    partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
+    partition_note_damage_locked(p);
+    partition_high_watermark_moved_locked(p, 0, wl);
+}
+
+static int check_end_locked(struct partition *p, log_offset log_end, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    return p->state.log_end == log_end ? 0 : err_set(why, ERR_RANGE, "the local log has changed");
+}
+
+int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_offset log_end,
+                                struct slice batches, time_ms now, struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    const struct log_dir *dir = partition_log_dir(p);
+    if (!dir || log_dir_is_offline(dir)) // a thread that is stuck on that disk may hold the lock
+        return err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
+    mutex_lock(&p->lock);
+    int err = check_locked(p, epoch, MIRROR_MODE_COPY, why);
+    err = err ? err : check_end_locked(p, log_end, why);
+    if (err == 0)
+        err = plog_ready_bytes(p->log, batches, now) < batches.len ? ERR_AGAIN
+                                                                   : append_locked(p, batches, now, &wl, why);
+    mutex_unlock(&p->lock);
+    wake_list_send(&wl);
+    return err;
+}
+
+int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset log_end,
+                            const struct mirror_move *move, time_ms now, struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    int err = begin(p, epoch, MIRROR_MODE_COPY, why);
+    err = err ? err : check_end_locked(p, log_end, why);
+    if (err == 0 && move->restart >= 0) {
+        MUST(p->state.log_start == log_end);
+        err = plog_truncate_fully(p->log, move->restart, why);
+        adopt_log_locked(p, now, &wl);
+    }
+    return end(p, err ? err : append_in_steps(p, move->records, now, &wl, why), &wl);
+}
+
+bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start)
+{
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->lock);
+    log_offset to = start < p->state.high_watermark ? start : p->state.high_watermark;
+    if (to > p->state.log_start && check_locked(p, epoch, MIRROR_MODE_COPY, NULL) == 0 &&
+        plog_is_loaded(p->log) && partition_advance_start_locked(p, to) == 0) {
+        (void)partition_state_log_start(&p->state, to);
+        partition_wake_watches_locked(p, 0, true, &wl);
+    }
+    bool done = p->state.log_start >= start;
+    mutex_unlock(&p->lock);
+    wake_list_send(&wl);
+    return done;
+}
+
+// ---- the cut
+
+// Compaction may have removed records below the cut for the sake of those above it, so such a log goes whole.
+static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
+                      struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition role = p->mirror->role;
+    log_offset old_end = role.cut_epoch >= 0 ? start_of_epoch(p, role.cut_epoch) : -1;
+    if (old_end <= role.cut_offset || (old_end <= p->state.log_start && role.cut_done))
+        return 0;
+    const struct remote_head *head = partition_head_locked(p);
+    if (head != NULL && head->objects > 0 && head->end > role.cut_offset)
+        return err_set(why, ERR_STATE,
+                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
+                       "delete the topic here to copy it anew",
+                       (long long)role.cut_offset);
+    bool whole = p->rules->log->cleanup_compact || role.cut_offset < p->state.log_start;
+    struct plog_keep keep = {
+        .reason = ASIDE_COMMITTED, .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole};
+    int err = plog_keep_begin(p->log, &keep, why);
+    mutex_unlock(&p->lock);
+    if (err == 0)
+        err = plog_keep_run(&keep, why);
+    mutex_lock(&p->lock);
+    err = err ? err : check_locked(p, epoch, MIRROR_MODE_COPY, why);
+    if (err == 0)
+        err = plog_keep_cut(p->log, &keep, why);
+    if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
+        adopt_log_locked(p, now, wl);
+    if (err == 0 && p->env != NULL)
+        log_warn(p->env->log, "mirror", "cut the log for a failback",
+                 "log=%s-%d fork=%lld old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
+                 (long long)role.cut_offset, (long long)old_end, (long long)p->state.log_end);
+    partition_report_kept_locked(p, &keep);
+    plog_keep_fini(&keep);
+    return err == ERR_STATE ? ERR_AGAIN : err;
+}
+
+static int read_last_locked(struct partition *p, struct mirror_position *at, time_ms now, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    at->log_end = at->from = p->state.log_end;
+    at->empty = p->state.log_start == at->log_end;
+    at->fresh = at->log_end == 0;
+    struct slice last = SLICE_NULL;
+    struct plog_read_args args = {.offset = at->log_end - 1, .bound = at->log_end, .min_one = true};
+    int err = partition_local_start_locked(p) < at->log_end
+                  ? plog_read_verified(p->log, &args, &p->lock, &last, why)
+                  : 0;
+    if (err == ERR_CORRUPT && p->log != NULL)
+        partition_suspect_locked(p, args.offset, args.bound);
+    mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
+    mem_free((void *)(uintptr_t)last.data);
+    return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
+}
+
+int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
+                          struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    int err = begin(p, epoch, MIRROR_MODE_COPY, why);
+    log_offset before = p->state.log_end;
+    err = err ? err : cut_locked(p, epoch, now, &wl, why);
+    struct log_dir *cut_in = p->state.log_end < before ? partition_log_dir(p) : NULL;
+    err = end(p, err ? err : read_last_locked(p, at, now, why), &wl);
+    if (cut_in != NULL) // at startup, a log that ends below its checkpoint would be reported as lost
+        (void)log_dir_checkpoint_hw(cut_in, NULL);
+    return err;
+}
+
+// ---- the fork
+
+static log_offset fork_offset_of(struct partition *p)
+{
+    log_offset own = start_of_epoch(p, p->mirror->role.fork_epoch), known = p->mirror->role.fork_offset;
+    return own <= p->state.log_start && known >= 0 && known < own ? known : own;
+}
+
+// The reset comes first, and clients write only after the last abort.
+static bool has_fork_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    struct partition_mirror *m = p->mirror;
+    if (m->forked || p->state.epoch < m->role.fork_epoch || !plog_is_loaded(p->log))
+        return m->forked;
+    log_offset fork = fork_offset_of(p), open = producer_states_first_open(plog_producers(p->log));
+    m->forked = fork == 0 || (fork < p->state.log_end && (open < 0 || open >= fork));
+    return m->forked;
+}
+
+static int write_marker_locked(struct partition *p, int64_t producer_id, int16_t producer_epoch, time_ms now,
+                               struct wake_list *wl, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    options.base_offset = p->state.log_end;
+    options.producer_id = producer_id;
+    options.producer_epoch = producer_epoch;
+    struct builder builder;
+    struct slice batch;
+    builder_init(&builder, &options);
+    int err = builder_marker(&builder, &options, false, MARKER_FORK_EPOCH, now, &batch);
+    MUST(err == 0);
+    err = append_in_steps(p, batch, now, wl, why);
+    builder_fini(&builder);
+    return err;
+}
+
+static void note_abort_locked(struct partition *p, struct plog_aborted txn)
+{
+    MUST_HOLD(&p->lock);
+    if (p->mirror->aborted_count == 0)
+        p->mirror = mem_realloc(p->mirror, sizeof *p->mirror + MIRROR_TRANSACTIONS_MAX * sizeof txn);
+    if (p->mirror->aborted_count < MIRROR_TRANSACTIONS_MAX)
+        p->mirror->aborted[p->mirror->aborted_count++] = txn;
+    if (p->env != NULL)
+        log_warn(p->env->log, "mirror", "aborted a transaction that was open at the promotion",
+                 "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
+                 (long long)txn.producer_id, (long long)txn.first_offset);
+}
+
+static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct wake_list *wl,
+                       struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    if (plog_damage_hides_producers(p->log) && partition_expects_repair_locked(p))
+        return err_set(why, ERR_AGAIN, "the open transactions are not known until the log is repaired");
+    int err = fork == p->state.log_end ? write_marker_locked(p, MARKER_FORK_PRODUCER, 0, now, wl, why) : 0;
+    while (err == 0) {
+        const struct producer_entry *e = producer_states_oldest_open(plog_producers(p->log));
+        if (e == NULL || e->txn_first_offset >= fork)
+            break;
+        struct plog_aborted txn = {e->producer_id, e->txn_first_offset};
+        err = write_marker_locked(p, e->producer_id, e->producer_epoch, now, wl, why);
+        if (err == 0)
+            note_abort_locked(p, txn);
+    }
+    return err;
+}
+
+int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *fork, time_ms now,
+                          struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    int err = begin(p, epoch, MIRROR_MODE_PROMOTED, why);
+    if (err == 0 && epoch < p->mirror->role.fork_epoch)
+        err = err_set(why, ERR_NOTLEADER, "the epoch of the promotion has not begun");
+    if (err == 0)
+        *fork = fork_offset_of(p);
+    if (err == 0 && !has_fork_locked(p))
+        err = fork_locked(p, *fork, now, &wl, why);
+    if (err == 0)
+        p->mirror->forked = true;
+    return end(p, err, &wl);
+}
+
+// ---- for clients
+
+enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_marker)
+{
+    MUST_HOLD(&p->lock);
+    switch (p->mirror->role.mode) {
+    case MIRROR_MODE_WAITING:
+        return is_marker ? MIRROR_ADMIT : MIRROR_ADMIT_DUPLICATE;
+    case MIRROR_MODE_COPY:
+        return is_marker ? MIRROR_IGNORE : MIRROR_REFUSE;
+    case MIRROR_MODE_PROMOTED:
+        return has_fork_locked(p) ? MIRROR_ADMIT : MIRROR_LATER;
+    default:
+        return MIRROR_ADMIT;
+    }
+}
+
+// ---- status
+
+void partition_mirror_note(struct partition *p, leader_epoch epoch, const struct mirror_progress *progress)
+{
+    const struct log_dir *dir = partition_log_dir(p);
+    if (dir != NULL && log_dir_is_offline(dir))
+        return;
+    mutex_lock(&p->lock);
+    if (p->mirror != NULL && p->state.epoch == epoch) {
+        struct mirror_progress *own = &p->mirror->progress;
+        struct mirror_progress before = *own;
+        *own = *progress;
+        own->source_end = own->source_end >= 0 ? own->source_end : before.source_end;
+        own->whole_at = own->whole_at > before.whole_at ? own->whole_at : before.whole_at;
+    }
+    mutex_unlock(&p->lock);
+}
+
+static void list_transactions(struct partition *p, struct mirror_status *out)
+{
+    if (p->mirror->role.mode == MIRROR_MODE_PROMOTED) {
+        out->transactions_count = p->mirror->aborted_count;
+        memcpy(out->transactions, p->mirror->aborted, out->transactions_count * sizeof *out->transactions);
+        return;
+    }
+    const struct producer_states *all = plog_is_loaded(p->log) ? plog_producers(p->log) : NULL;
+    unsigned count = all != NULL && producer_states_first_open(all) >= 0 ? producer_states_count(all) : 0;
+    for (unsigned i = 0; i < count && out->transactions_count < MIRROR_TRANSACTIONS_MAX; i++) {
+        const struct producer_entry *e = producer_states_at(all, i);
+        if (e->txn_first_offset >= 0)
+            out->transactions[out->transactions_count++] =
+                (struct plog_aborted){e->producer_id, e->txn_first_offset};
+    }
+}
+
+static void fill_status(struct partition *p, time_ms now, struct mirror_status *out)
+{
+    const struct partition_mirror *m = p->mirror;
+    const struct mirror_progress *progress = &m->progress;
+    *out = (struct mirror_status){.phase = progress->phase,
+                                  .log_start = p->state.log_start,
+                                  .high_watermark = p->state.high_watermark,
+                                  .log_end = p->state.log_end,
+                                  .source_end = progress->source_end,
+                                  .lag_records = -1,
+                                  .lag_ms = -1,
+                                  .copied_bytes = m->copied_bytes};
+    list_transactions(p, out);
+    log_offset have = m->role.fork_offset >= 0 ? m->role.fork_offset : out->high_watermark;
+    if (out->source_end >= 0)
+        out->lag_records = out->source_end > have ? out->source_end - have : 0;
+    if (m->role.mode == MIRROR_MODE_COPY && progress->whole_at > 0)
+        out->lag_ms = progress->is_whole || now < progress->whole_at ? 0 : now - progress->whole_at;
+    if (m->role.mode == MIRROR_MODE_WAITING)
+        out->phase = MIRROR_PHASE_WAITING;
+    else if (m->role.mode != MIRROR_MODE_COPY)
+        out->phase =
+            m->role.mode == MIRROR_MODE_NONE || m->forked ? MIRROR_PHASE_PROMOTED : MIRROR_PHASE_PROMOTING;
+    if (out->phase == progress->phase ||
+        (out->phase == MIRROR_PHASE_PROMOTING && progress->phase == MIRROR_PHASE_RETRYING))
+        (void)snprintf(out->reason, sizeof out->reason, "%s", progress->reason);
+}
+
+bool partition_mirror_status(struct partition *p, time_ms now, struct mirror_status *out)
+{
+    const struct log_dir *dir = partition_log_dir(p);
+    if (dir == NULL || log_dir_is_offline(dir))
+        return false;
+    mutex_lock(&p->lock);
+    bool leads = p->mirror != NULL && partition_check_locked(p, -1, true) == KE_NONE;
+    if (leads)
+        fill_status(p, now, out);
+    mutex_unlock(&p->lock);
+    return leads;
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// A mirror's decisions on answers that a Kraft source never gives.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/replica/mirror_rules.h"
+#include "tests/unit/core/record/legacy_fixture.h"
+
+#define NOW 1000000
+#define RETENTION_MS 5000
+
+struct answer {
+    uint8_t batches[3][BATCH_HEADER_BYTES]; // of three offsets each
+    struct mirror_response response;
+    struct errmsg why;
+};
+
+static struct mirror_response *answer(struct answer *s, const log_offset *bases, size_t count)
+{
+    *s = (struct answer){.response = {.high_watermark = 100, .purged_below = -1}};
+    for (size_t i = 0; i < count; i++) {
+        uint8_t *b = s->batches[i];
+        batch_set_base_offset(b, bases[i]);
+        batch_set_length(b, BATCH_HEADER_BYTES - BATCH_OVERHEAD_BYTES);
+        batch_set_magic(b, BATCH_MAGIC);
+        batch_set_last_offset_delta(b, 2);
+        batch_set_count(b, 3);
+        batch_seal(b);
+    }
+    s->response.records = slice_of(s->batches, count * BATCH_HEADER_BYTES);
+    return &s->response;
+}
+#define ANSWER(s, ...)                                                                                       \
+    answer((s), (log_offset[]){__VA_ARGS__}, sizeof(log_offset[]){__VA_ARGS__} / sizeof(log_offset))
+
+// It ends with the batch of the offsets 7 to 9.
+static struct mirror_position copy(bool checked)
+{
+    struct answer s;
+    struct mirror_position at = {
+        .log_end = 10, .checked = checked, .whole_at = NOW, .delete_retention_ms = RETENTION_MS};
+    mirror_position_set_last(&at, ANSWER(&s, 7)->records.data, NOW);
+    return at;
+}
+
+static void a_new_leader_must_have_the_last_batch(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(false);
+    assert_int_equal(mirror_fetch_offset(&at), 9);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 7, 10), NOW, &s.why).records.len, BATCH_HEADER_BYTES);
+    assert_true(at.checked);
+
+    at = copy(false);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 8), NOW, &s.why).step, MIRROR_STEP_STOP);
+    (void)ANSWER(&s, 7);
+    batch_set_max_timestamp(s.batches[0], 1);
+    batch_seal(s.batches[0]);
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_STOP);
+    assert_non_null(strstr(s.why.text, "diverged"));
+}
+
+static void damaged_batches_are_not_appended(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(true);
+    (void)ANSWER(&s, 10, 13);
+    batch_set_max_timestamp(s.batches[1], 1);
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_RETRY);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77, 16), NOW, &s.why).step, MIRROR_STEP_RETRY);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, INT64_MAX - 5), NOW, &s.why).step, MIRROR_STEP_RETRY);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77), NOW, &s.why).records.len, BATCH_HEADER_BYTES);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77, 80), NOW, &s.why).records.len, sizeof s.batches);
+}
+
+static void a_gap_stops_a_copy_that_was_behind_for_the_delete_retention(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(true);
+    time_ms late = NOW + RETENTION_MS;
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 20), late - 1, &s.why).step, MIRROR_STEP_APPEND);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10), late, &s.why).step, MIRROR_STEP_APPEND);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 20), late, &s.why).step, MIRROR_STEP_STOP);
+    assert_non_null(strstr(s.why.text, "purged"));
+}
+
+static void a_shorter_source_stops_the_copy_only_if_it_stays_so(void **state)
+{
+    struct errmsg why;
+    struct mirror_position at = copy(false);
+    assert_int_equal(mirror_on_offset(&at, MIRROR_STEP_ASK_END, KE_NONE, 4, NOW, &why), MIRROR_STEP_RETRY);
+    assert_int_equal(mirror_on_offset(&at, MIRROR_STEP_ASK_END, KE_NONE, 4, NOW + MIRROR_SHORTER_MS, &why),
+                     MIRROR_STEP_STOP);
+}
+
+static void old_message_formats_stop_the_copy(void **state)
+{
+    struct strbuf old;
+    struct errmsg why;
+    strbuf_init(&old);
+    legacy_add(&old, (struct legacy_spec){.magic = 1, .offset = 10, .value = SLICE_LIT("v")});
+    struct mirror_position at = copy(true);
+    struct mirror_response r = {.high_watermark = 11, .records = strbuf_slice(&old), .purged_below = -1};
+    assert_int_equal(mirror_on_fetch(&at, &r, NOW, &why).step, MIRROR_STEP_STOP);
+    strbuf_fini(&old);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_new_leader_must_have_the_last_batch),
+        cmocka_unit_test(damaged_batches_are_not_appended),
+        cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
+        cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
+        cmocka_unit_test(old_message_formats_stop_the_copy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
