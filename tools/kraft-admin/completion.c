@@ -8,6 +8,7 @@
 #include "core/config/key.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "tools/kraft-admin/mirror.h"
 #include "tools/kraft-admin/names.h"
 #include "tools/kraft-admin/profile.h"
 
@@ -54,8 +55,10 @@ static const struct source {
     const char *option;
     json_t *(*list)(struct admin *a);
     bool connects;
-} sources[] = {{"topic", topics, true},   {"group", groups, true}, {"share-group", groups, true},
-               {"broker", brokers, true}, {"user", users, true},   {"profile", profile_names, false}};
+} sources[] = {{"topic", topics, true},        {"group", groups, true},
+               {"share-group", groups, true},  {"broker", brokers, true},
+               {"user", users, true},          {"profile", profile_names, false},
+               {"mirror", mirror_names, true}, {"source-profile", profile_names, false}};
 
 // A command that offers the names of one source.
 struct listing {

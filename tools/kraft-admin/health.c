@@ -15,6 +15,7 @@
 #include "core/recovery/founding.h"
 #include "tools/kraft-admin/group_client.h"
 #include "tools/kraft-admin/health_logs.h"
+#include "tools/kraft-admin/mirror.h"
 #include "tools/kraft-admin/quorum.h"
 #include "tools/kraft-admin/waiting.h"
 
@@ -257,6 +258,8 @@ static int survey(struct health *h)
     check_brokers(h, &cluster);
     check_links(h, &cluster);
     check_partitions(h, &m);
+    if (h->may_describe)
+        mirror_check_health(a, h->report);
     json_object_set_new(h->report, "complete", json_boolean(h->may_describe));
     return ADMIN_OK;
 }
@@ -280,8 +283,11 @@ static void print_report(struct admin *a, json_t *report)
         .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
                 "{partitions} partition{partitions#}, active controller {controller|unknown}"};
     static const struct view problem = {.line = "  {message}"}, warning = {.line = "  warning: {message}"};
+    static const struct view mirror = {
+        .line = "  mirror {mirror}: {state}, lag {lag_records|unknown} ({lag_ms} ms)"};
     (void)admin_print(a, json_incref(report), &verdict);
     if (!a->json) {
+        view_print(&mirror, json_object_get(report, "mirrors"), stdout);
         view_print(&problem, json_object_get(report, "problems"), stdout);
         view_print(&warning, json_object_get(report, "warnings"), stdout);
     }

@@ -3,6 +3,7 @@
 #include "tools/cli/terminal.h"
 #include "tools/kraft-admin/admin.h"
 #include "tools/kraft-admin/cleanup.h"
+#include "tools/kraft-admin/mirror.h"
 #include "tools/kraft-admin/tier.h"
 
 static const struct admin_verb *const groups[] = {health_verbs,
@@ -36,6 +37,10 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   quorum_verbs,
                                                   quorum_backup_verbs,
                                                   migrate_verbs,
+                                                  mirror_status_verbs,
+                                                  mirror_verbs,
+                                                  mirror_promote_verbs,
+                                                  mirror_reverse_verbs,
                                                   produce_verbs,
                                                   consume_verbs,
                                                   replay_verbs,
@@ -90,6 +95,7 @@ static const struct args_section sections[] = {
     {"Brokers and replicas",
      "brokers list,brokers describe,brokers,brokers unregister,rebalance,autopilot,partitions"},
     {"Storage", "log-dirs,tier,cleanup,replay"},
+    {"Mirrors of other clusters", "mirror create,mirror status,mirror promote,mirror reverse,mirror"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
     {"Benchmarks", "bench"},
     {0},
@@ -116,6 +122,8 @@ static const struct args_alias aliases[] = {
     {"groups reset-offsets", "groups seek", NULL},
     {"health", "cluster health", NULL},
     {"log-dirs", "cluster logdirs describe", NULL},
+    {"mirror status", "mirror describe", NULL},
+    {"mirror status", "mirror list", NULL},
     {"produce", "topics produce", NULL},
     {"profiles list", "profiles ls", NULL},
     {"topics alter", "topics alter-config", NULL},
