@@ -64,6 +64,7 @@ void metrics_damage(struct exposition *e);
 void metrics_failover(struct exposition *e);
 void metrics_autopilot(struct exposition *e);
 void metrics_tier(struct exposition *e);
+void metrics_mirrors(struct exposition *e);
 void metrics_groups(struct exposition *e);
 void metrics_shares(struct exposition *e); // after metrics_groups
 

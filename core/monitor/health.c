@@ -24,6 +24,10 @@ enum problem {
     STORES_FAILING,
     TIERS_FAILING,
     TIERS_LATE,
+    MIRRORS_STOPPED,
+    MIRRORS_AHEAD,
+    MIRRORS_FAILING,
+    MIRRORS_LATE,
     NEEDS_UNMET,
     CLEANUP_PAUSED,
     DISKS_LOW,
@@ -72,6 +76,17 @@ static const struct {
                        "tiers", "kraft-admin tier status"},
     [TIERS_LATE] = {"1 partition is behind with its uploads", "%lld partitions are behind with their uploads",
                     "tiers", "kraft-admin tier status"},
+    [MIRRORS_STOPPED] = {"The mirror of 1 partition has stopped",
+                         "The mirrors of %lld partitions have stopped", "mirrors",
+                         "kraft-admin mirror status"},
+    [MIRRORS_AHEAD] = {"The old source of a promoted mirror has records that this cluster lacks",
+                       "The old sources of %lld promoted mirrors have records that this cluster lacks",
+                       "mirrors", "kraft-admin mirror status"},
+    [MIRRORS_FAILING] = {"1 mirror has errors in following its source",
+                         "%lld mirrors have errors in following their sources", "mirrors",
+                         "kraft-admin mirror status"},
+    [MIRRORS_LATE] = {"1 mirror is over a minute behind", "%lld mirrors are over a minute behind", "mirrors",
+                      "kraft-admin mirror status"},
     [NEEDS_UNMET] = {"Broker %lld cannot do what a topic's configs ask for",
                      "%lld brokers cannot do what a topic's configs ask for", "brokers",
                      "kraft-admin health"},
@@ -130,6 +145,18 @@ static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
     }
 }
 
+static void examine_mirrors(const mirrors_report *all, struct finding found[PROBLEMS])
+{
+    for (const mirror_report *m = all->mirrors; m < all->mirrors + all->mirrors_count; m++) {
+        struct mirror_sum sum = mirror_sum_of(m);
+        bool sync_fails = m->problems_count > 0 && slice_equal_str(m->state, "mirroring");
+        note(&found[MIRRORS_STOPPED], sum.stopped, -1);
+        note(&found[MIRRORS_AHEAD], m->source_ahead > 0, -1);
+        note(&found[MIRRORS_FAILING], sync_fails || sum.retrying > 0, -1);
+        note(&found[MIRRORS_LATE], sum.late > 0, -1);
+    }
+}
+
 static void append_link_problem(json_t *list, json_t *message)
 {
     json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s}", "severity", "warning", "message", message,
@@ -183,6 +210,7 @@ json_t *health_problems(const struct view *v)
                                       [PARTITIONS_UNDER_MIN].count = v->partitions[UNDER_MIN_ISR],
                                       [PARTITIONS_UNDER].count = v->partitions[UNDER_REPLICATED]};
     examine_nodes(v, found);
+    examine_mirrors(&v->round->mirrors, found);
     struct tier_totals tier = view_tier_totals(v);
     note(&found[STORES_FAILING], tier.failing_stores, tier.failing_store);
     note(&found[TIERS_FAILING], tier.failing, -1);

@@ -202,6 +202,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
     if (m->broker) {
         write_disks(&e);
         metrics_tier(&e);
+        metrics_mirrors(&e);
         metrics_groups(&e);
         metrics_shares(&e);
     }

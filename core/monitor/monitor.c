@@ -11,6 +11,7 @@
 #include "core/monitor/restart_check.h"
 #include "core/monitor/schemas.h"
 #include "core/monitor/table.h"
+#include "core/monitor/view_mirrors.h"
 #include "core/monitor/view_tier.h"
 #include "core/monitor/viewer.h"
 #include "core/server/partition/image_configs.h"
@@ -61,6 +62,8 @@ static const struct route {
     {"/api/v1/moves", CONSOLE_API, .table = &table_moves},
     {"/api/v1/autopilot", CONSOLE_API, .handle = autopilot_view_serve},
     {"/api/v1/tiers", CONSOLE_API, .table = &table_tiers},
+    {"/api/v1/mirrors", CONSOLE_API, .table = &table_mirrors},
+    {"/api/v1/mirrored", CONSOLE_API, .table = &table_mirrored},
     {"/api/v1/groups", CONSOLE_API, .table = &table_groups},
     {"/api/v1/members", CONSOLE_API, .table = &table_members},
     {"/api/v1/offsets", CONSOLE_API, .table = &table_offsets},

@@ -58,6 +58,7 @@ static json_t *totals_of(const struct view *v)
     set_number(totals, "size", whole ? size : UNKNOWN);
     set_number(totals, "size_reported", size);
     set_number(totals, "repairs", repairs);
+    set_number(totals, "mirrors", v->round->mirrors.mirrors_count);
     struct tier_totals tier = view_tier_totals(v);
     set_number(totals, "remote_size", tier.in_use && v->complete[SOURCE_DISKS] ? tier.remote_bytes : UNKNOWN);
     set_number(totals, "remote_size_reported", tier.in_use ? tier.remote_bytes : UNKNOWN);

@@ -79,6 +79,19 @@ int64_t report_rate(const struct report *before, const struct report *now, int64
                       : 0;
 }
 
+static void take_mirrors(struct round *r, broker_id id, struct slice body)
+{
+    mirrors_report mirrors;
+    struct kp_reader reader;
+    kp_reader_init(&reader, body, &r->arena, NULL);
+    if (body.len == 0 || kp_describe_mirrors_response_decode(&mirrors, &reader, 0) != 0)
+        return;
+    if (r->mirrors.mirrors_count == 0)
+        r->mirrors = mirrors;
+    else
+        mirror_report_merge(&r->mirrors, id, &mirrors);
+}
+
 void survey_answered(struct monitor *m, broker_id id, struct slice body)
 {
     struct round *r = m->survey.running;
@@ -102,6 +115,7 @@ void survey_answered(struct monitor *m, broker_id id, struct slice body)
     kp_reader_init(&reader, response.tier, &r->arena, NULL);
     if (response.tier.len > 0 && kp_describe_tier_response_decode(&report->tier, &reader, 0) != 0)
         report->tier = (tier_report){0};
+    take_mirrors(r, id, response.mirrors);
     for (int32_t i = 0; i < response.topics_count; i++)
         (void)hmap_put_uuid(&report->topics, response.topics[i].topic_id, &response.topics[i]);
 }
@@ -123,6 +137,7 @@ static void ask_for_reports(struct monitor *m)
         stats_request request = {.summary = r->whole || local,
                                  .details = r->detailed,
                                  .traffic = r->whole,
+                                 .mirrors = r->detailed || local,
                                  .rows_limit = m->config->http.group_offsets_max};
         if (!r->detailed && !local && request.rows_limit > QUIET_ROWS_MAX)
             request.rows_limit = QUIET_ROWS_MAX;

@@ -14,6 +14,7 @@
 #include "core/metadata/image.h"
 #include "core/monitor/history.h"
 #include "core/monitor/quorum_query.h"
+#include "core/protocol/mirror_report.h"
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/api/cluster/tier_report.h"
 #include "core/server/controller_client/voter_survey.h"
@@ -136,7 +137,8 @@ struct round {
     int32_t groups_count;
     struct share_lag *shares; // by group, topic and partition
     int32_t shares_count;
-    bool shares_complete; // every share coordinator has listed all that it has
+    mirrors_report mirrors; // joined; unless the round is detailed, only this broker has reported
+    bool shares_complete;   // every share coordinator has listed all that it has
 };
 
 struct traffic_point {

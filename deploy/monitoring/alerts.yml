@@ -282,6 +282,31 @@ groups:
           description: The object store, a tiered partition or the deletion of objects has had errors for 5 minutes.
           runbook: Run `kraft-admin tier status` for the error, and `kraft-admin tier check` on that broker. Until it works, the disks fill up and readers of old records wait.
 
+      - alert: KraftMirrorStopped
+        expr: sum by (kafka_cluster, mirror) (kraft_mirror_stopped_partitions) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} has stopped in {{ $value }} partitions'
+          description: A mirrored partition has stopped.
+          runbook: Run `kraft-admin mirror status` for the reason.
+
+      - alert: KraftMirrorLagging
+        expr: max by (kafka_cluster, mirror) (kraft_mirror_lag_seconds) > 60 or max by (kafka_cluster, mirror) (kraft_mirror_problems) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Mirror {{ $labels.mirror }} does not keep up with its source'
+          description: A mirror has been a minute behind, or had errors, for 5 minutes.
+          runbook: Run `kraft-admin mirror status`. Check the source, the link and the throttle.
+
+      - alert: KraftMirrorSourceAhead
+        expr: kraft_mirror_source_ahead_records > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'The old source of mirror {{ $labels.mirror }} has {{ $value }} records that this cluster lacks'
+          description: The source has records beyond a promotion.
+          runbook: Stop its producers, then run `kraft-admin mirror reverse`.
+
       - alert: KraftTopicNeedUnmet
         expr: kraft_log_unmet_topics > 0
         for: 5m

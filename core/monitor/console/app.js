@@ -38,6 +38,7 @@ function drawSummary() {
     total('Groups', atLeast(totals.groups, totals.groups_reported, count)), total('Stored', atLeast(totals.size, totals.size_reported, bytes)),
     ...tiered ? [total('Remote', atLeast(totals.remote_size, totals.remote_size_reported, bytes))] : []]);
   byId('tiers-link').hidden = !tiered;
+  byId('mirrors-link').hidden = !totals.mirrors;
   byId('source').textContent = `Live from node ${overview.node}`;
   byId('cluster').textContent = `Kraft ${overview.version} · cluster ${overview.cluster_id ?? '–'}`;
 }
@@ -141,7 +142,7 @@ function navigate() {
   const tabs = Object.hasOwn(SUBJECTS, page) && (page !== 'broker' || /^\d{1,9}$/.test(name)) ? SUBJECTS[page].tabs : {};
   const tab = Object.hasOwn(tabs, parameters.get('tab')) ? parameters.get('tab') : 'overview';
   const details = tabs[tab], brief = !details && !Object.hasOwn(TABLES, page) && page !== 'autopilot';
-  const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : [page]);
+  const names = details ?? (brief ? ['brokers', 'quorum', 'topics', 'groups', 'shares', 'moves', 'disks'] : page === 'mirrors' ? [page, 'mirrored'] : [page]);
   subject = !details ? null : subject?.kind === page && subject.name === name ? subject : {kind: page, name, history: []};
   cards = names.map(table => table === 'autopilot' ? new AutopilotPanel() : new Card(table, details ? {[page]: name} : {}, brief, details || brief ? null : parameters));
   recordsPanel?.close();

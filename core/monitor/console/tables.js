@@ -7,10 +7,10 @@ const TREND_POINTS_MIN = 3;
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
 
 const TONES = {
-  good: ['up', 'tiered', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit'],
-  warning: ['under-replicated', 'no store', 'unreachable', 'low', 'behind', 'CompleteAbort'],
-  critical: ['down', 'failing', 'offline', 'under min ISR', 'full', 'no answer', 'deny'],
-  idle: ['Empty', 'frozen', 'drained', 'observer', 'follower'],
+  good: ['up', 'tiered', 'healthy', 'online', 'Stable', 'leader', 'answers', 'allow', 'CompleteCommit', 'mirroring', 'copying'],
+  warning: ['under-replicated', 'no store', 'unreachable', 'low', 'behind', 'CompleteAbort', 'retrying', 'paused'],
+  critical: ['down', 'failing', 'offline', 'under min ISR', 'full', 'no answer', 'deny', 'stopped'],
+  idle: ['Empty', 'frozen', 'drained', 'observer', 'follower', 'promoted', 'unknown'],
 };
 const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', CompletingRebalance: 'rebalancing', Ongoing: 'open',
   PrepareCommit: 'committing', PrepareAbort: 'aborting', CompleteCommit: 'committed', CompleteAbort: 'aborted'}));
@@ -84,6 +84,7 @@ const unlisted = rows => `${rows} may be missing: a coordinator has not reported
 const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'partition', String], STATE = ['State', 'state', state];
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
+const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
 const CONFIG = [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description ?? ''}, name)], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
 const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [])],
@@ -185,6 +186,16 @@ const TABLES = {
     partial: 'The partitions of brokers that do not answer are missing.',
     columns: [TOPIC, PARTITION, STATE, ['Leader', 'leader', String], ['Local', 'size', bytes], ['Remote', 'remote_size', bytes],
       ['Segments', 'remote_segments', count], ['Pending', 'pending_size', bytes], ['Upload lag', 'lag_ms', duration], ['Problem', 'error', text]],
+  },
+  mirrors: {
+    title: 'Mirrors', empty: 'This cluster mirrors no other.', command: () => 'mirror status', partial: 'A broker does not answer, so the lag may be larger.',
+    columns: [['Mirror', 'mirror', text], STATE, ['Source', 'source', text], ['Topics', 'topics', count], ['Partitions', 'partitions', count],
+      ['Stopped', 'stopped', count], ...MIRROR_LAG, ['Source ahead', 'source_ahead', count], ['Problem', 'problem', text]],
+  },
+  mirrored: {
+    title: 'Mirrored partitions', empty: 'No partition is mirrored.', searchable: true, partial: 'Only its leader knows how far a partition is.',
+    columns: [TOPIC, PARTITION, ['Mirror', 'mirror', text], STATE, ['Leader', 'leader', brokerLink], ['End offset', 'end_offset', count],
+      ['Source end', 'source_end_offset', count], ...MIRROR_LAG, ['Reason', 'reason', text]],
   },
   disks: {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
