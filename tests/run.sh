@@ -127,6 +127,7 @@ processor_stages() {
     stage sim-share timeout 900 "build/$sim" --quiet --share --faults-ms 15000 --first 1 --seeds 20
     stage sim-tiered timeout 900 "build/$sim" --quiet --tiered --first 1 --seeds 30
     stage sim-autopilot timeout 900 "build/$sim" --quiet --autopilot --faults-ms 15000 --first 1 --seeds 15
+    stage sim-mirror timeout 900 "build/$sim" --quiet --mirror --faults-ms 15000 --first 1 --seeds 20
     stage sim-recover timeout 900 "build/$sim" --quiet --fault recover,crash,cut --first 1 --seeds 20
     stage planted-bugs timeout 900 "$python" tests/planted/run.py --quick
     export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1

@@ -16,6 +16,7 @@
 struct sim_cluster;
 struct sim_load;
 struct sim_checks;
+struct sim_mirror;
 struct sim_node;
 struct sim_share;
 struct sim_store;
@@ -27,6 +28,9 @@ struct sim {
     struct sim_load *load;
     struct sim_checks *checks;
     struct sim_store *store;            // NULL unless the plan is tiered
+    struct sim_mirror *mirror;          // NULL unless the plan has two clusters; see mirror.h
+    struct sim *peer;                   // the other one
+    unsigned site;                      // which of them this is
     uint64_t step;                      // events of the world so far
     bool calm;                          // faults are over: everything must be well soon
     bool quiet;                         // all clients have finished writing
@@ -54,6 +58,11 @@ static inline bool sim_topic_is_internal(const char *name)
 static inline bool sim_topic_is_reserved(const char *name)
 {
     return sim_topic_is_internal(name) || strcmp(name, PLAN_TXN_TOPIC_NAME) == 0;
+}
+
+static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)
+{
+    return s->plan->purge_ms ? sim_topic_is_reserved(name) : sim_topic_is_internal(name);
 }
 
 // What happened, for checkers and trace. Pointers live for the call only.
@@ -113,6 +122,7 @@ enum sim_admin_kind {
     ADMIN_REBALANCE,
     ADMIN_PLAN_CANCEL,
     ADMIN_LOG_DIR,
+    ADMIN_MIRROR,
 };
 struct sim_admin {
     enum sim_admin_kind kind;
@@ -130,6 +140,8 @@ struct sim_admin {
     char key[64], value[64]; // config; value "" with `remove`
     bool remove;             // config: deleted
     struct uuid dir;         // voters: directory of the metadata that the node is known by
+    int8_t action;           // mirror: enum mirror_action; its name is in `topic`
+    bool failback;           // mirror: created with that setting
 };
 // What an answer to DescribeQuorum says.
 struct sim_voter {

@@ -100,6 +100,10 @@ void sim_checks_note(struct sim_checks *c, const struct sim_note *n)
     for (unsigned i = 0; i < c->count; i++)
         if (c->list[i]->note)
             c->list[i]->note(c->state[i], n);
+    struct sim_checks *peer = c->sim->peer ? c->sim->peer->checks : NULL;
+    for (unsigned i = 0; peer && i < peer->count; i++)
+        if (peer->list[i]->peer_note)
+            peer->list[i]->peer_note(peer->state[i], n);
     world_leave(c->sim->world, was);
 }
 

@@ -27,10 +27,11 @@ enum sim_changed {
 };
 
 struct sim_checker {
-    const char *name;                                    // as in docs, e.g. "one-leader-per-term"
-    const char *what;                                    // one sentence
-    void *(*make)(struct sim *s);                        // its state; may be NULL
-    void (*note)(void *state, const struct sim_note *n); // may be NULL
+    const char *name;                                         // as in docs, e.g. "one-leader-per-term"
+    const char *what;                                         // one sentence
+    void *(*make)(struct sim *s);                             // its state; may be NULL
+    void (*note)(void *state, const struct sim_note *n);      // may be NULL
+    void (*peer_note)(void *state, const struct sim_note *n); // one of the other cluster; may be NULL
     // An event on this node, which is up, changed it: bits of enum sim_changed. May be NULL.
     void (*changed)(void *state, struct sim_node *n, unsigned what);
     // An event ran on this node, which is up: for what no bit tells; must be cheap. May be NULL.

@@ -11,7 +11,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/check/ledger.h"
+#include "tests/sim/check/mirror_pair.h"
 
 #define NAME "high-watermark-monotonic"
 
@@ -122,6 +122,11 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     bool rotten = (l && l->rotted) || p->resigned; // what is damaged is cut off
     // A follower truncates, and a replica that moves away and back starts empty.
     bool same_log = !plan_is_replicated(m->sim->plan) || (s->role == REPLICA_LEADER && s->epoch == r->epoch);
+    struct mirror_pair copy;
+    if (same_log && l && m->sim->mirror && s->log_end < r->log_end &&
+        mirror_pair_named(m->sim, l->topic, p->index, &copy))
+        same_log =
+            s->log_end > copy.state.cut_offset || r->log_end <= copy.state.cut_offset; // a failback cuts
     if (r->life == n->life && !rotten && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||
          s->epoch < r->epoch))

@@ -8,9 +8,9 @@
 
 #define NAME "loops-load-no-logs"
 
-static struct sim *watched; // NULL between runs
+static struct sim *sites[2]; // NULL between runs
 
-static void check(const struct partition_log *log)
+static void check(struct sim *watched, const struct partition_log *log)
 {
     if (!watched || plog_is_loaded(log) || plog_end_offset(log) == 0)
         return;
@@ -29,25 +29,27 @@ load_fn __real_plog_load, __wrap_plog_load, __real_plog__need, __wrap_plog__need
 
 int __wrap_plog_load(struct partition_log *log, struct errmsg *msg)
 {
-    check(log);
+    check(sites[0], log);
+    check(sites[1], log);
     return __real_plog_load(log, msg);
 }
 
 int __wrap_plog__need(struct partition_log *log, struct errmsg *msg)
 {
-    check(log);
+    check(sites[0], log);
+    check(sites[1], log);
     return __real_plog__need(log, msg);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
 static void *make(struct sim *s)
 {
-    return watched = s;
+    return sites[s->site] = s;
 }
 
 static void drop(void *state)
 {
-    watched = NULL;
+    sites[0] = sites[1] = NULL;
 }
 
 const struct sim_checker check_idle_loads = {

@@ -26,6 +26,8 @@ struct last_copy {
     bool was_full[SIM_NODES_MAX]; // a full disk may drop what it cannot keep
 };
 
+static struct last_copy *of_site[2]; // the world has one hook for both clusters
+
 static uint64_t place_key(const char *topic, int32_t partition)
 {
     return hash_bytes_seeded(topic, strlen(topic), (uint64_t)partition);
@@ -131,7 +133,7 @@ static bool is_tiered(const struct remote_log *remote, struct slice batch)
 
 static void on_discard(void *data, struct world_host *h, const char *path, uint64_t from)
 {
-    struct last_copy *c = data;
+    struct last_copy *c = of_site[world_host_name(h)[0] == 'm'];
     const struct sim_node *n = NULL;
     for (unsigned i = 0; i < sim_cluster_count(c->sim->cluster); i++)
         if (sim_cluster_node(c->sim->cluster, i)->host == h)
@@ -164,8 +166,9 @@ static void *make(struct sim *s)
     c->sim = s;
     hmap_init(&c->committed, HMAP_U64);
     hmap_init(&c->deleted, HMAP_U64);
+    of_site[s->site] = c;
     if (plan_is_replicated(s->plan))
-        world_set_discard(s->world, on_discard, c);
+        world_set_discard(s->world, on_discard, NULL);
     return c;
 }
 
@@ -205,6 +208,12 @@ static void note(void *state, const struct sim_note *n)
         c->was_full[n->node->index] = true;
 }
 
+static void peer_note(void *state, const struct sim_note *n)
+{
+    if (n->kind == NOTE_LOG)
+        note(state, n);
+}
+
 static void drop(void *state)
 {
     struct last_copy *c = state;
@@ -221,5 +230,6 @@ const struct sim_checker check_last_copy = {
     .what = "no broker truncates or removes the last intact copy of a committed record",
     .make = make,
     .note = note,
+    .peer_note = peer_note,
     .drop = drop,
 };

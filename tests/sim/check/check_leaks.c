@@ -17,6 +17,8 @@
 // From and to another node: Raft 2, controller channels 5, fetchers 4, presence 4, probes 2, roll call 2.
 #define CONNS_OF_NODE 19u
 #define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
+#define MIRROR_SESSIONS_OF_NODE 4u // of a distant broker
+#define MIRROR_CONNS_OF_NODE 12u   // from and to a broker of either cluster: fetchers and requests
 
 struct leaks {
     struct sim *sim;
@@ -58,11 +60,13 @@ static void note(void *state, const struct sim_note *n)
     unsigned conns = CONNS_OF_NODE * sim_cluster_count(l->sim->cluster);
     if (plan_has_transactions(l->sim->plan))
         conns += TXN_CONNS_OF_LOOP * l->sim->plan->data_loops * (plan_brokers(l->sim->plan) - 1);
+    unsigned peers = l->sim->plan->mirror ? plan_brokers(l->sim->plan) : 0;
+    conns += MIRROR_CONNS_OF_NODE * peers;
     if (now->conns - now->lost > conns)
         sim_fail(l->sim, NAME, "node %d has %u connections with all clients gone; %u are bound to be enough",
                  n->node->id, now->conns - now->lost, conns);
     unsigned followers = plan_is_replicated(l->sim->plan) ? plan_brokers(l->sim->plan) - 1 : 0;
-    if (now->sessions > now->lost + followers)
+    if (now->sessions > now->lost + followers + MIRROR_SESSIONS_OF_NODE * peers)
         sim_fail(l->sim, NAME, "node %d has %u busy fetch sessions with all clients gone", n->node->id,
                  now->sessions);
     if (l->node == n->node) {

@@ -13,6 +13,7 @@
 #include "core/controller/autopilot_state.h"
 #include "core/controller/private_state.h"
 #include "core/metadata/image.h"
+#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
@@ -164,6 +165,14 @@ static struct topic_life *life_of(struct model *m, struct uuid id)
     return NULL;
 }
 
+// Such a topic has the name, the partitions and the configs that were asked for at the source.
+static bool is_mirrored(const struct reference_batch *b, const char *name)
+{
+    struct mirrored_topic origin;
+    const struct image_topic *t = image_topic_named(b->after, slice_str(name));
+    return t && mirrored_topic_of(b->after, topic_id(t), &origin);
+}
+
 static void topic_created(struct model *m, const struct reference_batch *b, const struct kp_topic_record *r)
 {
     GROW(m->topics, m->topics_count, m->topics_cap);
@@ -172,7 +181,7 @@ static void topic_created(struct model *m, const struct reference_batch *b, cons
     if (life_of(m, life.id))
         sim_fail(m->sim, "topic-ids-are-used-once", "the id of topic %s was one of topic %s", life.name,
                  life_of(m, life.id)->name);
-    if (!wished_create(m, life.name) && !sim_topic_is_internal(life.name))
+    if (!wished_create(m, life.name) && !sim_topic_is_internal(life.name) && !is_mirrored(b, life.name))
         sim_fail(m->sim, DURABLE, "offset %lld creates a topic %s that nobody asked for", (long long)b->last,
                  life.name);
     m->topics[m->topics_count++] = life;
@@ -205,17 +214,17 @@ static bool is_automatic(const struct model *m, const struct config_event *e)
     return m->sim->plan->elr && e->name[0] == 0 && strcmp(e->key, "min.insync.replicas") == 0;
 }
 
-// Heads are left to the checkers of the tier.
-static bool is_tier_section(int8_t type, struct slice name)
+// The heads of tiers and the state of mirrors have checkers of their own.
+static bool is_checked_elsewhere(int8_t type, struct slice name)
 {
     struct uuid topic;
     partition_id index;
-    return tier_section_parse(type, name, &topic, &index);
+    return tier_section_parse(type, name, &topic, &index) || mirror_section_parse(type, name, &topic, &index);
 }
 
 static void config_changed(struct model *m, const struct reference_batch *b, const struct kp_config_record *r)
 {
-    if (is_tier_section(r->resource_type, r->resource_name))
+    if (is_checked_elsewhere(r->resource_type, r->resource_name))
         return;
     GROW(m->configs, m->configs_count, m->configs_cap);
     struct config_event e = {.offset = b->last, .type = r->resource_type, .removed = slice_is_null(r->value)};
@@ -231,7 +240,7 @@ static void config_changed(struct model *m, const struct reference_batch *b, con
     const struct image_config *goals = private_state_section(b->after, "plan.goals");
     bool by_autopilot = strstr(e.key, "replication.throttled") && goals->entries_count == 1 &&
                         autopilot_is_own_goal(goals->entries->key);
-    if (!is_new && !by_autopilot && !is_automatic(m, &e) && !wished_config(m, &e))
+    if (!is_new && !by_autopilot && !is_automatic(m, &e) && !wished_config(m, &e) && !is_mirrored(b, e.name))
         sim_fail(m->sim, DURABLE, "offset %lld %s config %s=%s of '%s', which nobody asked for",
                  (long long)b->last, e.removed ? "removes" : "sets", e.key, e.value, e.name);
 }
@@ -282,7 +291,7 @@ static void take_batch(struct model *m, const struct reference_batch *b)
     for (size_t i = 0; i < m->topics_count; i++) {
         struct topic_life *t = &m->topics[i];
         if (t->partitions != t->partitions_seen && !wished_partitions(m, t->name, t->partitions) &&
-            !sim_topic_is_internal(t->name))
+            !sim_topic_is_internal(t->name) && !is_mirrored(b, t->name))
             sim_fail(m->sim, DURABLE, "offset %lld gives topic %s %d partitions, which nobody asked for",
                      (long long)b->last, t->name, t->partitions);
         t->partitions_seen = t->partitions;
@@ -492,7 +501,7 @@ static int check_entries(const struct image_config *c, void *data)
     const struct config_look *l = data;
     struct model *m = l->m;
     char name[64];
-    if (is_tier_section(c->type, c->name))
+    if (is_checked_elsewhere(c->type, c->name))
         return 0;
     copy_text(name, c->name);
     if (c->type != CONFIG_RESOURCE_TOPIC && strcmp(name, "recovery") == 0)

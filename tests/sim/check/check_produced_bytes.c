@@ -64,6 +64,7 @@ static void remember(struct produced *p, const struct kp_produce_request *m)
 static bool is_foreign(const struct produced *p, const struct ledger_partition *l, struct slice batch)
 {
     return l != NULL && !batch_is_control(batch.data) && batch_count(batch.data) > 0 &&
+           !batch_has_delete_horizon(batch.data) &&
            hmap_get_u64(&p->sent, key_of(slice_str(l->topic), l->partition, SLICE_NULL)) != NULL &&
            hmap_get_u64(&p->sent, key_of(slice_str(l->topic), l->partition, batch)) == NULL;
 }
@@ -117,10 +118,17 @@ static void note(void *state, const struct sim_note *n)
     }
 }
 
+static void peer_note(void *state, const struct sim_note *n)
+{
+    if (n->kind == NOTE_ASKED)
+        note(state, n);
+}
+
 const struct sim_checker check_produced_bytes = {
     .name = NAME,
     .what = "no client ever receives a byte that was not produced",
     .make = make,
     .note = note,
+    .peer_note = peer_note,
     .drop = drop,
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/mirror.h"
 
 #define EXACT "committed-reads-are-exact"
 #define ATOMIC "transactions-are-atomic"
@@ -25,6 +26,9 @@ struct transaction {
     bool commit_sent;         // its producer decided to commit
     const char *committed;    // the first evidence of a commit; NULL: none
     const char *aborted;      // the same of an abort
+    bool foreign;             // its producer uses the other cluster of a mirror plan
+    bool promised;            // it ended before a planned promotion was asked for
+    unsigned cuts;            // that this cluster had seen when it began
 };
 
 struct history {
@@ -54,7 +58,17 @@ static void begin(struct history *h)
         h->list = realloc(h->list, h->cap * sizeof *h->list);
         MUST(h->list != NULL);
     }
-    h->list[h->count++] = (struct transaction){.offset_partition = -1};
+    h->list[h->count++] = (struct transaction){
+        .offset_partition = -1, .cuts = h->sim->mirror ? h->sim->mirror->cuts[h->sim->site] : 0};
+}
+
+// Whether a promotion may have left some of its records or markers behind.
+static bool may_be_torn(const struct history *h, const struct transaction *t)
+{
+    const struct sim_mirror *m = h->sim->mirror;
+    if (!m || (!t->foreign && t->cuts == m->cuts[h->sim->site]))
+        return false;
+    return m->was_forced || (m->was_unfenced && !t->promised);
 }
 
 // Returns the transaction that the event is about; NULL: none.
@@ -67,14 +81,16 @@ static struct transaction *record(struct history *h, const struct sim_txn *e)
         [TXN_ABORTED] = "its abort was acknowledged", [TXN_SKIPPED] = "a record is listed as aborted"};
     if (e->kind == TXN_BEGUN)
         begin(h);
-    if (e->number == 0)
+    if (e->number == 0 || (e->kind == TXN_OFFSET_READ && h->sim->mirror)) // a mirror lowers offsets
         return NULL;
     if (e->number > h->count)
         sim_fail(h->sim, EXACT, "transaction %u was read but never begun", e->number);
     struct transaction *t = &h->list[e->number - 1];
     t->commit_sent |= e->kind == TXN_COMMIT_SENT;
     t->committed = t->committed ? t->committed : commits[e->kind];
-    t->aborted = t->aborted ? t->aborted : aborts[e->kind];
+    if (e->kind != TXN_SKIPPED || !may_be_torn(h, t))
+        t->aborted = t->aborted ? t->aborted : aborts[e->kind];
+    t->promised |= e->kind == TXN_COMMITTED && h->sim->mirror && !h->sim->mirror->was_unfenced;
     if (e->kind == TXN_OFFSET_WRITTEN)
         t->offset_partition = e->partition;
     return t;
@@ -83,6 +99,21 @@ static struct transaction *record(struct history *h, const struct sim_txn *e)
 static bool is_checked(const struct sim *s, const struct sim_note *n)
 {
     return n->kind == NOTE_TXN && !s->transactions_damaged;
+}
+
+// A producer's view counts for both clusters.
+static void note_peer(void *state, const struct sim_note *n)
+{
+    struct history *h = state;
+    if (!is_checked(h->sim, n) || n->txn->kind > TXN_ABORTED || n->txn->kind == TXN_OFFSET_WRITTEN)
+        return;
+    const struct sim_txn *e = n->txn;
+    struct transaction *t = record(h, e);
+    if (t)
+        t->foreign = true;
+    if (t && e->kind == TXN_WRITTEN && !t->writes[e->write].stored)
+        t->writes[e->write] =
+            (struct stored_batch){.stored = true, .partition = e->partition, .offset = e->offset};
 }
 
 // The last pass reads the offsets after all records.
@@ -111,7 +142,7 @@ static void check_all_were_read(const struct history *h)
 {
     for (size_t i = 0; i < h->count; i++) {
         const struct transaction *t = &h->list[i];
-        for (int k = 0; t->committed && k < SIM_TXN_WRITES_MAX; k++)
+        for (int k = 0; t->committed && !may_be_torn(h, t) && k < SIM_TXN_WRITES_MAX; k++)
             if (t->writes[k].stored && !t->writes[k].in_last_pass)
                 sim_fail(h->sim, EXACT, "transaction %zu: %s, but offset %lld of partition %d is missing",
                          i + 1, t->committed, (long long)t->writes[k].offset, t->writes[k].partition);
@@ -125,7 +156,7 @@ static void note_exact(void *state, const struct sim_note *n)
         return;
     const struct sim_txn *e = n->txn;
     struct transaction *t = record(h, e);
-    if (ends_last_pass(e))
+    if (ends_last_pass(e) && !h->sim->plan->purge_ms)
         check_all_were_read(h);
     if (!t)
         return;
@@ -144,6 +175,7 @@ const struct sim_checker check_committed_reads = {
     .what = "read_committed delivers each record of a committed transaction once, and no other",
     .make = make_history,
     .note = note_exact,
+    .peer_note = note_peer,
     .drop = drop_history,
 };
 
@@ -165,7 +197,7 @@ static void note_atomic(void *state, const struct sim_note *n)
     const struct transaction *t = record(h, n->txn);
     if (t && t->committed && t->aborted)
         sim_fail(h->sim, ATOMIC, "transaction %u: %s, but %s", n->txn->number, t->committed, t->aborted);
-    if (ends_last_pass(n->txn))
+    if (ends_last_pass(n->txn) && !h->sim->mirror)
         check_newest_offset(h, n->txn);
 }
 
@@ -174,6 +206,7 @@ const struct sim_checker check_transactions_are_atomic = {
     .what = "a transaction has one outcome: in each partition, in the group's offsets and for its producer",
     .make = make_history,
     .note = note_atomic,
+    .peer_note = note_peer,
     .drop = drop_history,
 };
 

@@ -326,7 +326,8 @@ static const struct ledger_cut *cut_before(const struct ledger_partition *p, log
 static void read_one(struct sim_ledger *l, struct ledger_partition *p, const struct sim_note *n,
                      const struct sim_record *r, leader_epoch epoch)
 {
-    check_known(l, p, r);
+    if (!l->sim->plan->mirror) // only-produced-bytes knows what was sent to either cluster
+        check_known(l, p, r);
     struct ledger_slot *s = slot_at(p, r->offset);
     if (s->flags && !same(s, r->client, r->number, r->sum)) {
         cut(l, p, r->offset, epoch, n->client < 0 ? "the last reader finds" : "a reader finds");
@@ -385,6 +386,11 @@ static void was_read(struct sim_ledger *l, const struct sim_note *n)
     struct ledger_partition *p = get(l, n);
     size_t count;
     const struct sim_record *list = sim_checks_records(l->sim->checks, &count);
+    const struct sim_record marker = {.offset = n->offset, .client = -1, .sum = 1};
+    if (l->sim->plan->mirror && batch_is_control(n->bytes.data)) { // of a promotion
+        list = &marker;
+        count = 1;
+    }
     if (sim_ledger_is_outdated(p, n))
         return;
     if (sim_ledger_is_rotten(l, n)) {

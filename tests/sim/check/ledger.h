@@ -56,6 +56,8 @@ struct ledger_partition {
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
     struct replica_set replicas;       // replicated plans only
     leader_epoch loss_epoch;           // begun by the last election that may have lost records; 0: none
+    log_offset trimmed;                // mirror plans: the highest start that a leader has set on request
+    log_offset promised;               // and the end of what a planned promotion must keep
     struct hmap sent;                  // number after the highest that a client sent, by client (boxed)
 };
 

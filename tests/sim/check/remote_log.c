@@ -131,7 +131,7 @@ static void name_objects(struct inventory *c, const struct remote_log *log, cons
     char key[REMOTE_KEY_BYTES];
     struct remote_ref head_copy = {.place = {.topic = topic_id(t), .branch = log->head.branch},
                                    .id = log->head.id};
-    remote_cluster_name(SIM_CLUSTER_ID, head_copy.place.cluster);
+    remote_cluster_name(sim_cluster_id(c->sim), head_copy.place.cluster);
     name_key(c, remote_topic_key(&head_copy.place, key));
     name_key(c, remote_key(&head_copy, log->partition, REMOTE_HEAD_COPY, key));
     if (log->head.objects > 0)

@@ -15,6 +15,11 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_metadata_told,
     &check_broker_epochs,
     &check_producer_ids,
+    // mirrors; they tell the ledger what the other cluster has done
+    &check_failback,
+    &check_copies_are_equal,
+    &check_promotion,
+    &check_mirrored_offsets,
     // records
     &check_produced_bytes,
     &check_acked_is_durable,
@@ -29,6 +34,7 @@ const struct sim_checker *const sim_checker_table[] = {
     &check_hand_over,
     &check_move_plans,
     &check_autopilot,
+    &check_mirror_stops,
     // tiered storage
     &check_local_data_goes_after_commit,
     &check_lost_objects_keep_their_copies,

@@ -30,7 +30,7 @@ static void add_quorum(struct strbuf *b, const struct sim *s)
         strbuf_add_str(b, i ? "," : "");
         if (!p->dynamic)
             strbuf_printf(b, "%u@", i + 1);
-        strbuf_printf(b, "n%u:%d", i, SIM_CONTROLLER_PORT);
+        strbuf_printf(b, "%c%u:%d", sim_host_letter(s), i, SIM_CONTROLLER_PORT);
     }
     strbuf_add_char(b, '\n');
 }
@@ -164,7 +164,7 @@ static void format_disk(void *data)
                                                                                  : "read_uncommitted",
                                          NULL};
     struct node_format f = {.id = n->id,
-                            .cluster_id = SIM_CLUSTER_ID,
+                            .cluster_id = sim_cluster_id(n->sim),
                             .dirs_count = n->dirs_count,
                             .controller = (n->roles & SIM_CONTROLLER) != 0,
                             .dynamic = n->sim->plan->dynamic,
@@ -235,7 +235,7 @@ struct sim_node *cluster_add_node(struct sim_cluster *c, int roles)
     n->index = c->count;
     n->id = (node_id)c->count + 1;
     n->roles = roles;
-    (void)snprintf(name, sizeof name, "n%u", n->index);
+    (void)snprintf(name, sizeof name, "%c%u", sim_host_letter(c->sim), n->index);
     n->host = world_host_new(c->sim->world, name);
     n->dirs_count = roles & SIM_BROKER ? c->sim->plan->log_dirs : 1;
     MUST(n->dirs_count >= 1 && n->dirs_count <= FORMAT_DIRS_MAX);

@@ -17,6 +17,16 @@
 #define SIM_CLONE_HOST "clone" // on which a copy of any broker may run
 #define SIM_CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
 
+// The second cluster of a mirror plan has another id, and its hosts are "m<i>".
+static inline const char *sim_cluster_id(const struct sim *s)
+{
+    return s->site ? "c3RhbmRieS1vZi1rcmFmdA" : SIM_CLUSTER_ID;
+}
+static inline char sim_host_letter(const struct sim *s)
+{
+    return s->site ? 'm' : 'n';
+}
+
 enum sim_role { SIM_CONTROLLER = 1, SIM_BROKER = 2 };
 
 struct sim_node {

@@ -202,7 +202,10 @@ void sim_node_gone(struct sim_node *n, enum sim_cause cause)
 
 void cluster_on_death(void *data, struct world_host *h, enum world_death how)
 {
-    struct sim_node *n = sim_cluster_host_node(data, h);
+    struct sim_cluster *c = data;
+    struct sim_node *n = sim_cluster_host_node(c, h);
+    if (!n && c->sim->peer && c->sim->peer->cluster)
+        n = sim_cluster_host_node(c->sim->peer->cluster, h);
     if (!n || n->dying)
         return;
     if (how == WORLD_STOPPED)

@@ -73,6 +73,7 @@ static struct client *client_new(struct sim_load *l, const struct client_type *t
     c->plan = *plan;
     // The same draws for a client of this number in every run of the seed, whoever else is there.
     c->rng = l->sim->plan->seed * 0xd1342543de82ef95u + (uint64_t)(number + 2) * 0x2545f4914f6cdd1du;
+    c->rng += l->sim->site;
     (void)client_random(c);
     c->host = world_host_new(l->sim->world, host);
     bool alive = world_call(world_boot(c->host), make_loop, c);
@@ -149,6 +150,8 @@ struct sim_load *sim_load_new(struct sim *s)
     s->load = l;
     for (unsigned i = 0; i < p->clients_count; i++) {
         char host[16];
+        if (p->clients[i].site != s->site)
+            continue;
         (void)snprintf(host, sizeof host, "client%u", i);
         l->clients[l->count++] = client_new(l, type_of(p->clients[i].kind), (int)i, host, &p->clients[i]);
     }

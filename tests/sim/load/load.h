@@ -26,6 +26,8 @@ void sim_load_start(struct sim_load *l); // clients begin
 void sim_load_stop(struct sim_load *l);  // producers and operator end; requests under way get their answers
 void sim_load_operate(struct sim_load *l, const struct plan_event *e); // an operator's event
 void sim_load_elect_unclean(struct sim_load *l, const char *topic, int32_t partition);
+// Sends an AlterMirror for the site's newest mirror, unless one is under way.
+void sim_load_alter_mirror(struct sim_load *l, int action, bool failback);
 bool sim_load_removes_voter(
     const struct sim_load *l); // a request to remove one has left, and it may still be carried out
 bool sim_load_is_idle(const struct sim_load *l); // after stop: nothing is under way

@@ -67,6 +67,7 @@ uint64_t client_pause(struct client *c);                // drawn around plan.pac
 void client_note(struct client *c, struct sim_note *n); // fills in the client and sends it
 // Runs `fn` on the client's loop; from outside of the world's events.
 void client_run(struct client *c, void (*fn)(void *data), void *data);
+bool client_rests(const struct client *c); // a writer of a mirror plan begins nothing new for now
 bool topic_is_flushed(const struct sim_load *l, const char *name);
 
 // ---- what kinds tell each other ----

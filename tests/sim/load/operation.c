@@ -106,10 +106,10 @@ static void send_create(struct operation *op)
 {
     struct kp_create_topics_request m;
     struct kp_create_topics_request_creatable_topic t;
-    struct kp_create_topics_request_creatable_topic_config configs[4];
+    struct kp_create_topics_request_creatable_topic_config configs[6];
     struct kp_create_topics_request_creatable_replica_assignment assignments[TOPICS_PARTITIONS_MAX];
     const struct plan *plan = op->client->load->sim->plan;
-    char segment[16], min_isr[16];
+    char segment[16], min_isr[16], purge[16];
     uint32_t segment_bytes = plan->segment_bytes;
     (void)snprintf(segment, sizeof segment, "%u", segment_bytes);
     kp_create_topics_request_init(&m);
@@ -142,6 +142,13 @@ static void send_create(struct operation *op)
     if (plan->tiered) {
         configs[t.configs_count].name = slice_str("remote.storage.enable");
         configs[t.configs_count++].value = slice_str("true");
+    }
+    if (plan->purge_ms && strcmp(op->admin.topic, PLAN_TXN_TOPIC_NAME) == 0) {
+        (void)snprintf(purge, sizeof purge, "%u", plan->purge_ms);
+        configs[t.configs_count].name = slice_str("delete.retention.ms");
+        configs[t.configs_count++].value = slice_str(purge);
+        configs[t.configs_count].name = slice_str("cleanup.policy");
+        configs[t.configs_count++].value = slice_str("compact");
     }
     if (segment_bytes) {
         configs[t.configs_count].name = slice_str("internal.segment.bytes");
@@ -419,13 +426,13 @@ static void send_add_voter(struct operation *op)
     struct kp_add_raft_voter_request m;
     struct kp_add_raft_voter_request_listener l;
     char host[16];
-    (void)snprintf(host, sizeof host, "n%d", op->admin.broker - 1);
+    (void)snprintf(host, sizeof host, "%c%d", sim_host_letter(op->client->load->sim), op->admin.broker - 1);
     kp_add_raft_voter_request_init(&m);
     kp_add_raft_voter_request_listener_init(&l);
     l.name = slice_str("CONTROLLER");
     l.host = slice_str(host);
     l.port = SIM_CONTROLLER_PORT;
-    m.cluster_id = slice_str(SIM_CLUSTER_ID);
+    m.cluster_id = slice_str(sim_cluster_id(op->client->load->sim));
     m.timeout_ms = OPERATION_SERVER_MS;
     choose_voter_dir(op);
     m.voter_id = op->admin.broker;
@@ -449,7 +456,7 @@ static void send_remove_voter(struct operation *op)
     struct kp_remove_raft_voter_request m;
     kp_remove_raft_voter_request_init(&m);
     choose_voter_dir(op);
-    m.cluster_id = slice_str(SIM_CLUSTER_ID);
+    m.cluster_id = slice_str(sim_cluster_id(op->client->load->sim));
     m.voter_id = op->admin.broker;
     m.voter_directory_id = op->admin.dir;
     ask_of_nodes(op, KP_API_REMOVE_RAFT_VOTER, &m, on_voter_removed);
@@ -487,6 +494,7 @@ void operation_send(struct operation *op)
         [ADMIN_REBALANCE] = operation_send_plan_start,
         [ADMIN_PLAN_CANCEL] = operation_send_plan_end,
         [ADMIN_LOG_DIR] = operation_send_log_dir,
+        [ADMIN_MIRROR] = operation_send_mirror,
     };
     senders[op->admin.kind](op);
 }

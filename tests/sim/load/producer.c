@@ -407,6 +407,10 @@ static struct lane *lane_of(struct client *c, const struct topics_topic *t, int3
     l->partition = partition;
     l->epoch = producer_of(c)->epoch;
     l->careful = true;
+    // A failback may bring back the records of a deleted topic.
+    for (const struct lane *old = producer_of(c)->lanes; old && c->load->sim->mirror; old = old->next)
+        if (old->partition == partition && strcmp(old->topic, l->topic) == 0)
+            l->next_number = old->next_number;
     *at = l;
     return l;
 }
@@ -537,7 +541,7 @@ static uint64_t tick(struct client *c)
     for (struct lane *l = p->lanes; l && p->idempotent; l = l->next)
         if (l->first)
             pump(l);
-    if (c->stopped)
+    if (c->stopped || client_rests(c))
         return 50;
     if (p->idempotent && p->id < 0) {
         if (!p->asking)

@@ -9,8 +9,10 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "tests/sim/load/load_priv.h"
+#include "tests/sim/mirror.h"
 
 #define TXN_GROUP "pipeline"
+#define TXN_TOMBSTONE_PERCENT 20 // of the records of a compacted topic; they have no struct txn_value
 
 struct txn_value {
     uint32_t number; // of the transaction

@@ -26,13 +26,14 @@ static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_pa
                        const uint8_t *batch)
 {
     struct record_iter it;
-    struct record r;
+    struct record r = {0};
     record_iter_init(&it, batch, NULL, NULL);
     int err = record_iter_next(&it, &r, NULL);
-    MUST(err == 0);
+    MUST(err == 0 || batch_count(batch) == 0);
     bool marker = batch_is_control(batch);
-    bool aborted = txn_is_aborted(d, ended, batch, marker && control_type_of(r.key) == CONTROL_ABORT);
-    if (!marker) {
+    bool aborted =
+        txn_is_aborted(d, ended, batch, marker && err == 0 && control_type_of(r.key) == CONTROL_ABORT);
+    if (!marker && err == 0 && !slice_is_null(r.value)) {
         struct txn_value v;
         MUST(r.value.len == sizeof v);
         memcpy(&v, r.value.data, sizeof v);
@@ -71,7 +72,7 @@ static void on_fetched(void *state, const void *answer)
         read_batch(x, d, ended, it.batch);
     free(ended);
     if (x->last_pass && x->position[p] >= d->high_watermark &&
-        x->position[p] >= x->link.client->load->txn_ends[p])
+        (x->link.client->load->sim->mirror || x->position[p] >= x->link.client->load->txn_ends[p]))
         x->finished |= 1u << p;
 }
 
@@ -136,7 +137,9 @@ static void fetch_offsets(struct txn_consumer *x)
 static bool idle(const struct client *c)
 {
     const struct txn_consumer *x = c->state;
-    return x->done || (c->stopped && (c->load->sim->transactions_damaged || c->load->transactions == 0));
+    const struct sim_mirror *m = c->load->sim->mirror;
+    bool nothing_to_read = m ? !m->caught_up || !txn_client_topic(&x->link) : c->load->transactions == 0;
+    return x->done || (c->stopped && (c->load->sim->transactions_damaged || nothing_to_read));
 }
 
 static uint64_t tick(struct client *c)

@@ -32,6 +32,8 @@ struct txn_producer {
     int16_t epoch;                         // producer epoch
     int32_t sequence[PLAN_TXN_PARTITIONS]; // of the next batch
     struct txn_value at;                   // the next batch
+    uint8_t key;                           // of its record, in a compacted topic
+    bool tombstone;                        // that record has no value
     uint32_t writes;                       // batches of this transaction
     bool commit;                           // how it ends
     bool abandon;                          // it is the last one and stays open
@@ -40,7 +42,7 @@ struct txn_producer {
 
 static int32_t offset_partition(const struct txn_producer *p)
 {
-    return p->link.client->number % IDS;
+    return p->link.client->plan.site ? IDS : p->link.client->number % IDS;
 }
 
 static void note(struct txn_producer *p, enum sim_txn_kind kind, int32_t partition, log_offset offset)
@@ -63,12 +65,17 @@ static void next_write(struct txn_producer *p)
 {
     p->link.partition = (int32_t)client_between(p->link.client, 0, PLAN_TXN_PARTITIONS - 1);
     p->step = p->v2 ? PRODUCE : ADD_PARTITION;
+    if (p->link.client->load->sim->plan->purge_ms) { // some keys are written often, and some hardly ever
+        p->key = (uint8_t)client_between(p->link.client, 0, client_between(p->link.client, 0, SIM_KEYS - 1));
+        p->tombstone = client_chance(p->link.client, TXN_TOMBSTONE_PERCENT);
+    }
 }
 
 static void begin(struct txn_producer *p)
 {
     struct client *c = p->link.client;
-    p->at = (struct txn_value){.number = ++c->load->transactions};
+    struct sim_mirror *m = c->load->sim->mirror;
+    p->at = (struct txn_value){.number = m ? ++m->transactions : ++c->load->transactions};
     p->writes = (uint32_t)client_between(c, 1, SIM_TXN_WRITES_MAX);
     note(p, TXN_BEGUN, -1, -1);
     next_write(p);
@@ -174,8 +181,9 @@ static void produce(struct txn_producer *p)
     o.base_sequence = p->sequence[p->link.partition];
     struct builder b;
     builder_init(&b, &o);
-    builder_append(&b, world_host_wall(p->link.client->host), SLICE_NULL, slice_of(&p->at, sizeof p->at),
-                   NULL, 0);
+    builder_append(&b, world_host_wall(p->link.client->host),
+                   p->link.client->load->sim->plan->purge_ms ? slice_of(&p->key, 1) : SLICE_NULL,
+                   p->tombstone ? SLICE_NULL : slice_of(&p->at, sizeof p->at), NULL, 0);
     struct kp_produce_request_partition_produce_data part = {.index = p->link.partition};
     int err = builder_finish(&b, &part.records.bytes, NULL);
     MUST(err == 0);
@@ -270,7 +278,8 @@ static void end(struct txn_producer *p)
 static bool idle(const struct client *c)
 {
     const struct txn_producer *p = c->state;
-    return p->step == DONE || (c->stopped && c->load->sim->transactions_damaged && !p->link.answered);
+    bool cannot_commit = c->load->sim->transactions_damaged || sim_is_copying(c->load->sim);
+    return p->step == DONE || (c->stopped && cannot_commit && !p->link.answered);
 }
 
 static uint64_t tick(struct client *c)
@@ -284,7 +293,7 @@ static uint64_t tick(struct client *c)
         topics_refresh_soon(&c->topics);
         return client_pause(c);
     }
-    if (idle(c) || p->link.answered || client_now_ms(c) < p->stalled_ms)
+    if (idle(c) || client_rests(c) || p->link.answered || client_now_ms(c) < p->stalled_ms)
         return client_pause(c);
     if (c->load->sim->calm || !client_chance(c, 1))
         steps[p->step](p);

@@ -241,7 +241,7 @@ static void on_dialed(struct node_conn *conn, int err, void *data)
 static void dial(struct wire_conn *c)
 {
     char host[16];
-    (void)snprintf(host, sizeof host, "n%u", c->node);
+    (void)snprintf(host, sizeof host, "%c%u", sim_host_letter(c->wire->sim), c->node);
     struct node_dial d = {.host = host,
                           .port = c->controller ? SIM_CONTROLLER_PORT : SIM_BROKER_PORT,
                           .timeout_ms = DIAL_MS,

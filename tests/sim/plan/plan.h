@@ -85,6 +85,9 @@ enum plan_mode {
     /* the quorum; only when --fault names it */                                                             \
     X(RECOVER, "recover",                                                                                    \
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
+    /* between the two clusters of a mirror plan */                                                          \
+    X(SITE_LINK, "site-link", "node (-1: all) and the other cluster; a: enum plan_link, b: us of a delay")   \
+    X(MIRROR, "mirror", "the operator's next step, once the last one is through; a: enum plan_mirror_step")  \
     /* the operator */                                                                                       \
     X(TOPIC_CREATE, "topic-create", "topic number a, b partitions (drawn assignment)")                       \
     X(TOPIC_DELETE, "topic-delete", "topic number a")                                                        \
@@ -109,6 +112,15 @@ enum plan_kind {
         PLAN_KINDS_COUNT,
 };
 enum plan_port { PLAN_PORT_OF_BROKER = 1, PLAN_PORT_OUTBOUND = 2 }; // bits; 0: to the node's controller port
+enum plan_link { PLAN_SITES_CUT, PLAN_SITES_ONE_WAY, PLAN_SITES_RESET, PLAN_SITES_DELAY };
+enum plan_mirror_step {
+    PLAN_MIRROR_CREATE,   // site 1 copies site 0
+    PLAN_MIRROR_PAUSE,    // for for_ms
+    PLAN_MIRROR_PROMOTE,  // the source's writers rest meanwhile; b: they go on afterwards
+    PLAN_MIRROR_FORCE,    // they do not rest
+    PLAN_MIRROR_SWITCH,   // a failback first, which fences them, and then a planned promotion
+    PLAN_MIRROR_FAILBACK, // the old source copies the promoted site
+};
 enum plan_damage {
     PLAN_DAMAGE_FLIP,
     PLAN_DAMAGE_CUT,
@@ -139,6 +151,7 @@ struct plan_event {
     enum plan_kind kind; // what
     int node, other;     // index of the node, -1: none or all, PLAN_NODE_ACTIVE
     int64_t a, b;        // see PLAN_KINDS
+    unsigned site;       // the cluster that it hits; 1 only in mirror plans
 };
 
 enum plan_client_kind {
@@ -164,6 +177,7 @@ struct plan_client {
     uint32_t in_flight;   // most requests under way
     int32_t acks;         // producers: -1, 1 or 0
     bool compressed;      // producers: batches of drawn codecs
+    unsigned site;        // the cluster that it uses
 };
 
 struct plan {
@@ -186,6 +200,10 @@ struct plan {
     bool elr;                // eligible leader replicas (KIP-966)
     bool tiered;             // every topic of the clients is
     uint32_t local_ms;       // their local.retention.ms
+    bool mirror;             // there are two clusters of this shape: sites 0 and 1
+    bool keeps;              // the mirror's setting `keep`
+    uint32_t throttle;       // and `throttle`
+    uint32_t purge_ms;       // the transactional topic is compacted, with this delete.retention.ms; 0: not
     uint32_t log_dirs;       // of each broker
     uint32_t data_loops;     // that serve the clients of each broker
     uint64_t faults_ms;      // faults come within this time
@@ -210,6 +228,7 @@ struct plan_filter {
     bool share;                   // every plan has a share group; implies `replicated`
     bool tiered;                  // every plan is, instead of none
     bool autopilot;               // its times are short enough for it to act; implies `replicated`
+    bool mirror;                  // two clusters and a mirror; implies `replicated`
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

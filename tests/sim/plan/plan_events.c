@@ -280,7 +280,12 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
     case PLAN_VOTER_REMOVE:
         return p->dynamic && p->controllers + p->observers > 1;
     case PLAN_CLONE:
-        return p->brokers > 0 && !p->tiered;
+        return p->brokers > 0 && !p->tiered && !p->mirror;
+    case PLAN_RECOVER:
+        return !p->mirror;
+    case PLAN_SITE_LINK: // plan_mirror.c draws these
+    case PLAN_MIRROR:
+        return false;
     case PLAN_LEADER_MOVE:
         return p->controllers > 1;
     case PLAN_VOTER_DAMAGE:
@@ -292,8 +297,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->topics > 0;
     case PLAN_LOG_DIR_MOVE:
         return plan_is_replicated(p) && p->log_dirs > 1;
-    case PLAN_DRAIN:
-        return plan_is_replicated(p) && plan_brokers(p) > p->replicas;
+    case PLAN_DRAIN: // several may leave too few brokers for the copies of new topics
+        return plan_is_replicated(p) && plan_brokers(p) > p->replicas && !p->mirror;
     case PLAN_DAMAGE:
     case PLAN_CLOCK_WRONG:
     case PLAN_REBALANCE:
@@ -324,7 +329,7 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         bool apart = k == PLAN_DAMAGE || k == PLAN_VOTER_DAMAGE || k == PLAN_CLONE || k == PLAN_CLOSE_PORT ||
                      k == PLAN_CLOCK_WRONG || of_store;
         uint32_t percent = of_store ? STORE_FAULT_PERCENT : fault ? share : operations;
-        bool drawn = k != PLAN_RECOVER && plan_chance(apart ? &own : &m->random, percent);
+        bool drawn = (k < PLAN_RECOVER || !fault) && plan_chance(apart ? &own : &m->random, percent);
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }
@@ -338,7 +343,7 @@ static int by_time(const void *a, const void *b)
     return x->id < y->id ? -1 : x->id > y->id;
 }
 
-static void put_in_order(struct plan *p)
+void plan_put_in_order(struct plan *p)
 {
     for (size_t i = 0; i < p->events_count; i++)
         p->events[i].id = (unsigned)i + 1;
@@ -390,5 +395,5 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
     plan_make_combined(&m);
     if (plan_has_transactions(p))
         move_transactional_topic(&m);
-    put_in_order(p);
+    plan_put_in_order(p);
 }

@@ -90,7 +90,8 @@ const char *plan_limits_broken(const struct plan *p, ssize_t *event)
         if (p->controllers < 3)
             return "a voter that is no minority loses what it promised";
         for (size_t k = 0; k < p->events_count; k++) {
-            const char *why = k == i ? NULL : pair_broken(p, e, &p->events[k]);
+            const char *why =
+                k == i || p->events[k].site != e->site ? NULL : pair_broken(p, e, &p->events[k]);
             if (why)
                 return why;
         }

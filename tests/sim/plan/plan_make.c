@@ -161,7 +161,8 @@ static void draw_share_group(struct plan *p, struct plan_random *r)
     }
 }
 
-// An election that may lose records ends the share group's checks, so most of its plans destroy no data.
+// An election that may lose records ends many checks of share groups and mirrors, so some plans destroy no
+// data.
 static void spare_the_disks(struct plan *p)
 {
     for (size_t i = p->events_count; i-- > 0;) {
@@ -196,6 +197,43 @@ static void draw_autopilot(struct plan *p, struct plan_random *r)
         p->brokers++;
 }
 
+static void draw_paced_client(struct plan *p, struct plan_random *r, enum plan_client_kind kind,
+                              unsigned site, uint64_t pace_ms)
+{
+    draw_client(p, r, kind);
+    p->clients[p->clients_count - 1].site = site;
+    p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, pace_ms, 4 * pace_ms);
+}
+
+// Two small clusters with the same kinds of clients, whose producer ids therefore collide.
+static void draw_mirror(struct plan *p, struct plan_random *r)
+{
+    p->mirror = true;
+    p->observers = 0;
+    p->combined = plan_chance(r, 60);
+    p->controllers = p->combined || plan_chance(r, 40) ? 3 : 1;
+    p->brokers = (p->combined ? 0 : 3) + plan_chance(r, 30);
+    p->topics = (uint32_t)plan_between(r, 1, 3);
+    p->flushed_topics = (uint32_t)plan_between(r, 0, 1);
+    p->transaction_version = plan_chance(r, 80) ? 2 : 0;
+    p->purge_ms = plan_chance(r, 50) && !p->tiered ? (uint32_t)plan_scaled(r, 1000, 30000) : 0;
+    p->keeps = plan_chance(r, 20);
+    p->throttle = plan_chance(r, 15) ? (uint32_t)plan_scaled(r, 512 << 10, 4 << 20) : 0;
+    p->clients_count = 0;
+    for (unsigned site = 0; site < 2; site++) {
+        draw_paced_client(p, r, PLAN_PRODUCER, site, 100);
+        draw_paced_client(p, r, PLAN_IDEMPOTENT_PRODUCER, site, 30);
+        // A partition remembers all of its few batches, so those of the other site look like retries.
+        draw_paced_client(p, r, PLAN_IDEMPOTENT_PRODUCER, site, 300);
+        p->clients[p->clients_count - 1].batch = 1;
+        draw_paced_client(p, r, PLAN_CONSUMER, site, 100);
+        draw_paced_client(p, r, plan_chance(r, 70) ? PLAN_TXN_PRODUCER : PLAN_TXN_PRODUCER_V1, site, 20);
+        draw_paced_client(p, r, PLAN_TXN_CONSUMER, site, 40);
+    }
+    if (plan_chance(r, 50))
+        draw_paced_client(p, r, PLAN_TXN_PRODUCER, 0, 20);
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -216,7 +254,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "loops");
     p->data_loops = plan_chance(&r, 35) ? (uint32_t)plan_between(&r, 2, 3) : 1;
     r = plan_random_make(seed, "replication");
-    if ((plan_chance(&r, 50) || f->replicated || f->autopilot) && p->mode == PLAN_SURVIVE)
+    if ((plan_chance(&r, 50) || f->replicated || f->autopilot || f->mirror) && p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
     if (plan_is_replicated(p) && plan_chance(&r, 50))
@@ -230,10 +268,16 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "share group");
     if (f->share && p->mode == PLAN_SURVIVE)
         draw_share_group(p, &r);
+    r = plan_random_make(seed, "mirror");
+    if (f->mirror && p->mode == PLAN_SURVIVE)
+        draw_mirror(p, &r);
     r = plan_random_make(seed, "autopilot");
     if (f->autopilot && plan_is_replicated(p))
         draw_autopilot(p, &r);
-    plan_make_events(p, f);
-    if (plan_has_share_group(p) && !f->only && plan_chance(&r, 70))
+    if (p->mirror)
+        plan_make_mirror_events(p, f);
+    else
+        plan_make_events(p, f);
+    if ((plan_has_share_group(p) || p->mirror) && !f->only && plan_chance(&r, p->mirror ? 40 : 70))
         spare_the_disks(p);
 }

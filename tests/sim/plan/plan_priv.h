@@ -9,6 +9,10 @@
 // Draws the events of a plan whose cluster is made (plan_events.c).
 void plan_make_events(struct plan *p, const struct plan_filter *f);
 
+void plan_put_in_order(struct plan *p); // sorts and numbers the events, and drops those beyond the limits
+// Draws the events of both clusters of a mirror plan, and those between them (plan_mirror.c).
+void plan_make_mirror_events(struct plan *p, const struct plan_filter *f);
+
 // What the events are drawn with.
 struct plan_maker {
     struct plan *p;               // gets the events

@@ -52,6 +52,10 @@ static const struct setting settings[] = {
     FLAG("elr", elr),
     FLAG("tiered", tiered),
     NUMBER("local-ms", local_ms, 0, 3600000),
+    FLAG("mirror", mirror),
+    FLAG("keeps", keeps),
+    NUMBER("throttle", throttle, 0, UINT32_MAX),
+    NUMBER("purge-ms", purge_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
     NUMBER("log-dirs", log_dirs, 1, 3),
     NUMBER("data-loops", data_loops, 1, 4),
@@ -135,9 +139,9 @@ void plan_print(const struct plan *p, FILE *to)
         fprintf(to, "%s %" PRIu64 "\n", settings[i].word, get(p, &settings[i]));
     for (uint32_t i = 0; i < p->clients_count; i++) {
         const struct plan_client *c = &p->clients[i];
-        fprintf(to, "client %s pace=%u batch=%u value=%u in-flight=%u acks=%d%s\n", client_words[c->kind],
+        fprintf(to, "client %s pace=%u batch=%u value=%u in-flight=%u acks=%d%s%s\n", client_words[c->kind],
                 c->pace_ms, c->batch, c->value_bytes, c->in_flight, c->acks,
-                c->compressed ? " compressed=1" : "");
+                c->compressed ? " compressed=1" : "", c->site ? " site=1" : "");
     }
     for (size_t i = 0; i < p->events_count; i++) {
         const struct plan_event *e = &p->events[i];
@@ -145,6 +149,7 @@ void plan_print(const struct plan *p, FILE *to)
         if (e->for_ms > 0)
             fprintf(to, " for=%" PRIu64, e->for_ms);
         fprintf(to, " %s", plan_kind_word(e->kind));
+        fputs(e->site ? " site=1" : "", to);
         write_node(to, "node", e->node);
         write_node(to, "other", e->other);
         if (e->a != 0)
@@ -249,6 +254,8 @@ static int read_client(struct reader *r)
             c.in_flight = (uint32_t)n;
         else if (strcmp(word, "compressed") == 0)
             c.compressed = n != 0;
+        else if (strcmp(word, "site") == 0 && n <= 1)
+            c.site = (unsigned)n;
         else
             return bad(r, "unknown, or out of range:", word);
     }
@@ -302,6 +309,8 @@ static int read_event(struct reader *r)
             e.at_ms = (uint64_t)n;
         else if (strcmp(word, "for") == 0 && n >= 0)
             e.for_ms = (uint64_t)n;
+        else if (strcmp(word, "site") == 0 && n >= 0 && n <= 1)
+            e.site = (unsigned)n;
         else if (strcmp(word, "a") == 0)
             e.a = n;
         else if (strcmp(word, "b") == 0)
@@ -359,12 +368,16 @@ static const char *whole(const struct plan *p)
         return "more replicas than brokers";
     if (p->net_us_min > p->net_us_max || p->disk_us_min > p->disk_us_max)
         return "a range that ends before it begins";
+    if (p->mirror && !plan_is_replicated(p))
+        return "a mirror without replicas";
     if (p->flushed_topics > p->topics)
         return "more flushed topics than topics";
     for (size_t i = 0; i < p->events_count; i++) {
         const struct plan_event *e = &p->events[i];
         if (e->node >= (int)plan_nodes(p) || e->other >= (int)plan_nodes(p))
             return "an event of a node that is not there";
+        if (!p->mirror && (e->site || e->kind == PLAN_SITE_LINK || e->kind == PLAN_MIRROR))
+            return "an event of a second cluster that is not there";
         if (i > 0 && e->at_ms == e[-1].at_ms && e->id == e[-1].id)
             return "two events of one number";
     }

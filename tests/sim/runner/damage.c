@@ -237,7 +237,7 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
     }
     if (it.err != 0 || (first >= 0 && may_cut_a_source(r, d, first)))
         return false;
-    if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_internal(d->partition->topic) &&
+    if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_compacted(&r->sim, d->partition->topic) &&
         hides_a_damaged_gap(r, d, known_below))
         return false;
     d->ends_file = to > file.len;
@@ -384,7 +384,8 @@ const char *run_damage_open(struct run *r)
         const struct partition *p =
             d->first < 0 ? NULL : sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
         log_offset at = p ? first_unhealed(r, d) : -1;
-        bool lacks = at >= 0 && at < plog_end_offset(p->log) && !sim_topic_is_internal(d->partition->topic);
+        bool lacks =
+            at >= 0 && at < plog_end_offset(p->log) && !sim_topic_is_compacted(&r->sim, d->partition->topic);
         if (lacks || (p && plog_is_damaged(p->log)))
             return "a damaged segment is not repaired";
     }

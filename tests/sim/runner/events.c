@@ -658,6 +658,11 @@ void run_event(struct run *r, const struct plan_event *e)
 {
     if (e->kind == PLAN_RECOVER) {
         run_recover(r, e);
+    } else if (e->kind == PLAN_SITE_LINK) {
+        done(r, e, target(r, e));
+        run_mirror_link(r, e);
+    } else if (e->kind == PLAN_MIRROR) {
+        done(r, e, NULL); // mirror.c takes it up in its turn
     } else if (plan_kind_is_fault(e->kind) && e->node <= PLAN_NODE_MOVE_SOURCE) {
         on_move_look(r, (void *)(uintptr_t)e, run_now_ms(r) + MOVE_WAIT_MS);
     } else if (plan_kind_is_fault(e->kind)) {

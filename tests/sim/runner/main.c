@@ -24,6 +24,7 @@ static const char usage[] =
     "  --share           a share group with workers and dead letters in every run (not with --break)\n"
     "  --tiered          tiered topics in every run, and faults of the store (not with --break)\n"
     "  --autopilot       replicated topics, and times so short that the autopilot acts (not with --break)\n"
+    "  --mirror          two clusters, a mirror, promotions and failbacks (not with --break or --share)\n"
     "  --faults-ms N     length of the part with faults\n"
     "  --trace           one line for each event on stdout\n"
     "  --plan FILE       run this plan\n"
@@ -157,6 +158,9 @@ static bool read_flag(struct options *o, const char *name)
         add_how(o, name, NULL);
     } else if (strcmp(name, "--autopilot") == 0) {
         o->filter.autopilot = true;
+        add_how(o, name, NULL);
+    } else if (strcmp(name, "--mirror") == 0) {
+        o->filter.mirror = true;
         add_how(o, name, NULL);
     } else if (strcmp(name, "--replicated") == 0) {
         o->filter.replicated = true;

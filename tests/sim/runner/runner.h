@@ -91,6 +91,7 @@ struct run {
     struct sim sim;                       // first member
     struct run_node nodes[RUN_NODES_MAX]; // by index
     struct plan_random random;            // what the executor draws
+    struct run *standby;                  // of site 0 in a mirror plan: site 1; else NULL
     struct run_report *report;            // may be NULL
     struct run_later *laters;             // all that were made, for freeing
     struct run_damage *damages;           // files that events have chosen
@@ -163,6 +164,11 @@ void run_clone_free(struct run *r);
 void run_recover(struct run *r, const struct plan_event *e);
 bool run_recovery_is_open(const struct run *r);
 void run_recovery_free(struct run *r);
+// mirror.c: the operator of both clusters, and the network between them. `r` is site 0, except for the fault.
+void run_mirror_begin(struct run *r);
+void run_mirror_link(struct run *r, const struct plan_event *e);
+const char *run_mirror_open(struct run *r); // a step that is not through, or a copy that lags; NULL: none
+void run_mirror_free(struct run *r);
 // loss.c: PLAN_BREAK: what the quorum has lost.
 void run_loss_note(struct run *r, const struct sim_note *n); // of every note
 void run_loss_tick(struct run *r);                           // now and then: what was lost may be whole again

@@ -8,6 +8,7 @@
 //     ending     clients finish, everything is read once more and compared
 //     rest       clients have left, one node starts anew
 //
+// A mirror plan has a second struct run in the same world, which goes through the phases with the first.
 // All is done from outside of the world's events (world_at and between two steps).
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,6 +17,7 @@
 #include "core/metadata/image.h"
 #include "tests/sim/check/remote_log.h"
 #include "tests/sim/cluster/store.h"
+#include "tests/sim/mirror.h"
 #include "tests/sim/runner/trace.h"
 
 #define SAME_TIME_MAX 2000000 // events at one time: something turns in circles
@@ -86,6 +88,17 @@ static void compare_ends(struct run *r)
 }
 
 // ---- after every event ----------------------------------------------------------------------------------
+static void look_at_host(struct run *r, struct world_host *h)
+{
+    struct sim_node *n = h && r->sim.cluster ? sim_cluster_host_node(r->sim.cluster, h) : NULL;
+    if (n && n->running) {
+        run_node_of(r, n)->served = true;
+        run_node_of(r, n)->bad_starts = 0;
+    }
+    if (n && n->server && !n->superseded)
+        sim_checks_after_event(r->sim.checks, n);
+}
+
 static void on_event(void *data, struct world_host *h)
 {
     struct run *r = data;
@@ -102,13 +115,10 @@ static void on_event(void *data, struct world_host *h)
     r->last_us = now;
     if (r->same_time > SAME_TIME_MAX)
         sim_fail(&r->sim, "time-moves", "%d events at one time", SAME_TIME_MAX);
-    struct sim_node *n = h && r->sim.cluster ? sim_cluster_host_node(r->sim.cluster, h) : NULL;
-    if (n && n->running) {
-        run_node_of(r, n)->served = true;
-        run_node_of(r, n)->bad_starts = 0;
+    for (struct run *x = r; x; x = x->standby) {
+        x->sim.step = r->sim.step;
+        look_at_host(x, h);
     }
-    if (n && n->server && !n->superseded)
-        sim_checks_after_event(r->sim.checks, n);
 }
 
 // Runs until then; the world has nothing to do is an end, too.
@@ -146,17 +156,23 @@ static void describe(struct run *r, char *out, size_t size)
     }
 }
 
+// Waits until it holds for all sites at once.
 static void settle(struct run *r, uint64_t ms, bool (*done)(struct run *r, const char **why_not))
 {
     uint64_t until = run_now_ms(r) + ms;
     const char *why = NULL;
-    while (!done(r, &why)) {
+    for (struct run *x = r; x;) {
+        if (done(x, &why)) {
+            x = x->standby;
+            continue;
+        }
         if (run_now_ms(r) >= until) {
             char who[512];
-            describe(r, who, sizeof who);
-            sim_fail(&r->sim, "liveness", "%" PRIu64 " ms after the faults: %s%s", ms, why ? why : "?", who);
+            describe(x, who, sizeof who);
+            sim_fail(&x->sim, "liveness", "%" PRIu64 " ms after the faults: %s%s", ms, why ? why : "?", who);
         }
         run_to(r, run_now_ms(r) + 20);
+        x = r;
     }
 }
 
@@ -180,6 +196,22 @@ static void on_tick(struct run *r, void *data, uint64_t number)
     run_after(r, TICK_MS, on_tick, NULL, 0);
 }
 
+static void start_site(struct run *r)
+{
+    struct sim *s = &r->sim;
+    const struct plan *p = s->plan;
+    for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++)
+        run_after(r, plan_between(&r->random, 0, 300), on_start, sim_cluster_node(s->cluster, i), 0);
+    for (size_t i = 0; i < p->events_count; i++) {
+        if (p->events[i].site != s->site)
+            continue;
+        run_event_prepare(r, &p->events[i]);
+        run_after(r, p->events[i].at_ms, on_plan_event, &p->events[i], 0);
+    }
+    run_after(r, TICK_MS, on_tick, NULL, 0);
+    sim_load_start(s->load);
+}
+
 static void begin(struct run *r)
 {
     struct sim *s = &r->sim;
@@ -191,25 +223,25 @@ static void begin(struct run *r)
         world_shake_memory(s->world, (uint64_t)getpid());
     if (s->trace || (r->report && r->report->keep_lines))
         world_set_trace(s->world, run_trace_line, r);
-    s->cluster = sim_cluster_new(s);
-    r->begin_ms = world_now(s->world) / 1000;
-    s->checks = sim_checks_new(s);
-    s->load = sim_load_new(s);
-    world_set_observer(s->world, on_event, r);
-    for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++)
-        run_after(r, plan_between(&r->random, 0, 300), on_start, sim_cluster_node(s->cluster, i), 0);
-    for (size_t i = 0; i < p->events_count; i++) {
-        run_event_prepare(r, &p->events[i]);
-        run_after(r, p->events[i].at_ms, on_plan_event, &p->events[i], 0);
+    if (p->mirror)
+        run_mirror_begin(r);
+    for (struct run *x = r; x; x = x->standby) {
+        x->sim.cluster = sim_cluster_new(&x->sim);
+        x->begin_ms = world_now(s->world) / 1000;
+        x->sim.checks = sim_checks_new(&x->sim);
+        x->sim.load = sim_load_new(&x->sim);
     }
-    run_after(r, TICK_MS, on_tick, NULL, 0);
-    sim_load_start(s->load);
+    world_set_observer(s->world, on_event, r);
+    for (struct run *x = r; x; x = x->standby)
+        start_site(x);
 }
 
 static bool all_is_well(struct run *r, const char **why_not)
 {
     run_repair_tick(r);
     const char *open = run_repair_open(r);
+    if (!open && r->sim.site == 1 && sim_cluster_is_well(r->sim.cluster, why_not)) // as site 0 is
+        open = run_mirror_open(run_of(r->sim.peer));
     if (open)
         *why_not = open;
     return !open && sim_cluster_is_well(r->sim.cluster, why_not);
@@ -239,7 +271,8 @@ static void become_well(struct run *r)
 {
     struct sim_note note = {.kind = NOTE_WELL, .client = -1};
     settle(r, r->sim.plan->settle_ms, all_is_well);
-    sim_note(&r->sim, &note);
+    for (struct run *x = r; x; x = x->standby)
+        sim_note(&x->sim, &note);
 }
 
 static void heal(struct run *r)
@@ -254,7 +287,6 @@ static void heal(struct run *r)
     sim_note(s, &note);
     run_start_all(r);
     run_repair_tick(r);
-    become_well(r);
 }
 
 static void end(struct run *r)
@@ -262,17 +294,28 @@ static void end(struct run *r)
     struct sim *s = &r->sim;
     run_to(r, run_now_ms(r) + s->plan->calm_ms);
     sim_trace(s, "run", "all is well, clients finish");
-    sim_load_stop(s->load);
+    for (struct run *x = r; x; x = x->standby)
+        sim_load_stop(x->sim.load);
     settle(r, s->plan->settle_ms, load_is_idle);
-    s->quiet = true;
+    if (s->mirror) { // the consumers' last pass waits for that
+        s->mirror->finished = true;
+        become_well(r);
+        run_to(r, run_now_ms(r) + (s->mirror->copying ? SIM_MIRROR_SYNC_MS : 0));
+        s->mirror->caught_up = true;
+        settle(r, s->plan->settle_ms, load_is_idle);
+    }
+    for (struct run *x = r; x; x = x->standby)
+        x->sim.quiet = true;
     become_well(r);
     if (s->store)
         settle(r, s->plan->settle_ms + SIM_DELETE_DELAY_MS_MAX, store_is_settled);
     sim_trace(s, "run", "everything is read");
-    sim_load_final_read(s->load);
+    for (struct run *x = r; x; x = x->standby)
+        sim_load_final_read(x->sim.load);
     settle(r, s->plan->settle_ms, all_was_read);
     become_well(r);
-    sim_checks_at_end(s->checks);
+    for (struct run *x = r; x; x = x->standby)
+        sim_checks_at_end(x->sim.checks);
 }
 
 // ---- rest -----------------------------------------------------------------------------------------------
@@ -330,6 +373,28 @@ static void put_result(struct run *r)
     result->trace_hash = world_trace_hash(s->world);
     memcpy(result->counts, s->counts, sizeof result->counts);
     memcpy(r->report->skipped, s->skipped, sizeof r->report->skipped);
+    for (int k = 0; s->peer && k < PLAN_KINDS_COUNT; k++) {
+        result->counts[k] += s->peer->counts[k];
+        r->report->skipped[k] += s->peer->skipped[k];
+    }
+}
+
+static void free_site(struct run *r)
+{
+    struct sim *s = &r->sim;
+    if (s->load)
+        sim_load_free(s->load);
+    run_clone_free(r);
+    sim_cluster_free(s->cluster);
+    sim_checks_free(s->checks);
+    s->checks = NULL;
+    run_damage_free(r);
+    run_recovery_free(r);
+    while (r->laters) {
+        struct run_later *l = r->laters;
+        r->laters = l->next;
+        free(l);
+    }
 }
 
 static void finish(struct run *r)
@@ -339,22 +404,13 @@ static void finish(struct run *r)
         put_result(r);
         compare_ends(r);
     }
-    r->over = true;
+    for (struct run *x = r; x; x = x->standby)
+        x->over = true;
     world_set_observer(s->world, NULL, NULL);
-    if (s->load)
-        sim_load_free(s->load);
-    run_clone_free(r);
-    sim_cluster_free(s->cluster);
-    sim_checks_free(s->checks);
-    s->checks = NULL;
+    for (struct run *x = r; x; x = x->standby)
+        free_site(x);
     world_free(s->world);
-    run_damage_free(r);
-    run_recovery_free(r);
-    while (r->laters) {
-        struct run_later *l = r->laters;
-        r->laters = l->next;
-        free(l);
-    }
+    run_mirror_free(r);
     if (r->report)
         r->report->done = true;
 }
@@ -382,9 +438,11 @@ void run_plan(const struct plan *p, FILE *trace, struct run_report *report)
     r->random = plan_random_make(p->seed, "run");
     begin(r);
     run_to(r, p->faults_ms);
-    heal(r);
+    for (struct run *x = r; x; x = x->standby)
+        heal(x);
+    become_well(r);
     end(r);
-    rest(r);
+    rest(r->standby && plan_chance(&r->random, 50) ? r->standby : r);
     finish(r);
     free(r);
 }

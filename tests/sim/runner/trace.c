@@ -39,7 +39,7 @@ void sim_trace(struct sim *s, const char *who, const char *fmt, ...)
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
-    world_note(s->world, NULL, "# %s: %s", who, text);
+    world_note(s->world, NULL, "# %s%s: %s", s->site ? "site 1 " : "", who, text);
 }
 
 void sim_fail(struct sim *s, const char *checker, const char *fmt, ...)
@@ -47,8 +47,9 @@ void sim_fail(struct sim *s, const char *checker, const char *fmt, ...)
     struct run *r = run_of(s);
     char reason[RUN_REASON_BYTES];
     va_list args;
+    size_t len = s->mirror ? (size_t)snprintf(reason, sizeof reason, "site %u: ", s->site) : 0;
     va_start(args, fmt);
-    (void)vsnprintf(reason, sizeof reason, fmt, args);
+    (void)vsnprintf(reason + len, sizeof reason - len, fmt, args);
     va_end(args);
     if (run_loss_explains(r, checker, reason)) {
         if (r->reports > 0)
@@ -136,6 +137,7 @@ static const char *const admin_words[] = {
     [ADMIN_REBALANCE] = "rebalance",
     [ADMIN_PLAN_CANCEL] = "plan-cancel",
     [ADMIN_LOG_DIR] = "log-dir",
+    [ADMIN_MIRROR] = "mirror",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)
@@ -184,6 +186,8 @@ static void add_admin(struct line *b, const struct sim_admin *a)
         add(b, "-%d to %" PRId64, a->partition, a->offset);
     if (a->kind == ADMIN_CONFIG)
         add(b, " %s=%s", a->key, a->remove ? "(removed)" : a->value);
+    if (a->kind == ADMIN_MIRROR)
+        add(b, " action %d", a->action);
     if (a->broker >= 0 && a->kind >= ADMIN_CONFIG)
         add(b, " node %d", a->broker);
 }
@@ -206,6 +210,8 @@ static void add_event(struct line *b, const struct plan_event *e)
 void run_trace_note(struct run *r, const struct sim_note *n)
 {
     struct line b = {.len = 0};
+    if (r->sim.site && !n->node)
+        add(&b, "site 1 ");
     if (n->client >= 0)
         add(&b, "client%d ", n->client);
     add(&b, "%s", note_words[n->kind]);

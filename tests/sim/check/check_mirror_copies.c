@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// copies-are-equal and mirror-stops-for-a-reason: what a mirror holds, and when it may give up.
+//
+// At the end the leaders' files are compared; replicas-are-equal covers the followers. Each side compacts by
+// itself, so of a compacted topic the batches that both still have must agree, and the value of every key.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/record/builder.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/check/remote_log.h"
+#include "tests/sim/cluster/replica.h"
+
+#define EQUAL "copies-are-equal"
+#define STOPS "mirror-stops-for-a-reason"
+
+static void *make(struct sim *s)
+{
+    return s;
+}
+
+// ---- a leader's files
+struct leader_log {
+    const struct partition *replica;
+    const struct vfs_faulty *disk;
+    char dir[300];
+    bool compacted;
+    struct disk_log_cursor cursor;
+    struct remote_log remote;
+};
+
+static void open_log(struct leader_log *l, struct sim *s, const struct ledger_partition *p)
+{
+    *l =
+        (struct leader_log){.replica = sim_leader_of(s, p), .compacted = sim_topic_is_compacted(s, p->topic)};
+    if (!l->replica)
+        sim_fail(s, EQUAL, "%s-%d has no leader at the end", p->topic, p->partition);
+    l->disk = world_host_disk(sim_broker(s, l->replica->state.self)->host);
+    (void)snprintf(l->dir, sizeof l->dir, "%s/%s-%d", log_dir_path(plog_dir(l->replica->log)), p->topic,
+                   p->partition);
+    remote_log_open(&l->remote, s, p->topic_id, p->partition);
+}
+
+static struct slice batch_at(struct leader_log *l, log_offset offset)
+{
+    if (offset < plog_start_offset(l->replica->log))
+        return remote_log_find(&l->remote, offset);
+    struct slice batch = disk_log_find(l->disk, l->dir, offset, false, &l->cursor);
+    return slice_is_null(batch) && !l->compacted ? disk_log_search(l->disk, l->dir, offset, &l->cursor)
+                                                 : batch;
+}
+
+// ---- batches
+static bool is_compacted_away(struct slice batch)
+{
+    return slice_is_null(batch) || batch_count(batch.data) == 0 || batch_has_delete_horizon(batch.data);
+}
+
+static bool are_equal(struct slice a, struct slice b)
+{
+    return a.len > 0 && a.len == b.len && batch_base_offset(a.data) == batch_base_offset(b.data) &&
+           memcmp(a.data + BATCH_CRC_START, b.data + BATCH_CRC_START, a.len - BATCH_CRC_START) == 0;
+}
+
+static void compare_batches(const struct mirror_pair *p, struct leader_log *copy, struct leader_log *source,
+                            log_offset end)
+{
+    log_offset at = copy->replica->state.log_start;
+    if (source->replica->state.log_start > at)
+        at = source->replica->state.log_start;
+    while (at < end) {
+        struct slice have = batch_at(copy, at), want = batch_at(source, at);
+        if (copy->compacted && (is_compacted_away(have) || is_compacted_away(want)))
+            at++;
+        else if (are_equal(have, want))
+            at = batch_next_offset(have.data);
+        else
+            sim_fail(p->sim, EQUAL,
+                     "%s-%d differs from its source at offset %lld (batches of %zu and %zu bytes)",
+                     p->copy->topic, p->copy->partition, (long long)at, have.len, want.len);
+    }
+}
+
+// ---- keys
+struct key_state {
+    bool written;
+    log_offset offset; // of its committed value, plus one; 0 none
+};
+
+// Goes backwards, so that each marker comes before its records. Every batch has one record.
+static void read_keys(struct leader_log *l, struct key_state keys[SIM_KEYS])
+{
+    struct hmap commits; // the producers whose next marker is a commit
+    hmap_init(&commits, HMAP_U64);
+    for (log_offset at = l->replica->state.log_end; at-- > l->replica->state.log_start;) {
+        struct slice batch = batch_at(l, at);
+        if (slice_is_null(batch) || batch_count(batch.data) == 0)
+            continue;
+        struct record_iter it;
+        struct record r;
+        record_iter_init(&it, batch.data, NULL, NULL);
+        int err = record_iter_next(&it, &r, NULL);
+        MUST(err == 0 && r.key.len > 0);
+        uint64_t producer = (uint64_t)batch_producer_id(batch.data) + 1;
+        struct key_state *key = &keys[r.key.data[0] % SIM_KEYS];
+        if (batch_is_control(batch.data) && control_type_of(r.key) == CONTROL_ABORT)
+            (void)hmap_remove_u64(&commits, producer);
+        else if (batch_is_control(batch.data))
+            (void)hmap_put_u64(&commits, producer, l);
+        else if (!key->written && hmap_get_u64(&commits, producer))
+            *key = (struct key_state){true, slice_is_null(r.value) ? 0 : at + 1};
+        record_iter_fini(&it);
+    }
+    hmap_fini(&commits);
+}
+
+static void compare_keys(const struct mirror_pair *p, struct leader_log *copy, struct leader_log *source)
+{
+    struct key_state have[SIM_KEYS] = {0}, want[SIM_KEYS] = {0};
+    read_keys(copy, have);
+    read_keys(source, want);
+    for (unsigned k = 0; k < SIM_KEYS; k++)
+        if (have[k].offset != want[k].offset)
+            sim_fail(p->sim, EQUAL, "%s-%d: key %u has the value of offset %lld, and of %lld at the source",
+                     p->copy->topic, p->copy->partition, k, (long long)have[k].offset - 1,
+                     (long long)want[k].offset - 1);
+}
+
+// A copy that follows a source must equal it whatever was lost. One that has stopped or forked cannot notice
+// a later loss.
+static void compare(const struct mirror_pair *p)
+{
+    bool follows = p->state.mode == MIRROR_MODE_COPY && p->state.stop.len == 0;
+    if (mirror_pair_has_lost(p) && (!follows || sim_topic_is_compacted(p->sim, p->copy->topic)))
+        return;
+    struct leader_log copy, source;
+    open_log(&copy, p->sim, p->copy);
+    open_log(&source, p->sim->peer, p->source);
+    compare_batches(p, &copy, &source,
+                    p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset);
+    if (follows && copy.compacted)
+        compare_keys(p, &copy, &source);
+    if (follows && !p->sim->plan->keeps && copy.replica->state.log_start < source.replica->state.log_start)
+        sim_fail(p->sim, EQUAL, "%s-%d starts at %lld, and its source at %lld", p->copy->topic,
+                 p->copy->partition, (long long)copy.replica->state.log_start,
+                 (long long)source.replica->state.log_start);
+    remote_log_close(&copy.remote);
+    remote_log_close(&source.remote);
+}
+
+static void at_end(void *state)
+{
+    struct sim *s = state;
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
+        p.copy->deleted_to = p.copy->trimmed > p.copy->deleted_to ? p.copy->trimmed : p.copy->deleted_to;
+        if (p.source && p.newest && s->mirror->copy == (int)s->site)
+            compare(&p);
+    }
+}
+
+// A start that was set on one site holds for the other too.
+static void trim(struct sim *s, const char *topic, int32_t partition, log_offset start)
+{
+    struct sim_ledger *l = sim_checks_ledger(s->checks);
+    for (size_t i = 0; i < sim_ledger_count(l); i++) {
+        struct ledger_partition *p = sim_ledger_at(l, i);
+        if (p->partition == partition && strcmp(p->topic, topic) == 0 && start > p->trimmed)
+            p->trimmed = start;
+    }
+}
+
+static void note(void *state, const struct sim_note *n)
+{
+    struct sim *s = state;
+    if (!s->mirror || n->kind != NOTE_LOG || !strstr(n->text, "audit: records deleted"))
+        return;
+    const char *topic = strstr(n->text, " topic="), *partition = strstr(n->text, " partition="),
+               *before = strstr(n->text, " before=");
+    MUST(topic && partition && before);
+    char name[32];
+    (void)snprintf(name, sizeof name, "%.*s", (int)(partition - topic) - 7, topic + 7);
+    trim(s, name, (int32_t)strtol(partition + 11, NULL, 10), strtoll(before + 8, NULL, 10));
+}
+
+const struct sim_checker check_copies_are_equal = {
+    .name = EQUAL,
+    .what = "a mirror has its source's batches at the same offsets, up to its end or its fork",
+    .make = make,
+    .note = note,
+    .peer_note = note,
+    .at_end = at_end,
+};
+
+// ---- stops
+static bool says(const struct mirror_pair *p, const char *words)
+{
+    return memmem(p->state.stop.data, p->state.stop.len, words, strlen(words)) != NULL;
+}
+
+static bool stop_is_true(const struct mirror_pair *p)
+{
+    if (!p->source || (mirror_pair_has_lost(p) && !says(p, "created again")))
+        return true;
+    if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
+        return p->source->trimmed > (log_offset)p->copy->count;
+    if (says(p, "uploaded"))
+        return p->sim->plan->tiered && p->origin.adopted > 0;
+    return says(p, "purged") && sim_topic_is_compacted(p->sim, p->copy->topic);
+}
+
+static void changed(void *state, struct sim_node *n, unsigned what)
+{
+    struct sim *s = state;
+    if (!s->mirror || !(what & CHANGED_IMAGE) || !(n->roles & SIM_CONTROLLER))
+        return;
+    s->peer->transactions_damaged |= s->transactions_damaged;
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
+        if (p.source && p.source->trimmed > p.copy->trimmed) // before there was a copy
+            p.copy->trimmed = p.source->trimmed;
+        if (p.state.mode == MIRROR_MODE_COPY && p.state.stop.len > 0 && !stop_is_true(&p))
+            sim_fail(s, STOPS, "%s-%d: " SLICE_FMT, p.copy->topic, p.copy->partition,
+                     SLICE_ARG(p.state.stop));
+    }
+}
+
+const struct sim_checker check_mirror_stops = {
+    .name = STOPS,
+    .what = "a mirrored partition stops only if its source has lost, deleted or purged what it needs",
+    .make = make,
+    .changed = changed,
+};

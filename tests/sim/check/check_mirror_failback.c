@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+// tail-is-kept: what a failback cuts from the old source is still in its cutoff files at the end.
+//
+// The ledger learns from here that the other cluster's records will take these offsets.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/record/batch.h"
+#include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/check/records.h"
+
+#define NAME "tail-is-kept"
+
+struct tail {
+    struct tail *next;
+    struct ledger_partition *partition;
+    leader_epoch epoch;        // of the cut
+    log_offset from;           // its offset
+    struct ledger_slot *slots; // from there on; the flags of one that was found are cleared
+    size_t count;
+};
+
+struct failbacks {
+    struct sim *sim;
+    struct tail *tails;
+    bool disks_lost;               // one was replaced, or full and may have evicted cutoff files
+    const struct vfs_faulty *disk; // what follows is of a search
+    char dir[300];
+    struct tail *wanted;
+    struct sim_records records;
+};
+
+static void *make(struct sim *s)
+{
+    struct failbacks *f = calloc(1, sizeof *f);
+    MUST(f != NULL);
+    f->sim = s;
+    return f;
+}
+
+static void drop(void *state)
+{
+    struct failbacks *f = state;
+    while (f->tails) {
+        struct tail *t = f->tails;
+        f->tails = t->next;
+        free(t->slots);
+        free(t);
+    }
+    free(f->records.list);
+    free(f);
+}
+
+static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch epoch, log_offset from)
+{
+    for (const struct tail *t = f->tails; t; t = t->next)
+        if (t->partition == p && t->epoch == epoch)
+            return;
+    // After an election that lost copied records, a batch may span the fork. It is cut whole.
+    while (p->machine_ms && from > 0 && (size_t)from < p->count &&
+           p->slots[from - 1].client == p->slots[from].client &&
+           p->slots[from - 1].number + 1 == p->slots[from].number)
+        from--;
+    size_t count = p->count > (size_t)from ? p->count - (size_t)from : 0;
+    struct tail *t = malloc(sizeof *t);
+    MUST(t != NULL);
+    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count};
+    MUST(t->slots != NULL);
+    f->tails = t;
+    for (; count > 0; count--) {
+        t->slots[count - 1] = p->slots[--p->count];
+        p->slots[p->count] = (struct ledger_slot){0};
+    }
+    p->loss_epoch = epoch;
+    p->surely_deleted = 0;
+    p->promised = p->promised < from ? p->promised : from;
+    f->sim->mirror->cuts[f->sim->site]++;
+    sim_trace(f->sim, "failback", "%s-%d is cut at %lld in epoch %d", p->topic, p->partition, (long long)from,
+              epoch);
+}
+
+static void changed(void *state, struct sim_node *n, unsigned what)
+{
+    struct failbacks *f = state;
+    if (!(what & CHANGED_IMAGE))
+        return;
+    for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);)
+        if (p.state.cut_epoch >= 0)
+            cut(f, p.copy, p.state.cut_epoch, p.state.cut_offset);
+}
+
+static void note(void *state, const struct sim_note *n)
+{
+    struct failbacks *f = state;
+    f->disks_lost |=
+        n->kind == NOTE_DISK_CHANGED || (n->kind == NOTE_FAULT && n->event->kind == PLAN_DISK_FULL);
+}
+
+static void search_file(void *data, const char *name)
+{
+    struct failbacks *f = data;
+    struct tail *t = f->wanted;
+    char path[400];
+    (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
+    struct slice file = strstr(name, "cutoff") ? vfs_faulty_peek(f->disk, path, false) : SLICE_NULL;
+    for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
+        if (sim_records_read(&f->records, slice_of(it.batch, it.size)) != 0)
+            continue;
+        for (const struct sim_record *r = f->records.list; r < f->records.list + f->records.count; r++) {
+            size_t i = (size_t)(r->offset - t->from);
+            if (i < t->count && t->slots[i].client == r->client && t->slots[i].number == r->number)
+                t->slots[i].flags = 0;
+        }
+    }
+}
+
+static void check_tail(struct failbacks *f, struct tail *t)
+{
+    const struct ledger_partition *p = t->partition;
+    f->wanted = t;
+    for (unsigned i = 0; i < sim_cluster_count(f->sim->cluster); i++) {
+        const struct sim_node *n = sim_cluster_node(f->sim->cluster, i);
+        f->disk = world_host_disk(n->host);
+        if (disk_log_dir(n, p, f->dir, sizeof f->dir))
+            vfs_faulty_peek_names(f->disk, f->dir, false, search_file, f);
+    }
+    for (size_t i = 0; i < t->count; i++)
+        if ((t->slots[i].flags & SLOT_ACKED) && t->from + (log_offset)i >= p->trimmed)
+            sim_fail(f->sim, NAME,
+                     "%s-%d was cut at %lld, and no cutoff file has the acknowledged offset %lld", p->topic,
+                     p->partition, (long long)t->from, (long long)t->from + (long long)i);
+}
+
+static void at_end(void *state)
+{
+    struct failbacks *f = state;
+    for (struct tail *t = f->tails; t && !f->disks_lost; t = t->next)
+        if (t->partition->machine_ms == 0 && image_topic(sim_committed(f->sim), t->partition->topic_id))
+            check_tail(f, t);
+}
+
+const struct sim_checker check_failback = {
+    .name = NAME,
+    .what = "the acknowledged records that a failback cuts off stay in cutoff files",
+    .make = make,
+    .note = note,
+    .changed = changed,
+    .at_end = at_end,
+    .drop = drop,
+};

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Looks up mirrored partitions and their sources.
+#include "tests/sim/check/mirror_pair.h"
+
+#include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/replica.h"
+
+const struct image *sim_committed(const struct sim *s)
+{
+    return sim_reference_image(sim_checks_reference(s->checks));
+}
+
+static bool fill(struct mirror_pair *p, partition_id index)
+{
+    const struct image *img = sim_committed(p->sim);
+    struct sim *peer = p->sim->peer;
+    if (index >= topic_partition_count(p->topic) || !mirrored_topic_of(img, topic_id(p->topic), &p->origin))
+        return false;
+    p->state = mirrored_partition_of(img, topic_id(p->topic), &p->origin, index);
+    p->newest = slice_equal_str(p->origin.mirror, p->sim->mirror->name[p->sim->site]);
+    p->copy = sim_ledger_add(sim_checks_ledger(p->sim->checks), p->topic, index);
+    const struct image_topic *source = image_topic(sim_committed(peer), p->origin.source_id);
+    p->source = source && index < topic_partition_count(source)
+                    ? sim_ledger_add(sim_checks_ledger(peer->checks), source, index)
+                    : NULL;
+    return true;
+}
+
+bool mirror_pair_next(struct mirror_pair *p)
+{
+    if (!p->sim->mirror)
+        return false;
+    if (p->topic && fill(p, p->copy->partition + 1))
+        return true;
+    do
+        p->topic = image_topic_next(sim_committed(p->sim), p->topic);
+    while (p->topic && !fill(p, 0));
+    return p->topic != NULL;
+}
+
+bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, struct mirror_pair *out)
+{
+    *out = (struct mirror_pair){.sim = s, .topic = image_topic_named(sim_committed(s), slice_str(topic))};
+    return out->topic && fill(out, index);
+}
+
+bool mirror_pair_has_lost(const struct mirror_pair *p)
+{
+    return p->copy->machine_ms != 0 || (p->source && p->source->machine_ms != 0);
+}
+
+const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p)
+{
+    const struct image_partition *ip = image_partition(sim_committed(s), p->topic_id, p->partition);
+    const struct partition *r =
+        ip && ip->leader >= 0 ? sim_node_replica(sim_broker(s, ip->leader), p->topic_id, p->partition) : NULL;
+    return r && r->state.role == REPLICA_LEADER && r->state.epoch == ip->epoch ? r : NULL;
+}

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// A mirrored partition and its source, as the committed metadata of both clusters has them.
+#ifndef KRAFT_SIM_MIRROR_PAIR_H
+#define KRAFT_SIM_MIRROR_PAIR_H
+
+#include "core/metadata/mirrors.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/mirror.h"
+
+struct partition;
+
+struct mirror_pair {
+    struct sim *sim; // the site of the copy
+    const struct image_topic *topic;
+    struct mirrored_topic origin;
+    struct mirrored_partition state;
+    bool newest;                     // it belongs to the site's newest mirror
+    struct ledger_partition *copy;   // never NULL
+    struct ledger_partition *source; // NULL if it is gone
+};
+
+const struct image *sim_committed(const struct sim *s);
+// Walks all partitions that are or were mirrored; set only `sim` before the first call.
+bool mirror_pair_next(struct mirror_pair *p);
+// False: the partition does not exist, or has never been mirrored.
+bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, struct mirror_pair *out);
+// Whether an election on either side may have lost committed records.
+bool mirror_pair_has_lost(const struct mirror_pair *p);
+// The replica of the committed leader; NULL unless it runs and knows that it leads.
+const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p);
+
+#endif

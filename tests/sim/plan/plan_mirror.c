@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// Draws the events of a mirror plan: each cluster's own, the operator's steps, and faults around those steps.
+#include "tests/sim/plan/plan_priv.h"
+
+static uint64_t between(struct plan_maker *m, uint64_t min, uint64_t max)
+{
+    return plan_between(&m->random, min, max);
+}
+
+static void add(struct plan_maker *m, unsigned site, struct plan_event e)
+{
+    e.site = site;
+    e.other = -1;
+    if (m->kinds[e.kind])
+        plan_maker_add(m, &e);
+}
+
+// Site 1 gets the events of another seed. Its topics come from the mirror.
+static void add_standby_events(struct plan_maker *m, const struct plan_filter *f)
+{
+    struct plan twin = *m->p;
+    twin.seed = plan_draw(&m->random);
+    twin.events = NULL;
+    twin.events_count = 0;
+    plan_make_events(&twin, f);
+    for (size_t i = 0; i < twin.events_count; i++) {
+        twin.events[i].site = 1;
+        if (twin.events[i].kind != PLAN_TOPIC_CREATE)
+            plan_maker_add(m, &twin.events[i]);
+    }
+    plan_free(&twin);
+}
+
+static void add_link_faults(struct plan_maker *m)
+{
+    for (uint64_t left = between(m, 0, 6); left > 0; left--) {
+        struct plan_event e = {.kind = PLAN_SITE_LINK, .at_ms = between(m, 0, m->p->faults_ms)};
+        e.for_ms = plan_scaled(&m->random, 100, 12000);
+        e.node = plan_chance(&m->random, 50) ? -1 : plan_maker_broker(m);
+        e.a = (int64_t)between(m, PLAN_SITES_CUT, PLAN_SITES_DELAY);
+        e.b = e.a == PLAN_SITES_DELAY ? (int64_t)plan_scaled(&m->random, 1000, 200000) : 0;
+        add(m, (unsigned)between(m, 0, 1), e);
+    }
+}
+
+static void add_trims(struct plan_maker *m)
+{
+    for (uint64_t left = between(m, 0, 4); left > 0; left--) {
+        struct plan_event e = {
+            .kind = PLAN_RECORDS_DELETE, .at_ms = between(m, 2000, m->p->faults_ms + 2000), .node = -1};
+        e.a = (int64_t)between(m, 0, m->p->topics - 1);
+        e.b = (int64_t)between(m, 0, 5);
+        add(m, plan_chance(&m->random, 30), e);
+    }
+}
+
+// Nodes die just after the step, while it is half done.
+static void add_step(struct plan_maker *m, unsigned site, uint64_t at, enum plan_mirror_step step)
+{
+    struct plan_event e = {.kind = PLAN_MIRROR, .at_ms = at, .node = -1, .a = step};
+    e.b = step == PLAN_MIRROR_PROMOTE && plan_chance(&m->random, 50);
+    e.for_ms = step == PLAN_MIRROR_PAUSE ? plan_scaled(&m->random, 100, 8000) : 0;
+    add(m, 0, e);
+    for (uint64_t left = between(m, 0, 2); left > 0; left--) {
+        e = (struct plan_event){.at_ms = at + plan_scaled(&m->random, 16, 1000)};
+        e.kind = plan_chance(&m->random, 60) ? PLAN_CRASH : PLAN_POWER;
+        e.node = plan_chance(&m->random, 30) ? PLAN_NODE_ACTIVE : plan_maker_broker(m);
+        e.for_ms = plan_scaled(&m->random, 50, 3000);
+        add(m, plan_chance(&m->random, 80) ? site : !site, e);
+    }
+}
+
+// The source is lost shortly before a forced promotion, so that it has records which the copy lacks.
+static void add_disaster(struct plan_maker *m, unsigned source, uint64_t at)
+{
+    uint64_t before = plan_scaled(&m->random, 10, 2000), after = plan_scaled(&m->random, 100, 4000);
+    struct plan_event e = {
+        .kind = PLAN_SITE_LINK, .at_ms = at - before, .for_ms = before + after, .node = -1};
+    add(m, source, e);
+    if (!plan_chance(&m->random, 30))
+        return;
+    e = (struct plan_event){.kind = PLAN_CRASH, .at_ms = at, .for_ms = after};
+    for (e.node = 0; e.node < (int)plan_nodes(m->p); e.node++)
+        add(m, source, e);
+}
+
+// Up to two promotions, each of which may be followed by a failback.
+static void add_steps(struct plan_maker *m)
+{
+    uint64_t end = m->p->faults_ms, at = between(m, 0, end / 5);
+    add_step(m, 1, at, PLAN_MIRROR_CREATE);
+    for (unsigned copy = 1, round = 0; round < 2 && at + 4000 < end; round++, copy = !copy) {
+        if (plan_chance(&m->random, 25))
+            add_step(m, copy, at += between(m, 0, 1500), PLAN_MIRROR_PAUSE);
+        if (!plan_chance(&m->random, round ? 40 : 85))
+            return;
+        at = between(m, at + 2000, at + 2000 + (end - at - 2000) * 2 / 3);
+        enum plan_mirror_step step =
+            (enum plan_mirror_step)between(m, PLAN_MIRROR_PROMOTE, PLAN_MIRROR_SWITCH);
+        if (step == PLAN_MIRROR_FORCE && plan_chance(&m->random, 70))
+            add_disaster(m, !copy, at);
+        add_step(m, copy, at, step);
+        if (step == PLAN_MIRROR_SWITCH)
+            continue;
+        if (!plan_chance(&m->random, 65))
+            return;
+        add_step(m, !copy, at += between(m, 0, (end - at) / 2), PLAN_MIRROR_FAILBACK);
+    }
+}
+
+void plan_make_mirror_events(struct plan *p, const struct plan_filter *f)
+{
+    plan_make_events(p, f);
+    struct plan_maker m = {.p = p, .capacity = p->events_count, .random = plan_random_make(p->seed, "sites")};
+    for (int k = 0; k < PLAN_KINDS_COUNT; k++)
+        m.kinds[k] = !f->only || f->kinds[k] || k >= PLAN_MIRROR;
+    add_standby_events(&m, f);
+    add_steps(&m);
+    add_link_faults(&m);
+    add_trims(&m);
+    plan_put_in_order(p);
+}
