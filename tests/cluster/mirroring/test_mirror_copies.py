@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A mirror copies batches as they are, and stops where it would have to guess."""
+import json
+from pathlib import Path
+
+import committed
+import hosts
+import kraft
+import monitoring
+import pytest
+import remote_wire
+import sites
+import txn_wire
+import wire
+from sites import COMPACTED, keyed, until, wait_equal
+
+
+def keys(site, topic):
+    return [key for batch in site.batches(topic) or [] for _, key, _ in committed.records(batch)]
+
+
+def compact_until(site, topic, condition):
+    """Only a later record closes the segment that the cleaner needs."""
+    until('compaction', lambda: (site.produce(topic, keyed(b'filler', b'x')), condition(keys(site, topic)))[1])
+
+
+def test_topics_partitions_configs_and_groups_follow_and_the_copies_are_read_only(east, west):
+    west.mirror('follow', east, '--exclude', 'follow-not')
+    east.create_topic('follow-not', [[1]])
+    east.create_topic('follow', [[1]])
+    east.write('follow', b'a', b'b', b'c')
+    wait_equal(east, west, 'follow')
+    east.admin('topics', 'alter', 'follow', '--partitions', '2', '--config', 'max.message.bytes=77777')
+    monitoring.commit(east.nodes, 'reader', 'follow', 2)
+    wait_equal(east, west, 'follow', 2)
+    until('config', lambda: '77777' in west.admin('configs', 'describe', '--topic', 'follow').stdout)
+    until('group offset', lambda: west.committed('reader', 'follow') == 2)
+    assert [row['topic'] for row in west.status('follow')['topics']] == ['follow']
+
+    assert west.try_to_write('follow') == wire.POLICY_VIOLATION
+    with wire.Client(west[1].port) as client:
+        assert client.delete_records('follow', 1)[1] == wire.POLICY_VIOLATION
+    assert 'read-only' in west.admin('topics', 'alter', 'follow', '--partitions', '3', check=False).stderr
+
+
+def test_acls_follow_on_request_but_not_those_of_other_topics_or_the_fence(east, west):
+    def principals():
+        return {row['principal'] for row in json.loads(west.admin('acls', 'list', '-o', 'json').stdout)}
+    east.create_topic('acls', [[1]])
+    east.admin('acls', 'add', '--principal', 'User:*', '--operation', 'write', '--topic', 'acls', '--permission', 'deny')
+    east.admin('acls', 'add', '--principal', 'User:stranger', '--operation', 'read', '--topic', 'elsewhere')
+    east.admin('acls', 'add', '--principal', 'User:shop', '--operation', 'read', '--topic', 'acls')
+    west.admin('acls', 'add', '--principal', 'User:local', '--operation', 'read', '--topic', 'acls')
+    west.mirror('acls', east, '--acls')
+    until('the copied ACL', lambda: principals() == {'User:shop', 'User:local'})
+    east.admin('acls', 'remove', '--principal', 'User:shop', '--yes')
+    until('its removal', lambda: principals() == {'User:local'})
+
+
+def test_a_share_group_goes_on_at_its_start_offset(east, west):
+    east.create_topic('share', [[1]])
+    east.write('share', b'done', b'open')
+    east.admin('groups', 'reset-offsets', 'share', '--share', '--topic', 'share', '--to-offset', '1')
+    west.mirror('share', east)
+    west.promote('share')
+    assert west.admin('consume', 'share', '--share-group', 'share', '-n', '1').stdout == 'open\n'
+
+
+def test_records_come_from_the_tier_of_the_source_and_keep_outlasts_its_deletions(east, west):
+    east.create_topic('tier', [[1]], {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1})
+    east.write('tier', *[b'v' * 600] * 6)
+    with wire.Client(east[1].port) as client:
+        until('local retention', lambda: remote_wire.list_offset(client, 'tier', remote_wire.LOCAL_START).offset > 3)
+        west.mirror('tier', east, '--keep')
+        wait_equal(east, west, 'tier')
+        assert client.delete_records('tier', 6) == (6, wire.NONE)
+    east.write('tier', b'later')
+    west.wait_partition('tier', 'tier', start_offset=0, end_offset=7)
+    assert len(west.values('tier')) == 7
+
+
+def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):
+    east.create_topic('again', [[1], [1]])
+    east.create_topic('again-other', [[1]])
+    east.write('again', b'old')
+    west.mirror('again', east)
+    wait_equal(east, west, 'again')
+    with east.cut_off():
+        east.admin('topics', 'delete', 'again')
+        east.create_topic('again', [[1]])
+        east.write('again', b'new', b'newer')
+    assert all('created again' in west.wait_partition('again', 'again', i, state='stopped')['reason'] for i in (0, 1))
+    east.write('again-other', b'goes on')
+    wait_equal(east, west, 'again-other')
+    assert west.values('again') == ['old']
+
+    health = west.admin('health', check=False)
+    assert health.returncode == 1 and 'mirror again: again-0 is stopped' in health.stdout
+    assert 'cannot catch up' in west.admin('mirror', 'promote', 'again', check=False).stderr
+    monitoring.until('problem', lambda: 'The mirrors of 2 partitions have stopped' in monitoring.problems(west[1]))
+    assert 'created again' in monitoring.rows(west[1], 'mirrored', topic='again')[0]['reason']
+    assert monitoring.Metrics(west[1]).values('kraft_mirror_stopped_partitions', mirror='again', topic='again') == [2]
+
+    west.admin('topics', 'delete', 'again')
+    west.wait_partition('again', 'again', state='copying', end_offset=2)
+    assert west.values('again') == ['new', 'newer']
+
+
+def test_no_deleted_key_or_aborted_record_returns_after_a_purge_that_the_mirror_missed(east, west):
+    east.create_topic('purge', [[1]], COMPACTED | {'delete.retention.ms': 0})
+    producer = txn_wire.Producer(east.nodes, 'purge')
+    east.produce('purge', keyed(b'deleted', b'value'))
+    assert producer.send('purge', 'aborted') == 0
+    west.mirror('purge', east)
+    end = west.wait_partition('purge', 'purge', end_offset=2)['end_offset']
+    with east.cut_off():
+        east.produce('purge', keyed(b'deleted', None))
+        assert producer.end(commit=False) == 0
+        compact_until(east, 'purge', lambda found: set(found) == {b'filler'})
+        assert (producer.send('purge', 'committed'), producer.end()) == (0, 0)  # this marker must not commit the aborted record
+    row = west.wait_partition('purge', 'purge', state='stopped')
+    assert 'purged' in row['reason'] and row['end_offset'] == end
+    assert 'aborted' not in west.values('purge')
+
+    west.admin('topics', 'delete', 'purge')
+    west.wait_partition('purge', 'purge', state='copying', end_offset=east.offset('purge'))
+    assert set(west.values('purge')) == {'x', 'committed'}
+
+
+def test_a_source_whose_start_has_passed_the_copy_stops_it(east, west):
+    east.create_topic('passed', [[1]])
+    east.write('passed', b'a')
+    west.mirror('passed', east)
+    wait_equal(east, west, 'passed')
+    with east.cut_off(), wire.Client(east[1].port) as client:
+        east.write('passed', b'b', b'c', b'd')
+        assert client.delete_records('passed', 3) == (3, wire.NONE)
+    assert 'has deleted records' in west.wait_partition('passed', 'passed', state='stopped')['reason']
+    assert west.values('passed') == ['a']
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(600)
+def test_a_source_ten_times_the_disk_fits_into_a_tiered_topic(east, cluster, tmp_path):
+    disk_bytes, batch = 48 << 20, wire.batch([b'v' * 10000] * 50)
+    try:
+        disk = hosts.Disk(str(tmp_path / 'disk'), disk_bytes)
+    except OSError:
+        pytest.skip('needs the right to mount a file system')
+    try:
+        east.create_topic('large', [[1]], {'segment.bytes': 2 << 20})
+        for _ in range(10 * disk_bytes // len(batch) + 1):
+            east.produce('large', batch)
+        store = {'log.dirs': f'{disk.path}/logs', 'metadata.log.dir': f'{cluster.root}/metadata', **sites.tiering(tmp_path / 'store'),
+                 'remote.log.manager.copy.max.bytes.per.second': 30 << 20}  # slower than the copy, which must wait
+        small = sites.Site([cluster.single(extra=sites.SINGLE | store)])
+        small.mirror('large', east, '-c', 'remote.storage.enable=true', '-c', f'local.retention.bytes={4 << 20}')
+        small.wait_topic('large')
+        least_free = []
+        kraft.wait_for('the copy', lambda: least_free.append(disk.free()) or small.offset('large') == east.offset('large'), 400, 0.02)
+        assert min(least_free) > 0 and 'is full' not in Path(small[1].log_path).read_text()
+        assert small.batches('large') == east.batches('large')
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+        disk.remove()
