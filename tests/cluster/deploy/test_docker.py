@@ -163,6 +163,28 @@ def test_the_tiered_cluster_serves_records_from_its_s3_server(compose):
     assert compose.admin('kafka-1', 'consume', 'history', '--from-beginning', '-e') == lines
 
 
+def test_two_sites_fail_over_and_back(compose, tmp_path):
+    compose.file = os.path.join(DEPLOY, 'compose.sites.yaml')
+    (tmp_path / 'no-ports.yaml').write_text('services: {east: {ports: !reset []}, west: {ports: !reset []}}')
+    compose.overrides = ['-f', tmp_path / 'no-ports.yaml']
+
+    def read(site):
+        return compose.admin(site, 'consume', 'orders', '--from-beginning', '-e').split()
+    compose.up()
+    compose.admin('east', 'topics', 'create', 'orders', '-p', '1')
+    compose.admin('east', 'produce', 'orders', input='first\n')
+    compose.admin('west', 'mirror', 'create', 'dr', '--source', 'east:19092', '--topics', 'orders')
+    monitoring.until('the copy', lambda: read('west') == ['first'])
+    compose('kill', 'east')
+    compose.admin('west', 'mirror', 'promote', 'dr', '--force')
+    compose.admin('west', 'produce', 'orders', input='second\n')
+    compose.up()
+    compose.admin('west', 'mirror', 'reverse', 'dr')
+    compose.admin('east', 'mirror', 'reverse', 'dr')
+    compose.admin('east', 'produce', 'orders', input='third\n')
+    monitoring.until('the copy', lambda: read('west') == ['first', 'second', 'third'])
+
+
 def test_testcontainers_starts_the_image_and_passes_a_record(image):
     project = os.path.join(os.path.dirname(__file__), 'testcontainers')
     jars = kafka.fetch(project, os.path.join(kraft.BUILD, 'testcontainers-lib'))
