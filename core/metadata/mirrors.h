@@ -32,7 +32,7 @@ struct record_list;
 #define MIRROR_ACLS "acls"                             // true: copy ACLs
 #define MIRROR_CREDENTIALS "credentials"               // names keys in the brokers' files (mirror_config.h)
 #define MIRROR_THROTTLE "throttle"                     // bytes per second for each broker; 0: no limit
-#define MIRROR_KEEP "keep"                             // true: local retention instead of the source's start
+#define MIRROR_KEEP "keep"                             // true: the longer retention, not the source's start
 #define MIRROR_FAILBACK "failback"                     // true: adopt topics that the source has mirrored
 #define MIRROR_REPLICATION_FACTOR "replication.factor" // of new topics; by default the cluster's
 #define MIRROR_CONFIG_PREFIX "config."                 // and a topic config, which overrides the source's

@@ -155,7 +155,7 @@ static int delete_mirror(struct admin *a)
         {"acls", NULL, "also copy ACLs"},                                                                    \
         {"credentials", "NAME", "connect with the keys kraft.mirror.NAME.* of the brokers' config files"},   \
         {"throttle", "RATE", "most bytes per second that each broker copies, such as 50MB"},                 \
-        {"keep", NULL, "apply this cluster's retention instead of deleting what the source deletes"},        \
+        {"keep", NULL, "keep what the source deletes, for the longer of both clusters' retentions"},         \
         {"replication-factor", "N", "of the copies (default: this cluster's)"},                              \
     {                                                                                                        \
         "config", "KEY=VALUE", "a topic config of the copies, instead of the source's; repeatable"           \

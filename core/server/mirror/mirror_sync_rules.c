@@ -79,6 +79,20 @@ static bool is_overridden(const struct mirror *m, struct slice name)
     return false;
 }
 
+static int64_t retention_of(struct slice text)
+{
+    int64_t limit;
+    return config_read_long(text, &limit) && limit >= 0 ? limit : INT64_MAX;
+}
+
+static bool retains_as_much(const struct config_chain *local, const struct config_key *key,
+                            const struct sync_config *source)
+{
+    struct config_answer own;
+    config_resolve(local, key, source->name, &own);
+    return retention_of(own.value) >= retention_of(source->value);
+}
+
 enum sync_change sync_config_change(const struct mirror *m, const struct config_chain *local,
                                     const struct sync_config *source, struct arena *arena,
                                     struct slice *value)
@@ -92,7 +106,7 @@ enum sync_change sync_config_change(const struct mirror *m, const struct config_
                                             "compression.type", "message.",        NULL};
     const struct config_key *key = config_find(CONFIG_KIND_TOPIC, source->name);
     if (!key || slice_is_null(source->value) || starts_with_any(source->name, never) ||
-        is_overridden(m, source->name) || (m->keep && starts_with(source->name, SLICE_LIT("retention."))))
+        is_overridden(m, source->name))
         return SYNC_KEEP;
 
     *value = SLICE_NULL;
@@ -101,6 +115,8 @@ enum sync_change sync_config_change(const struct mirror *m, const struct config_
         if (config_check(key, *value, NULL) != 0)
             return SYNC_INVALID;
     }
+    if (m->keep && starts_with(source->name, SLICE_LIT("retention.")) && retains_as_much(local, key, source))
+        return SYNC_KEEP;
     if (!source->on_topic && !slice_is_null(*value)) {
         struct config_chain inherited = *local;
         struct config_answer answer;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Lists the topics of a mirror's source, and creates, grows, configures or adopts their copies.
 #include <stdlib.h>
+#include "core/config/normalize.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
@@ -262,6 +263,20 @@ static const described_topic *find_described(const struct kp_describe_configs_re
     return NULL;
 }
 
+// The controller adds the mirror's own configs to any commit of the topic.
+static bool lacks_own_config(struct sync_task *t, struct slice topic)
+{
+    const struct image_config *settings = t->round.mirror.settings;
+    for (int32_t i = 0; i < settings->entries_count; i++) {
+        struct slice key = mirror_config_key(settings->entries[i].key);
+        if (key.len > 0 &&
+            !slice_equal(config_stored_value(CONFIG_KIND_TOPIC, key, settings->entries[i].value, &t->batch),
+                         image_config_value(t->round.image, CONFIG_RESOURCE_TOPIC, topic, key)))
+            return true;
+    }
+    return false;
+}
+
 static void take_configs(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     struct topic_batch *batch = data;
@@ -279,7 +294,8 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
         } else {
             add_configs(t, d, &change);
         }
-        if (change.partitions > topic->local.partitions || change.configs_count > 0)
+        if (change.partitions > topic->local.partitions || change.configs_count > 0 ||
+            lacks_own_config(t, change.name))
             commit.topics[commit.topics_count++] = change;
     }
     if (commit.topics_count > 0)

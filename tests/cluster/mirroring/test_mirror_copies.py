@@ -79,6 +79,19 @@ def test_records_come_from_the_tier_of_the_source_and_keep_outlasts_its_deletion
     assert len(west.values('tier')) == 7
 
 
+def test_keep_never_retains_less_than_the_source_and_altered_configs_reach_the_copies(east, west):
+    def configs(topic):
+        return west.admin('configs', 'describe', '--topic', topic).stdout
+    east.create_topic('retain-long', [[1]], {'retention.ms': 99999999999})
+    east.create_topic('retain-short', [[1]], {'retention.ms': 77777})
+    west.mirror('retain', east, '--keep')
+    west.admin('mirror', 'alter', 'retain', '-c', 'max.message.bytes=55555')
+    until('the altered config', lambda: all('55555' in configs(topic) for topic in ('retain-long', 'retain-short')))
+    west.admin('topics', 'alter', 'retain-long', '--config', 'retention.ms=88888')
+    until('the longer retention', lambda: '99999999999' in configs('retain-long'))
+    assert '77777' not in configs('retain-short')
+
+
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):
     east.create_topic('again', [[1], [1]])
     east.create_topic('again-other', [[1]])
