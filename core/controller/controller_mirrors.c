@@ -126,7 +126,8 @@ static struct refusal write_settings(struct controller *c, const request *in, st
             configs[count++] = (struct image_config_entry){mirror_config_key(key), value};
         mirror_write_setting(records, in->name, key, value);
     }
-    return controller__check_configs(c, CONFIG_RESOURCE_TOPIC, in->name, configs, count);
+    // As those of a new topic: the mirror may have the name of one that exists.
+    return controller__check_configs(c, CONFIG_RESOURCE_TOPIC, SLICE_LIT(""), configs, count);
 }
 
 static bool names(const request *in, const char *key)

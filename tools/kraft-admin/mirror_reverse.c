@@ -126,7 +126,9 @@ static int check_source(struct admin *source, const struct reversal *r, bool *ex
 
 static int create_failback(struct admin *source, const struct reversal *r, bool exists)
 {
-    static const char *const copied[] = {MIRROR_TOPICS, MIRROR_EXCLUDE, MIRROR_GROUPS, MIRROR_ACLS};
+    // Without `keep`, the switch back would delete what only this cluster has kept.
+    static const char *const copied[] = {MIRROR_TOPICS, MIRROR_EXCLUDE, MIRROR_GROUPS, MIRROR_ACLS,
+                                         MIRROR_KEEP};
     const char *credentials = args_value(&r->here->args, "credentials");
     mirror_setting settings[3 + sizeof copied / sizeof *copied] = {
         {.name = SLICE_LIT(MIRROR_SOURCE), .value = slice_str(r->address)}};

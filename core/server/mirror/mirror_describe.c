@@ -37,7 +37,8 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
     if (p && partition_mirror_status(p, mirror__now(s), &status))
         add_progress(&status, arena, out);
     partition_unref(p);
-    out->fork_offset = state->fork_offset;
+    bool added_later = state->mode == MIRROR_MODE_NONE && state->fork_epoch < 0; // so nothing in it is a copy
+    out->fork_offset = added_later ? 0 : state->fork_offset;
     out->cut_offset = state->cut_offset;
     if (state->stop.len > 0) {
         status.phase = MIRROR_PHASE_STOPPED;

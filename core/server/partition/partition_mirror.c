@@ -224,7 +224,7 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
     if (old_end <= role.cut_offset || (old_end <= p->state.log_start && role.cut_done))
         return 0;
     const struct remote_head *head = partition_head_locked(p);
-    if (head != NULL && head->objects > 0 && head->end > role.cut_offset)
+    if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
         return err_set(why, ERR_STATE,
                        "records from offset %lld on, which the source lacks, were uploaded; save them, and "
                        "delete the topic here to copy it anew",

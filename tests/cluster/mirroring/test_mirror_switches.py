@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Promotion, planned switches and failback between two sites."""
 import itertools
+import json
 import struct
 import threading
 import time
@@ -10,6 +11,7 @@ import committed
 import kraft
 import monitoring
 import pytest
+import remote_wire
 import txn_wire
 import wire
 from sites import until, wait_equal
@@ -133,6 +135,48 @@ def test_a_forced_promotion_aborts_open_transactions_and_failback_keeps_the_tail
     until('the lowered group', lambda: east.committed('ahead', 'forced') == 2)
     west.admin('replay', '--topic', 'forced', '--partition', '0', *cutoff_files(east, 'forced'))
     assert west.values('forced') == ['both', 'new', 'newer', 'tail-1', 'tail-2']
+
+
+def test_a_failback_cuts_all_of_a_partition_that_was_never_mirrored(east, west):
+    east.create_topic('grown', [[1]])
+    west.mirror('grown', east)
+    west.promote('grown', '--force')
+    east.admin('topics', 'alter', 'grown', '--partitions', '2')
+    east.write('grown', b'tail', partition=1)
+    east.mirror('grown', west, '--failback')
+    until('the advice', lambda: 'add partitions' in str(east.status('grown')['problems']))
+    west.admin('topics', 'alter', 'grown', '--partitions', '2')
+    west.write('grown', b'new', partition=1)
+    wait_equal(west, east, 'grown', 2)
+    assert len(cutoff_files(east, 'grown')) == 1
+
+
+def test_a_failback_stops_if_the_tier_starts_beyond_the_fork(east, west):
+    east.create_topic('expired', [[1]], {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1})
+    west.mirror('expired', east)
+    west.promote('expired', '--force')
+    west.write('expired', b'new')
+    east.write('expired', *[b'v' * 600] * 4)
+    with wire.Client(east[1].port) as client:
+        until('local retention', lambda: remote_wire.list_offset(client, 'expired', remote_wire.LOCAL_START).offset >= 3)
+        assert client.delete_records('expired', 4) == (4, wire.NONE)
+    until('an empty tier', lambda: json.loads(east.admin('tier', 'status', 'expired', '-o', 'json').stdout)['topics'][0]['remote_segments'] == 0)
+    east.mirror('expired', west, '--failback')
+    assert 'uploaded' in east.wait_partition('expired', 'expired', state='stopped')['reason']
+
+
+def test_a_switch_and_back_leaves_what_only_the_standby_has_kept(east, west):
+    east.create_topic('archive', [[1]])
+    east.write('archive', b'old')
+    west.mirror('archive', east, '--keep')
+    wait_equal(east, west, 'archive')
+    with wire.Client(east[1].port) as client:
+        assert client.delete_records('archive', 1) == (1, wire.NONE)
+    for new in (west, east):
+        new.admin('mirror', 'reverse', 'archive')
+    end = east.write('archive', b'new')[0] + 1
+    west.wait_partition('archive', 'archive', end_offset=end)
+    assert west.values('archive') == ['old', 'new']
 
 
 def test_a_switch_waits_for_every_topic_to_be_read_only_at_the_source(east, west):
