@@ -155,7 +155,7 @@ kraft_admin = executable('kraft-admin',
   ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, controller_dep, record_dep, protocol_dep, base_dep, jansson_dep,
+  dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, controller_dep, group_dep, record_dep, protocol_dep, base_dep, jansson_dep,
                  schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 

@@ -31,10 +31,11 @@ static int add(struct mirror_credentials **list, const struct config_entry *e, s
     struct slice key = slice_str(dot ? dot + 1 : "");
     bool is_protocol = slice_equal_str(key, "security.protocol");
     if (!dot || dot == name ||
-        !(is_protocol || strncmp(dot, ".ssl.", 5) == 0 || strncmp(dot, ".sasl.", 6) == 0))
+        !(is_protocol || slice_equal_str(key, "hosts") || strncmp(dot, ".ssl.", 5) == 0 ||
+          strncmp(dot, ".sasl.", 6) == 0))
         return err_set(msg, ERR_INVALID,
                        SLICE_FMT " is not known: after " MIRROR_KEY_PREFIX
-                                 "NAME. comes security.protocol, or a client's ssl.* or sasl.* key",
+                                 "NAME. comes hosts, security.protocol, or a client's ssl.* or sasl.* key",
                        SLICE_ARG(e->key));
     struct mirror_credentials *c = obtain(list, slice_of(name, (size_t)(dot - name)));
     config_values_set(&c->values, key, e->value, e->origin, e->line);
@@ -54,10 +55,23 @@ int mirror_config_read(const struct config_values *values, struct mirror_credent
     for (size_t i = 0; err == 0 && i < values->count; i++)
         if (mirror_config_covers(values->items[i]->key))
             err = add(out, values->items[i], msg);
-    for (const struct mirror_credentials *c = *out; err == 0 && c; c = c->next)
+    for (const struct mirror_credentials *c = *out; err == 0 && c; c = c->next) {
         if (slice_is_null(config_values_get(&c->values, "security.protocol")))
             err = err_set(msg, ERR_INVALID, MIRROR_KEY_PREFIX "%s.security.protocol is missing", c->name);
+        else if (slice_is_null(config_values_get(&c->values, "hosts")))
+            err = err_set(msg, ERR_INVALID,
+                          MIRROR_KEY_PREFIX "%s.hosts is missing: list the hosts of the source's address",
+                          c->name);
+    }
     return err;
+}
+
+bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host)
+{
+    for (struct slice list = config_values_get(&c->values, "hosts"), one; config_list_next(&list, &one);)
+        if (slice_equal(one, host))
+            return true;
+    return false;
 }
 
 void mirror_config_free(struct mirror_credentials *list)

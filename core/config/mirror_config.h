@@ -4,6 +4,7 @@
 // A mirror only names them. They are a Kafka client's keys behind the prefix kraft.mirror.NAME., for example
 // kraft.mirror.dr.security.protocol, kraft.mirror.dr.sasl.jaas.config and
 // kraft.mirror.dr.ssl.truststore.location. None of the node's own keys applies to these connections.
+// kraft.mirror.NAME.hosts lists where they may be used, or whoever may create a mirror could collect them.
 #ifndef KRAFT_CONFIG_MIRROR_CONFIG_H
 #define KRAFT_CONFIG_MIRROR_CONFIG_H
 
@@ -24,6 +25,7 @@ bool mirror_config_covers(struct slice key);
 // Collects and checks them. ERR_INVALID. Free the list in either case.
 int mirror_config_read(const struct config_values *values, struct mirror_credentials **out,
                        struct errmsg *msg);
+bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host);
 void mirror_config_free(struct mirror_credentials *list);
 
 #endif

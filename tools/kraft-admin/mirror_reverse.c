@@ -10,6 +10,7 @@
 // The clusters hold all progress, so the command can be run again. A promoted mirror skips 1, 3 and 4.
 #include <stdlib.h>
 
+#include "core/group/pattern.h"
 #include "tools/kraft-admin/mirror.h"
 #include "tools/kraft-admin/units.h"
 
@@ -124,6 +125,24 @@ static int check_source(struct admin *source, const struct reversal *r, bool *ex
     return ADMIN_OK;
 }
 
+static bool matches(const mirror_report *m, const char *setting, struct slice topic)
+{
+    struct slice text = mirror_report_setting(m, setting);
+    struct pattern *p = text.len > 0 ? pattern_compile_utf8(text, &(struct errmsg){""}) : NULL;
+    bool found = p && pattern_match(p, topic) == PATTERN_MATCH;
+    pattern_free(p);
+    return found;
+}
+
+// A mirror goes on copying a topic that no longer matches, but the failback mirror would leave it out.
+static const mirror_topic_report *first_unmatched(const mirror_report *m)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!matches(m, MIRROR_TOPICS, t->name) || matches(m, MIRROR_EXCLUDE, t->name))
+            return t;
+    return NULL;
+}
+
 static int create_failback(struct admin *source, const struct reversal *r, bool exists)
 {
     // Without `keep`, the switch back would delete what only this cluster has kept.
@@ -176,6 +195,12 @@ static int run_reversal(struct admin *source)
     int status = check_source(source, r, &exists);
     if (status != ADMIN_OK)
         return status;
+    const mirror_topic_report *unmatched = promoted || exists ? NULL : first_unmatched(r->mirror);
+    if (unmatched)
+        return admin_refused(here,
+                             "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. Include "
+                             "it with 'mirror alter', or delete it here",
+                             SLICE_ARG(unmatched->name));
     if (!promoted && !exists && mirror_wait(here, r->name, r->limit_ms, until_close_behind, NULL) != ADMIN_OK)
         return admin_refused(here, "nothing was changed: %s", here->said.text);
     if (!exists &&

@@ -337,6 +337,27 @@ struct cluster_client *cluster_client_open_local(struct broker_loop *home)
     return c;
 }
 
+// Returns why they cannot be used, or NULL. The listed hosts are trusted to name the source's other brokers.
+static const char *take_credentials(struct cluster_client *c, struct slice name)
+{
+    const struct broker *b = c->home->broker;
+    const struct mirror_credentials *k = b->config->mirror_credentials;
+    size_t index = 0;
+    for (; k && !slice_equal_str(name, k->name); k = k->next)
+        index++;
+    if (!k)
+        return arena_printf(&c->arena,
+                            "broker %d lacks the credentials: set " MIRROR_KEY_PREFIX SLICE_FMT
+                            ".security.protocol in its file and restart it",
+                            b->settings.id, SLICE_ARG(name));
+    for (size_t i = 0; i < c->addresses_count; i++)
+        if (!mirror_credentials_allow(k, slice_str(c->addresses[i].host)))
+            return arena_printf(&c->arena, "broker %d does not list %s in " MIRROR_KEY_PREFIX "%s.hosts",
+                                b->settings.id, c->addresses[i].host, k->name);
+    c->security = &b->mirror_security[index];
+    return NULL;
+}
+
 struct cluster_client *cluster_client_open(struct broker_loop *home, const struct mirror *m)
 {
     struct cluster_client *c = cluster_client_open_local(home);
@@ -349,15 +370,8 @@ struct cluster_client *cluster_client_open(struct broker_loop *home, const struc
     for (struct slice list = m->source, one; config_list_next(&list, &one);)
         if (endpoint_parse_host_port(one, &host, &port, NULL) == 0)
             learn(c, CLUSTER_ANY_BROKER, host, port);
-    size_t i = 0;
-    for (const struct mirror_credentials *k = home->broker->config->mirror_credentials; k; k = k->next, i++)
-        if (slice_equal_str(m->credentials, k->name))
-            c->security = &home->broker->mirror_security[i];
-    if (m->credentials.len > 0 && !c->security)
-        c->lack = arena_printf(&c->arena,
-                               "broker %d lacks the credentials: set " MIRROR_KEY_PREFIX SLICE_FMT
-                               ".security.protocol in its file and restart it",
-                               home->broker->settings.id, SLICE_ARG(m->credentials));
+    if (m->credentials.len > 0)
+        c->lack = take_credentials(c, m->credentials);
     return c;
 }
 

@@ -35,7 +35,7 @@ def west(authority):
     """The standby, with a console. Its credentials `east` are right for the source's secure listener, and `wrong` are not."""
     settings = dict(SETTINGS)
     for name, password in (('east', None), ('wrong', 'wrong-secret')):
-        client = {'security.protocol': 'SASL_SSL', 'sasl.mechanism': 'SCRAM-SHA-512', **authority.properties(),
+        client = {'hosts': f'east.invalid, {kraft.HOST}', 'security.protocol': 'SASL_SSL', 'sasl.mechanism': 'SCRAM-SHA-512', **authority.properties(),
                   'sasl.jaas.config': sasl.login_entry('SCRAM-SHA-512', 'alice', password)}
         settings |= {f'kraft.mirror.{name}.{key}': value for key, value in client.items()}
     with kraft.Cluster() as cluster:

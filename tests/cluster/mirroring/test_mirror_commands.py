@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """What kraft-admin, the console and the metrics say about mirrors."""
 import json
+import select
 import shutil
+import socket
 import subprocess
 
 import browser
@@ -44,6 +46,24 @@ def test_a_failed_login_shows_at_once_and_alter_mends_it(east, west):
     assert west.status('login')['settings'] == {'source': secure, 'topics': 'login', 'credentials': 'east'}
     line = [kraft.tool('kraft-admin'), '--help=complete', '-b', west.bootstrap, 'mirror', 'pause', 'log']
     assert subprocess.run(line, capture_output=True, text=True, check=True).stdout.split() == ['login']
+
+
+def test_credentials_go_only_to_the_hosts_that_the_file_lists(west):
+    with socket.create_server(('127.0.0.1', 0)) as other:
+        source = f'localhost:{other.getsockname()[1]}'
+        done = west.admin('mirror', 'create', 'other', '--source', source, '--topics', 'other', '--credentials', 'east')
+        assert 'does not list localhost in kraft.mirror.east.hosts' in done.stderr
+        assert select.select([other], [], [], 0)[0] == []
+    west.admin('mirror', 'delete', 'other')
+
+
+def test_a_switch_that_would_leave_a_topic_out_changes_nothing(east, west):
+    east.create_topic('narrow', [[1]])
+    west.mirror('narrow', east)
+    wait_equal(east, west, 'narrow')
+    west.admin('mirror', 'alter', 'narrow', '--topics', 'none')
+    assert 'nothing was changed: topic narrow no longer matches' in west.admin('mirror', 'reverse', 'narrow', check=False).stderr
+    east.write('narrow', b'still writable')
 
 
 def test_a_paused_mirror_copies_nothing_and_only_a_promoted_one_can_be_deleted(east, west):
