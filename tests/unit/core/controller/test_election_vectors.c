@@ -145,6 +145,19 @@ static const char *describe(struct cluster *k, partition_id index)
     return text;
 }
 
+// Kafka never ends a reassignment that adds a replica which is not to stay. Kraft leaves a cancelled move in
+// that state, so it must (core/controller/reassignment.h).
+static bool ends_what_kafka_cannot(struct cluster *k)
+{
+    const struct image_partition *theirs = cluster_part(k, "t", 1);
+    struct broker_list staying =
+        broker_list_minus(&k->arena, PARTITION_LIST(theirs, replicas), PARTITION_LIST(theirs, removing));
+    const struct image_partition *ours = cluster_part(k, "t", 0);
+    return broker_list_missing(PARTITION_LIST(theirs, adding), staying) > 0 && !partition_reassigning(ours) &&
+           ours->replicas_count == staying.count &&
+           broker_list_missing(staying, PARTITION_LIST(ours, replicas)) == 0;
+}
+
 static bool agrees(const json_t *vector)
 {
     struct cluster k;
@@ -152,7 +165,7 @@ static bool agrees(const json_t *vector)
     set_up(&k, vector);
     change(&k, vector);
     const char *ours = describe(&k, 0), *theirs = describe(&k, 1);
-    bool same = strcmp(ours, theirs) == 0;
+    bool same = strcmp(ours, theirs) == 0 || ends_what_kafka_cannot(&k);
     if (!same)
         print_message("case %d\n  Kraft: %s\n  Kafka: %s\n", number(vector, "case"), ours, theirs);
     cluster_fini(&k);
