@@ -12,6 +12,9 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     // Apache Kafka takes a base offset as it finds it.
     r->vouched = log->dir->used_by_others ? INT64_MAX : plog_recovery_point(log);
     r->synced = is_loading && !log->no_producers ? plog_recovery_point(log) : -1;
+    const struct checksums_segment *line =
+        r->synced >= 0 ? checksums_find(&l->checksums.recorded, l->segments[i]->base) : NULL;
+    r->all_synced = line && line->size == l->segments[i]->size && line->end <= r->synced;
     segment_reader_use_history(r, &l->epochs, l->history_below);
 }
 

@@ -144,6 +144,14 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
     return best;
 }
 
+// Whether the damage from the run's end to `limit` is one batch whose length is intact, or one flipped bit.
+static bool spoils_only_last_batch(struct segment_reader *r, const struct batch_run *run, uint64_t limit)
+{
+    struct batch_run end = {.pos = limit, .end = limit, .first = r->end >= 0 ? r->end : r->synced};
+    return first_candidate(r, run->end, run->next, limit) == limit ||
+           is_one_bit(r, run->end, run->next, &end);
+}
+
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
 // that takes the rest of the block, they go with the damage. They stay if that may be an unfinished write,
 // because they may have been synced before it; unless they follow a gap, which this log cannot have.
@@ -156,8 +164,9 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
     bool suspect = false;
     if (run.end > pos && !leaves_its_block(r, &run, limit)) {
         struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
-        bool is_damage = rest.end > 0 && (run.next < r->synced || rest.first <= r->synced);
-        bool is_local = rest.after_one_bit || (rest.end > 0 && block_start(rest.pos) == pos);
+        bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
+        bool is_local = rest.end > 0 ? rest.after_one_bit || block_start(rest.pos) == pos
+                                     : r->all_synced && spoils_only_last_batch(r, &run, limit);
         suspect = !is_local && (is_damage || (run.first > r->next && !may_have_gaps(r)));
     }
     r->scan.pos = pos;

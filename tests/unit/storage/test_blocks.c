@@ -213,6 +213,28 @@ static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
     replica_fini(&r);
 }
 
+// Every log's first block begins with the same offsets, and here no good batch follows it.
+static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void **state)
+{
+    for (int value_bytes = 100; value_bytes <= 400; value_bytes += 300) { // more batches, and fewer
+        struct replica r = {0};
+        struct plog_damage damage;
+        uint8_t block[BLOCK];
+        store_init(&r.store, 1);
+        owner_init(&r.locks, store_create(&r.store, "t"));
+        append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
+        size_t size = (size_t)plog_size(r.locks.log);
+        go_down(&r, STOPPED);
+        copy_foreign_block(block, 0, 0, value_bytes);
+        vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), slice_of(block, size));
+        start(&r, CLEAN);
+        assert_int_equal(plog_end_offset(r.locks.log), 4);
+        assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
+        assert_int_equal(damage.from, 0);
+        replica_fini(&r);
+    }
+}
+
 // This log's own batches in front of an unfinished write look the same.
 static void an_unsynced_block_with_the_expected_offsets_is_in_doubt(void **state)
 {
@@ -382,6 +404,7 @@ int main(void)
         cmocka_unit_test(the_records_between_and_behind_bad_blocks_need_no_index),
         cmocka_unit_test(the_search_does_not_checksum_the_segment_for_each_chance_header),
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
+        cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
         cmocka_unit_test(an_unsynced_block_with_the_expected_offsets_is_in_doubt),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
