@@ -89,6 +89,28 @@ static bool is_superseded(const struct tally *t, const struct log_answer *a)
     return false;
 }
 
+// -1 if the answer does not reach back that far.
+static leader_epoch epoch_at(const struct log_answer *a, log_offset offset)
+{
+    for (int32_t i = 0; i < a->epochs_count; i++)
+        if (a->epochs[i].start <= offset)
+            return a->epochs[i].epoch;
+    return -1;
+}
+
+// One leader writes one batch at an offset. Where replicas differ, some have a block of another file.
+static bool is_outvoted(const struct tally *t, const struct log_answer *a)
+{
+    leader_epoch epoch = a->block_weight > 0 ? epoch_at(a, a->block_offset) : -1;
+    int64_t votes = 0;
+    for (int32_t i = 0; i < t->survey->answers_count && epoch >= 0; i++) {
+        const struct log_answer *other = &t->survey->answers[i];
+        if (other->block_offset == a->block_offset && epoch_at(other, a->block_offset) == epoch)
+            votes += other->block_crc == a->block_crc ? other->block_weight : -(int64_t)other->block_weight;
+    }
+    return votes < 0;
+}
+
 static int sign(int64_t a, int64_t b)
 {
     return (a > b) - (a < b);
@@ -97,7 +119,7 @@ static int sign(int64_t a, int64_t b)
 // Above 0 if `a` reaches further than `b`. A log that retention has emptied has only its end to show.
 static int compare_position(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
 {
-    int order = sign(is_superseded(t, b), is_superseded(t, a));
+    int order = sign(is_outvoted(t, b) || is_superseded(t, b), is_outvoted(t, a) || is_superseded(t, a));
     if (order == 0 && a->epochs_count > 0 && b->epochs_count > 0)
         order = sign(log_answer_last_epoch(a), log_answer_last_epoch(b));
     return order != 0 ? order : sign(a->end, b->end);

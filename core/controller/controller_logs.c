@@ -82,7 +82,10 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .end = in->end_offset,
                                 .high_watermark = in->high_watermark,
                                 .former_end = in->former_end,
-                                .damaged = in->damaged_offsets};
+                                .damaged = in->damaged_offsets,
+                                .block_offset = in->block_offset,
+                                .block_crc = in->block_crc,
+                                .block_weight = in->block_weight};
     read_epochs(in, &answer);
     log_survey_put(survey, &answer);
     struct partition_change b;

@@ -17,6 +17,13 @@
 
 struct image;
 
+// The weight of a replica's word that an unsynced block is its own, and not another file's.
+enum block_weight {
+    BLOCK_CUT = 2,       // damage or an unfinished write followed it
+    BLOCK_LAST = 3,      // the log ends in it
+    BLOCK_CERTAIN = 100, // a checksum ties it to the next block
+};
+
 struct log_answer {
     broker_id broker;          // whose log
     broker_epoch registration; // of the process that answered
@@ -26,6 +33,9 @@ struct log_answer {
     log_offset high_watermark; // as far as the replica knows
     log_offset former_end;     // where the log ended before a loss; 0 unknown
     int64_t damaged;           // offsets in damaged ranges
+    log_offset block_offset;   // of the last unsynced batch that begins a disk block
+    int32_t block_crc;         // of that batch
+    int32_t block_weight;      // an enum block_weight; 0: there is no such batch
     int32_t epochs_count;      // 0: the log has no records
     struct {
         leader_epoch epoch;

@@ -133,6 +133,11 @@ static inline bool batch_has_delete_horizon(const uint8_t *b)
 {
     return (batch_attributes(b) & BATCH_DELETE_HORIZON) != 0;
 }
+// Whether compaction has changed it. Otherwise all copies of it have the same checksum.
+static inline bool batch_is_rewritten(const uint8_t *b)
+{
+    return batch_count(b) <= batch_last_offset_delta(b) || batch_has_delete_horizon(b);
+}
 static inline bool batch_has_producer(const uint8_t *b)
 {
     return batch_producer_id(b) > -1;

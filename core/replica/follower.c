@@ -100,10 +100,8 @@ static struct follower_action resolve_doubt(const struct follower_position *at,
         return step(follows ? FOLLOWER_WAIT : FOLLOWER_ACCEPT_END);
     }
     const uint8_t *b = it.batch;
-    bool as_written = batch_base_offset(b) <= at->doubt.offset &&
-                      batch_count(b) > batch_last_offset_delta(b) && !batch_has_delete_horizon(b) &&
-                      batch_check_crc(b, NULL) == 0;
-    if (!as_written || batch_crc(b) == at->doubt.crc)
+    if (batch_base_offset(b) > at->doubt.offset || batch_is_rewritten(b) || batch_check_crc(b, NULL) != 0 ||
+        batch_crc(b) == at->doubt.crc)
         return step(FOLLOWER_ACCEPT_END);
     return (struct follower_action){.step = FOLLOWER_TRUNCATE, .epoch = -1, .offset = at->doubt.offset};
 }

@@ -206,7 +206,6 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     if (rc)
         return rc;
     check_last_page(log->loaded, f, s->size, now);
-    log_witness__begin_change(log);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
@@ -238,6 +237,8 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
         size_t size = batches[i].len;
         if (s->size == 0)
             s->first_timestamp = batch_max_timestamp(b);
+        if (s->size % SEGMENT_BLOCK_BYTES == 0)
+            log_witness__note_block(log, b);
         sparse_index_note(s->index, s->base, log->config->index_interval_bytes, s->size, size,
                           batch_last_offset(b), batch_max_timestamp(b));
         plog__note_epoch(log, b);
@@ -248,7 +249,7 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
     log_offset next = batch_next_offset(batches[count - 1].data);
     plog__hint(log, next, s->base, s->size);
     plog__store(&log->end, next);
-    log_witness__note(log, batch_leader_epoch(batches[count - 1].data), batch_crc(batches[count - 1].data));
+    log_witness__note(log, batch_leader_epoch(batches[count - 1].data));
 }
 
 // ---- append -----------------------------------------------------------------------------------------------
@@ -293,6 +294,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
     for (unsigned at = 0; at < count;) {
         struct segment *s = plog__active(log);
         const uint8_t *first = batches[at].data;
+        log_witness__begin_append(log); // a roll can move the end too
         if (may_roll && must_roll(log, s, first, 0, now)) {
             int rc = plog__roll(log, next_base(log, first), now, NULL, msg);
             if (rc)

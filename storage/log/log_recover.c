@@ -49,10 +49,12 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
     if (batch_last_offset(b) < r->replay_from)
         return;
     if (pos % SEGMENT_BLOCK_BYTES == 0) {
-        r->log->loaded->doubt = (struct plog_doubt){.offset = r->next, .crc = batch_crc(b)};
+        r->log->loaded->doubt =
+            (struct plog_doubt){.offset = r->next,
+                                .crc = batch_crc(b),
+                                .comparable = batch_base_offset(b) == r->next && !batch_is_rewritten(b)};
         r->doubt_pos = pos;
     }
-    r->log->loaded->doubt.last_crc = batch_crc(b);
     plog__note_epoch(r->log, b);
     epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
     plog__note_producer(r->log, b, len, &r->aborted);
@@ -398,9 +400,7 @@ static bool resume_at_sync_point(struct recovery *r)
     return true;
 }
 
-// The batches of another file can only join this log's at the start of a block, and they end in a cut, or
-// with the file. So the last batch that begins a block is in doubt, unless the log goes on well behind that
-// block.
+// The batches of another file end in a cut, or with their block.
 static void settle_doubt(const struct recovery *r)
 {
     struct log_loaded *l = r->log->loaded;
@@ -408,19 +408,20 @@ static void settle_doubt(const struct recovery *r)
         return;
     const struct segment *s = l->segments[plog__segment_index(r->log, l->doubt.offset)];
     l->doubt.one_block = s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES;
-    if (r->report->cut || l->doubt.one_block)
-        l->doubt.log_end = r->next;
+    l->doubt.cut = r->report->cut;
+    l->doubt.log_end = r->next;
     l->doubt.generation = l->generation;
 }
 
 bool plog_doubt(const struct partition_log *log, struct plog_doubt *out)
 {
     const struct log_loaded *l = log->loaded;
+    *out = (struct plog_doubt){.offset = -1};
     if (!l || l->doubt.log_end <= l->doubt.offset || l->doubt.log_end != plog_end_offset(log) ||
         l->doubt.generation != l->generation || l->doubt.offset < plog_start_offset(log))
         return false;
     *out = l->doubt;
-    return true;
+    return out->one_block || out->cut;
 }
 
 void plog_doubt_end(struct partition_log *log)

@@ -147,7 +147,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     l->generation++;
     plog__hints_clear(log);
     int rc = 0;
-    log_witness__begin_change(log);
+    log_witness__begin_cut(log);
     log_offset last_end = plog__load(&log->end);
     log_offset dropped_from =
         keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
@@ -178,7 +178,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (plog__load(&log->watermark) > end)
         plog__store(&log->watermark, end);
     epoch_cache_truncate_end(&l->epochs, end);
-    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1), 0);
+    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1));
     txn_index_truncate(&l->aborted, end);
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
@@ -243,7 +243,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__hints_clear(log);
     plog__store(&log->first_base, -1);
     l->compaction_canceled = true;
-    log_witness__begin_change(log);
+    log_witness__begin_cut(log);
     bool had = l->count > 0;
     time_ms created = had ? plog__active(log)->created : 0;
     log_offset last_end = plog__load(&log->end);
@@ -275,7 +275,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         producer_states_clear(l->producers);
     plog__store(&log->start, offset);
     plog__store(&log->end, offset);
-    log_witness__note(log, -1, 0);
+    log_witness__note(log, -1);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
     l->unflushed_since = -1;

@@ -15,6 +15,7 @@
 #include "storage/vfs.h"
 
 #define SEGMENT_TIME_UNKNOWN (-2) // not read from the disk yet
+#define SEGMENT_BLOCK_BYTES 4096U // what a disk loses at a time
 
 // A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
 // segments behind it are missing.

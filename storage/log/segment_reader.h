@@ -16,8 +16,6 @@
 #include "storage/format/epoch_cache.h"
 #include "storage/log/segment.h"
 
-#define SEGMENT_BLOCK_BYTES 4096U // what a disk loses at a time
-
 enum segment_flaw {
     FLAW_NONE,
     FLAW_KNOWN,       // one of the segment's holes, which was not read

@@ -179,15 +179,17 @@ enum loss_state partition_loss_advance(struct partition *p, enum loss_state stat
     return state;
 }
 
-// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs. A block that may be another file's must win no election.
+// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
 static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
 {
     MUST_HOLD(&p->lock);
     struct plog_doubt doubt;
-    out->end_offset =
-        plog_doubt(p->log, &doubt) && doubt.contradicted ? doubt.offset : plog_end_offset(p->log);
-    out->high_watermark =
-        p->state.high_watermark < out->end_offset ? p->state.high_watermark : out->end_offset;
+    out->block_weight = !plog_doubt(p->log, &doubt) ? BLOCK_CERTAIN : doubt.cut ? BLOCK_CUT : BLOCK_LAST;
+    out->block_weight = doubt.comparable ? out->block_weight : 0;
+    out->block_offset = doubt.comparable ? doubt.offset : 0;
+    out->block_crc = doubt.comparable ? (int32_t)doubt.crc : 0;
+    out->end_offset = plog_end_offset(p->log);
+    out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;

@@ -7,6 +7,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_keep.h"
 #include "storage/log/log_witness.h"
 #include "storage/log/log_future.h"
 
@@ -160,6 +161,25 @@ static void store(struct dir_recovery *d, struct found_log *f)
     (void)atomic_fetch_add(&m->dirs[d->index].partitions, 1);
 }
 
+static void disown(void *data, struct partition_log *log, log_offset offset)
+{
+    struct dir_recovery *d = data;
+    struct plog_keep keep = {
+        .reason = ASIDE_UNCONFIRMED, .now = node_wall(d->m->env->node), .offset = offset};
+    struct errmsg why = {""};
+    int err = plog_keep_begin(log, &keep, &why);
+    if (err == 0)
+        err = plog_keep_run(&keep, &why);
+    if (err == 0)
+        err = plog_keep_cut(log, &keep, &why);
+    plog_keep_fini(&keep);
+    log_warn(d->m->env->log, "log", "truncated a corrupt log",
+             "log=%s-%d bytes=%llu end_offset=%lld reason=\"its last block is not what was written\"",
+             plog_topic(log), plog_partition(log), (unsigned long long)keep.kept_bytes, (long long)offset);
+    if (err != 0 && plog_end_offset(log) > offset)
+        fail(d, err, why.text);
+}
+
 // Opens the logs that no thread has, and hands all of them to the manager.
 static void finish(struct dir_recovery *d, mono_us began)
 {
@@ -176,9 +196,11 @@ static void finish(struct dir_recovery *d, mono_us began)
     mem_free(d->logs);
     if (d->failed)
         return;
+    const char *doubt = log_witness_start(d->dir, disown, d);
+    if (d->failed)
+        return;
     log_dir_find_losses(d->dir);
     log_dir_loaded(d->dir);
-    const char *doubt = log_witness_start(d->dir);
     if (d->recovered > 0 && doubt)
         log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",
                  "dir=%s reason=\"%s\"", log_dir_path(d->dir), doubt);

@@ -91,3 +91,21 @@ def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster):
     shutil.move(node.data + '.copy', node.data)
     node.start()
     assert 'differs from what the last process wrote' in Path(node.log_path).read_text()
+
+
+def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    node = brokers[11]
+    values = {'source': b'other', 'same-layout': b'mine!', 'longer-batches': b'mine, longer', 'torn': b'mine'}
+    for topic, value in values.items():
+        brokers.create_topic(topic, [[11]])
+        for _ in range(8 if topic == 'source' else 4):
+            brokers.produce(topic, wire.batch([value]))
+    node.kill()
+    logs = {topic: Path(node.data, f'{topic}-0', f'{0:020}.log') for topic in values}
+    for topic in 'same-layout', 'longer-batches':
+        logs[topic].write_bytes(logs['source'].read_bytes()[:logs[topic].stat().st_size])
+    os.truncate(logs['torn'], logs['torn'].stat().st_size - 10)
+    node.start()
+    assert [brokers.produce(topic, wire.batch()) for topic in values] == [8, 0, 0, 3]
+    assert any(b'other' in path.read_bytes() for path in logs['same-layout'].parent.glob('*.cutoff'))

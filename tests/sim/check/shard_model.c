@@ -50,6 +50,8 @@ static int apply(const struct shard_type *type, struct shard *s, const struct ke
                  struct errmsg *why)
 {
     int err = 0;
+    if ((k->marker || k->producer_id >= 0) && !type->replay_marker)
+        return err_set(why, ERR_CORRUPT, "a transactional batch is in a log that has no transactions");
     if (k->marker)
         type->replay_marker(s, k->producer_id, control_type_of(k->record.key) == CONTROL_COMMIT);
     else if (k->producer_id >= 0)
