@@ -80,16 +80,13 @@ static int begin(struct read_ahead *a, struct partition_log *log)
     return 0;
 }
 
-// No lock. ERR_NOTFOUND: the segment has ended.
+// No lock. ERR_NOTFOUND: the segment has ended. Plain reads let the kernel read ahead into large folios, which
+// costs half of what readahead(2) does.
 static int verify(struct read_ahead *a)
 {
     struct segment_reader *r = &a->reader;
     struct plog_verified *out = a->out;
     out->pos = out->end = segment_reader_at(r);
-    uint64_t rest = a->stop - out->pos;
-    struct plog_range ahead = {
-        .file = out->file, .pos = out->pos, .len = rest < a->args->max_bytes ? rest : a->args->max_bytes};
-    (void)plog_range_readahead(&ahead); // the reader meets the error too
     int rc = 0;
     while (rc == 0 && (a->bytes == 0 ||
                        (a->bytes < a->args->max_bytes && out->end < a->stop && out->to < a->args->bound))) {
