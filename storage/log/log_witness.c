@@ -82,8 +82,9 @@ static uint32_t mark_of(log_offset offset, uint32_t crc)
     return (crc & MARK_CRC) | ((uint32_t)offset << 2 & MARK_OFFSET) | MARK_KNOWN;
 }
 
-// Whether the log's last block has another first batch than was written there, or goes beyond what was
-// written. A log that has only lost its end keeps the rest.
+// Whether the log's last block may be another file's. A crash of the process leaves no unfinished write
+// behind a noted one, so a block that ends in damage goes with it, unless the mark shows that it is the log's
+// own.
 static bool is_foreign(const struct witness_slot *noted, const struct plog_doubt *doubt)
 {
     uint32_t differs = (mark_of(doubt->offset, doubt->crc) ^ noted->mark) & ~MARK_CHANGING;
@@ -91,7 +92,8 @@ static bool is_foreign(const struct witness_slot *noted, const struct plog_doubt
         return false;
     if (doubt->comparable && (differs & ~MARK_CRC) == 0)
         return true;
-    return !(noted->mark & MARK_CHANGING) && doubt->log_end > noted->end;
+    return doubt->log_end != noted->end &&
+           (doubt->log_end > noted->end ? !(noted->mark & MARK_CHANGING) : doubt->cut_in_block);
 }
 
 struct checking {
