@@ -43,6 +43,7 @@ int plog__checksums_load(struct partition_log *log, const struct log_files *file
     for (unsigned i = 0; i < files->sets_count; i++) {
         struct segment *s = l->segments[plog__segment_index(log, files->sets[i].base)];
         const struct checksums_segment *line = checksums_find(&c->recorded, s->base);
+        s->size_unproven = i + 1 < files->sets_count && !(line && line->size == s->size);
         if (line && line->size == s->size)
             apply_line(s, line);
         else if (was_replaced(&c->recorded, s) && i + 1 < files->sets_count)

@@ -48,6 +48,7 @@ struct segment {
     bool index_partial;               // it was rebuilt without the batches of holes, and is not written
     bool cut_unsynced;                // was cut since the last sync
     bool index_unsynced;              // index files were written and not synced
+    bool size_unproven;               // it was loaded as a closed one, and `checksums` did not have its size
     bool has_aborted;                 // there is a .txnindex, or there should be
     bool aborted_lost;                // it cannot be rebuilt, because the segment is damaged
     uint8_t checksums_known;          // a bit for each enum layout_kind

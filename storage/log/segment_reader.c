@@ -20,6 +20,7 @@ static void init(struct segment_reader *r, const struct segment *s, struct vfs_f
                                  .epoch_behind = -1,
                                  .unindexed_from = s->offsets_loaded ? UINT64_MAX : 0,
                                  .base = s->base,
+                                 .may_end_early = s->size_unproven,
                                  .anchored = true,
                                  .holes_count = s->holes_count};
     vfs_file_ref(file);
@@ -247,7 +248,9 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
     log_offset promised = has_entry ? r->base + r->entries[r->entry - 1].offset + 1 : -1;
     r->buffered = !indexed || (limit - start <= BUFFERED_BYTES_MAX &&
                                batch_scan_fetch(&r->scan, (size_t)(limit - start)) == 0);
+    bool begins_block = false;
     do {
+        begins_block |= r->scan.pos % SEGMENT_BLOCK_BYTES == 0 && limit - r->scan.pos <= SEGMENT_BLOCK_BYTES;
         enum segment_flaw flaw = segment_reader__check_batch(r, limit, v);
         if (flaw != FLAW_NONE)
             return flaw;
@@ -256,6 +259,8 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
         if (promised > v->ends_after && promised <= v->next)
             promised = -1;
     } while (indexed && r->scan.pos < limit && v->next != r->end);
+    if (indexed && begins_block && r->scan.pos < limit && !r->may_end_early)
+        return FLAW_MISPLACED; // another file's batches have reached the end offset
     if (promised >= 0 || (following && v->next > r->base + following->offset) ||
         is_contradicted(r, v, following))
         return FLAW_MISPLACED;
