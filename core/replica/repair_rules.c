@@ -2,7 +2,8 @@
 // The rules for patching a damaged range from another replica.
 //
 // A source's batch is used if:
-// - its checksum is right, and it is below the high watermark of both replicas;
+// - its checksum is right, and it is below the high watermark of both replicas. A leader's range cannot be
+//   committed while followers fail to read it, so for a leader it is enough that the epochs agree;
 // - the source has the leader epoch in which the range ends, or else that of the batch behind it. Without the
 //   latter, an epoch that the damaged log does not know is accepted only between members of the ISR;
 // - it leaves no gap, unless the log is compacted.
@@ -30,11 +31,12 @@ static struct repair_decision refuse(enum repair_verdict verdict, struct errmsg 
 // The fetch has shown that both logs have `last_epoch`, so they agree up to its end in the source. An epoch
 // history that was rebuilt around the damage lets the following epoch begin too late, and lacks one that
 // lies wholly inside it. Only members of the ISR can take each other's word for that one.
-static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch)
+static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch, bool committed)
 {
     leader_epoch epoch = batch_leader_epoch(batch);
-    return range->last_epoch < 0 || epoch <= range->last_epoch || epoch == range->next_epoch ||
-           (range->in_sync && epoch < range->next_epoch);
+    if (range->last_epoch >= 0 && (epoch <= range->last_epoch || epoch == range->next_epoch))
+        return true;
+    return committed && (range->last_epoch < 0 || (range->in_sync && epoch < range->next_epoch));
 }
 
 // Why a batch cannot follow offset `next`; NULL if it can.
@@ -44,17 +46,20 @@ static const char *find_fault(const struct repair_range *range, const struct rep
     log_offset base = batch_base_offset(batch);
     if (batch_check_crc(batch, NULL) != 0)
         return "its copy fails the checksum";
-    if (base < 0 || base >= r->high_watermark || batch_last_offset_delta(batch) >= r->high_watermark - base)
+    log_offset bound = range->leads ? INT64_MAX : r->high_watermark;
+    if (base < 0 || base >= bound || batch_last_offset_delta(batch) >= bound - base)
         return "the range is not committed there";
     if (batch_next_offset(batch) <= next || (base < next && next != range->next))
         return "its offsets are out of order";
     if (base > next && !range->compacted)
         return "its log has a gap there";
-    if (base >= range->to)
-        return range->to <= range->high_watermark ? NULL : "the range is not committed here";
-    if (batch_next_offset(batch) > range->high_watermark)
+    log_offset end = base >= range->to ? range->to : batch_next_offset(batch);
+    if (end > range->high_watermark && !range->leads)
         return "the range is not committed here";
-    return is_of_our_history(range, batch) ? NULL : "its leader epochs differ";
+    bool committed = end <= range->high_watermark && batch_next_offset(batch) <= r->high_watermark;
+    if (base >= range->to)
+        return end <= r->high_watermark ? NULL : "the range is not committed there";
+    return is_of_our_history(range, batch, committed) ? NULL : "its leader epochs differ";
 }
 
 static bool lacks_records(const uint8_t *batch, log_offset next)

@@ -4,7 +4,7 @@
 // A crash leaves the range damaged or repaired. Appends and reads go on meanwhile. All calls are slow and
 // take the owner's locks themselves; one patch per log at a time.
 //
-// The caller decides whether the source may be trusted: the range must be committed on both replicas. If
+// The caller decides whether the source may be trusted: both replicas must have the same history. If
 // either has removed a tombstone or marker from it, the patch must restore the bytes that were there.
 #ifndef KRAFT_STORAGE_LOG_PATCH_H
 #define KRAFT_STORAGE_LOG_PATCH_H

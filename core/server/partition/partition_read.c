@@ -276,7 +276,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     out->high_watermark = p->state.high_watermark;
     out->last_stable = plog_last_stable(p->log, p->state.high_watermark);
     out->log_start = p->state.log_start;
-    out->bound = follower ? p->state.log_end : args->committed ? out->last_stable : out->high_watermark;
+    out->bound = follower || args->repair ? p->state.log_end
+                 : args->committed        ? out->last_stable
+                                          : out->high_watermark;
     // An offset below the start wins over divergence, but that over one above the end: a log that has more
     // than ours is told where to cut.
     if (args->offset < p->state.log_start) {

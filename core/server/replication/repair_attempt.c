@@ -7,7 +7,9 @@
 //  - If none has the range, they are asked for the good batches among their own damage, to mend it.
 //  - A range that cannot be patched safely makes a follower read the leader's whole log (the survey). Only if
 //    all of that is intact does the follower start over.
-//  - Damage that stays uncommitted is cut off a follower's log and fetched again.
+//  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that could not
+//  hand
+//    it over patches it.
 //  - A leader moves its log start past leading segments that every replica lacks.
 #include "core/server/replication/repair_attempt.h"
 
@@ -267,23 +269,24 @@ static bool find_range(struct repair_attempt *a, log_offset offset)
     bool found = partition_next_damage_locked(p, offset, d);
     if (found) {
         log_offset start = partition_local_start_locked(p), from = d->from > start ? d->from : start;
-        a->range =
-            (struct repair_range){.from = from,
-                                  .next = from,
-                                  .to = d->to,
-                                  .high_watermark = p->state.high_watermark,
-                                  .last_epoch = plog_epoch_of(p->log, d->to - 1),
-                                  .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
-                                  .compacted = plog_may_be_compacted(p->log),
-                                  .purged_below = partition_source_state_locked(p).purged_below};
+        a->range = (struct repair_range){
+            .from = from,
+            .next = from,
+            .to = d->to,
+            .high_watermark = p->state.high_watermark,
+            .last_epoch = plog_epoch_of(p->log, d->to - 1),
+            .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
+            .leads = p->state.role == REPLICA_LEADER && a->history->failures > UNCOMMITTED_FAILURES,
+            .compacted = plog_may_be_compacted(p->log),
+            .purged_below = partition_source_state_locked(p).purged_below};
     }
     mutex_unlock(&p->lock);
     return found;
 }
 
-static bool is_committed(const struct repair_attempt *a)
+static bool may_patch(const struct repair_attempt *a)
 {
-    return a->range.from < a->range.high_watermark;
+    return a->range.from < a->range.high_watermark || a->range.leads;
 }
 
 // Begins a patch of the current range, or begins it again.
@@ -317,7 +320,7 @@ static bool open_range(struct repair_attempt *a)
     }
     if (a->sources_count == 0)
         return false;
-    if (!is_committed(a)) {
+    if (!may_patch(a)) {
         (void)err_set(&a->why, ERR_AGAIN, "the range is not committed");
         a->postponed = true;
         return a->history->failures >= UNCOMMITTED_FAILURES;
@@ -447,7 +450,8 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
     log_offset committed =
         r->high_watermark < a->range.high_watermark ? r->high_watermark : a->range.high_watermark;
     a->diverged |= r->diverged;
-    plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
+    plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL,
+                    a->range.leads ? a->range.to : committed);
     log_offset next = plog_patch_next(a->patch);
     if (next > a->range.next)
         a->range.next = next;
@@ -484,14 +488,14 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     struct errmsg why = {""};
     struct repair_decision d = repair_judge(&a->range, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
-    if (is_committed(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
+    if (may_patch(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
         hand_over(a, source->id);
-    if (!is_committed(a) && healthy && may_cut_uncommitted(a, source->id, r))
+    if (!may_patch(a) && healthy && may_cut_uncommitted(a, source->id, r))
         return cut(a,
                    (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
     a->diverged |= r->diverged;
     a->unsafe |= d.verdict == REPAIR_UNSAFE;
-    if (d.verdict != REPAIR_TAKE && is_committed(a)) {
+    if (d.verdict != REPAIR_TAKE && may_patch(a)) {
         (void)err_set(&a->why, ERR_AGAIN, "broker %d: %s", source->id, why.text);
         a->awaits_source |= is_not_ready(a, r);
     }
