@@ -204,6 +204,9 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);
     follower_check_purged(&e->source, &e->at, &response, &action);
+    // These ignore the log start and high watermark, which the leader sends once in a session.
+    if (action.step == FOLLOWER_ACCEPT_END || action.step == FOLLOWER_TRUNCATE)
+        f->session_epoch = 0;
     followed__act(e, &action, &why);
 }
 
