@@ -154,6 +154,8 @@ struct uuid partition_directory(const struct image_partition *p, uint32_t i);
 struct uuid partition_directory_of(const struct image_partition *p, broker_id id);
 bool partition_has_replica(const struct image_partition *p, broker_id id);
 bool partition_in_isr(const struct image_partition *p, broker_id id);
+// The new replica of a cancelled move stops copying, unless it is in sync.
+bool partition_abandons(const struct image_partition *p, broker_id id);
 bool partition_reassigning(const struct image_partition *p); // adding or removing is not empty
 static inline broker_id partition_preferred(const struct image_partition *p)
 {

@@ -2,6 +2,7 @@
 // One partition of the image: how it is packed, checked and read.
 #include "core/metadata/image_priv.h"
 
+#include "core/base/broker_list.h"
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 
@@ -46,6 +47,12 @@ bool partition_has_replica(const struct image_partition *p, broker_id id)
 bool partition_in_isr(const struct image_partition *p, broker_id id)
 {
     return contains(partition_isr(p), p->isr_count, id);
+}
+
+bool partition_abandons(const struct image_partition *p, broker_id id)
+{
+    return broker_list_has(PARTITION_LIST(p, adding), id) &&
+           broker_list_has(PARTITION_LIST(p, removing), id) && !partition_in_isr(p, id);
 }
 
 bool partition_reassigning(const struct image_partition *p)

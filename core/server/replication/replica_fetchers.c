@@ -134,15 +134,12 @@ static void add_change(struct replica_fetchers *all, broker_id leader, struct ch
     u->changes[u->count++] = c;
 }
 
-// The broker that `self` fetches the partition from; -1 none. The new replica of a cancelled move stops
-// copying, unless it is in sync.
+// The broker that `self` fetches the partition from; -1 none.
 static broker_id source(const struct image_partition *p, broker_id self)
 {
     if (!p || p->leader == self || !partition_has_replica(p, self))
         return -1;
-    bool abandoned = broker_list_has(PARTITION_LIST(p, adding), self) &&
-                     broker_list_has(PARTITION_LIST(p, removing), self);
-    return abandoned && !partition_in_isr(p, self) ? -1 : p->leader;
+    return partition_abandons(p, self) ? -1 : p->leader;
 }
 
 static void route(struct replica_fetchers *all, const struct delta_partition *d)
