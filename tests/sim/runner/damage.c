@@ -30,10 +30,13 @@ struct run_damage {
     char path[PATH_BYTES];
     uint8_t *old;     // the stale contents; malloc'd
     size_t old_len;   // of them
+    size_t pos;       // of the last damaged batch
     bool due;         // is to be done before the node's next start
     bool ends_file;   // the damaged bytes reach past the end of the file
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
+    bool in_header;                     // a bit has flipped where no checksum covers it
+    uint8_t header[BATCH_HEADER_BYTES]; // as it is since then
 };
 
 // ---- choosing a file --------------------------------------------------------------------------------------
@@ -234,6 +237,7 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
             known_below = batch_base_offset(it.batch);
         first = first < 0 ? batch_base_offset(it.batch) : first;
         last = batch_last_offset(it.batch);
+        d->pos = pos;
     }
     if (it.err != 0 || (first >= 0 && may_cut_a_source(r, d, first)))
         return false;
@@ -319,6 +323,9 @@ static const char *inflict(struct run *r, struct run_damage *d)
         vfs_faulty_replace(disk, d->path, slice_of(d->old, d->old_len));
     else
         vfs_faulty_replace(disk, d->path, how == PLAN_DAMAGE_DELETE ? SLICE_NULL : slice_of(file.data, from));
+    d->in_header = how == PLAN_DAMAGE_FLIP && d->first >= 0 && from < d->pos + BATCH_CRC_START;
+    if (d->in_header)
+        memcpy(d->header, vfs_faulty_peek(disk, d->path, false).data + d->pos, sizeof d->header);
     return NULL;
 }
 
@@ -362,7 +369,7 @@ static log_offset first_unhealed(struct run *r, const struct run_damage *d)
     log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;
     while (at <= d->last) {
         struct slice batch = batch_on(d->node, d->partition, at);
-        if (slice_is_null(batch))
+        if (slice_is_null(batch) || (d->in_header && memcmp(batch.data, d->header, sizeof d->header) == 0))
             return at;
         at = batch_next_offset(batch.data);
     }
