@@ -235,6 +235,31 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
     }
 }
 
+static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void **state)
+{
+    for (int closed = 0; closed < 2; closed++) {
+        struct replica r = {0};
+        struct slice got;
+        uint8_t block[BLOCK];
+        store_init(&r.store, 1);
+        owner_init(&r.locks, store_create(&r.store, "t"));
+        append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
+        size_t size = (size_t)plog_size(r.locks.log);
+        if (closed) {
+            assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+            stop(&r, AFTER_FLUSH);
+        }
+        copy_foreign_block(block, 0, 0, 100);
+        assert_int_equal(
+            vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, size)), 0);
+        if (closed)
+            start(&r, AFTER_FLUSH);
+        struct plog_read_args args = {.bound = 4, .max_bytes = 1, .min_one = true};
+        assert_int_equal(plog_read_verified(r.locks.log, &args, NULL, &got, NULL), ERR_CORRUPT);
+        replica_fini(&r);
+    }
+}
+
 // This log's own batches in front of an unfinished write look the same.
 static void an_unsynced_block_with_the_expected_offsets_is_in_doubt(void **state)
 {
@@ -405,6 +430,7 @@ int main(void)
         cmocka_unit_test(the_search_does_not_checksum_the_segment_for_each_chance_header),
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
+        cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
         cmocka_unit_test(an_unsynced_block_with_the_expected_offsets_is_in_doubt),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),

@@ -95,6 +95,19 @@ static void only_what_both_sides_have_committed_is_taken(void **state)
     }
 }
 
+static void a_leader_takes_uncommitted_batches_of_its_own_epochs(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    s.range.leads = s.range.in_sync = true;
+    s.range.high_watermark = s.response.high_watermark = 0;
+    assert_takes(&s, 2, 16);
+    batch_set_leader_epoch(s.bytes[1], 5); // the source may not have truncated it yet
+    assert_takes(&s, 1, 13);
+    s.range.last_epoch = -1;
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+}
+
 static void another_epoch_history_is_refused(void **state)
 {
     struct scene s;
@@ -208,6 +221,7 @@ int main(void)
         cmocka_unit_test(what_follows_the_range_is_ignored_even_if_it_is_damaged),
         cmocka_unit_test(the_batches_before_the_sources_own_damage_are_taken),
         cmocka_unit_test(only_what_both_sides_have_committed_is_taken),
+        cmocka_unit_test(a_leader_takes_uncommitted_batches_of_its_own_epochs),
         cmocka_unit_test(another_epoch_history_is_refused),
         cmocka_unit_test(no_flipped_bit_of_a_base_offset_is_taken),
         cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
