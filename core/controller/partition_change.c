@@ -153,8 +153,10 @@ static void remember_leader(struct partition_change *b, broker_id leader)
 {
     if (leader != LEADER_NONE)
         b->last_elr_count = 0;
-    else if (b->last_elr_count == 0 && b->p->leader != LEADER_NONE)
+    else if (b->last_elr_count == 0 && contains(b->replicas, b->replicas_count, b->p->leader))
         b->last_elr[b->last_elr_count++] = b->p->leader;
+    else if (b->last_elr_count == 0 && b->p->leader != LEADER_NONE && b->isr_count > 0)
+        b->last_elr[b->last_elr_count++] = b->isr[0]; // a move has just removed the leader
 }
 
 // ---- election
@@ -200,7 +202,7 @@ static broker_id last_known_leader(const struct partition_change *b)
     if (b->isr_count == 1 && contains(b->replicas, b->replicas_count, b->isr[0]))
         return may_lead(b, b->isr[0]) ? b->isr[0] : LEADER_NONE;
     if (!controller__elr_enabled(b->c->image) || b->isr_count > 0 || b->elr_count > 0 ||
-        b->last_elr_count != 1)
+        b->last_elr_count != 1 || !contains(b->replicas, b->replicas_count, b->last_elr[0]))
         return LEADER_NONE;
     return may_lead(b, b->last_elr[0]) ? b->last_elr[0] : LEADER_NONE;
 }
