@@ -9,6 +9,7 @@
 #include "core/base/hash.h"
 #include "core/record/batch.h"
 #include "storage/layout.h"
+#include "storage/log/log_impl.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
@@ -32,6 +33,7 @@ struct run_damage {
     size_t old_len;   // of them
     size_t pos;       // of the last damaged batch
     bool due;         // is to be done before the node's next start
+    bool unsynced;    // the damaged bytes were above the checkpointed recovery point
     bool ends_file;   // the damaged bytes reach past the end of the file
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
@@ -165,13 +167,15 @@ static bool keeps_its_log(struct run *r, const struct sim_node *n, const struct 
 
 static log_offset first_unhealed(struct run *r, const struct run_damage *d);
 
-// What is appended to an unreadable block looks intact from outside, but the node cannot read it either.
-static bool has_unreadable_tail(struct run *r, const struct sim_node *n, const struct ledger_partition *p,
-                                log_offset offset)
+// What is appended to an unreadable block looks intact from outside, but the node cannot read it either. And
+// recovery cuts a log at damage above its recovery point, with all that follows.
+static bool is_behind_damage(struct run *r, const struct sim_node *n, const struct ledger_partition *p,
+                             log_offset offset)
 {
     for (const struct run_damage *o = r->damages; o; o = o->next)
-        if (o->node == n && o->partition == p && o->event->a == PLAN_DAMAGE_UNREADABLE && o->ends_file &&
-            offset > o->last && first_unhealed(r, o) >= 0)
+        if (o->node == n && o->partition == p && offset > o->last &&
+            (o->unsynced || (o->event->a == PLAN_DAMAGE_UNREADABLE && o->ends_file)) &&
+            first_unhealed(r, o) >= 0)
             return true;
     return false;
 }
@@ -188,7 +192,7 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
         const struct partition *p = sim_node_replica(n, d->partition->topic_id, d->partition->partition);
         committed |= p && p->state.high_watermark >= batch_next_offset(batch.data);
         if (n == d->node || !keeps_its_log(r, n, ip) ||
-            has_unreadable_tail(r, n, d->partition, batch_base_offset(batch.data)) ||
+            is_behind_damage(r, n, d->partition, batch_base_offset(batch.data)) ||
             !slice_equal(batch_on(n, d->partition, batch_base_offset(batch.data)), batch))
             continue;
         vfs_faulty_write_back(world_host_disk(n->host));
@@ -244,7 +248,9 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
     if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_compacted(&r->sim, d->partition->topic) &&
         hides_a_damaged_gap(r, d, known_below))
         return false;
+    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     d->ends_file = to > file.len;
+    d->unsynced = d->event->a != PLAN_DAMAGE_FLIP && !(p && p->log && first < p->log->recovery_on_disk);
     d->first = first;
     d->last = last;
     return true;
