@@ -73,22 +73,6 @@ static bool led_last(const struct tally *t, const struct log_answer *a)
     return a->broker == t->last_leader && !is_lost(t->b, a->broker);
 }
 
-// A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the
-// highest epoch can belong to a deposed leader's uncommitted records, and must not win then.
-static bool is_superseded(const struct tally *t, const struct log_answer *a)
-{
-    for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
-        const struct log_answer *other = &t->survey->answers[i];
-        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a))
-            continue;
-        log_offset fork = divergence(a, other);
-        if (fork < other->end && a->high_watermark <= fork &&
-            (led_last(t, other) || other->high_watermark > fork))
-            return true;
-    }
-    return false;
-}
-
 // -1 if the answer does not reach back that far.
 static leader_epoch epoch_at(const struct log_answer *a, log_offset offset)
 {
@@ -109,6 +93,23 @@ static bool is_outvoted(const struct tally *t, const struct log_answer *a)
             votes += other->block_crc == a->block_crc ? other->block_weight : -(int64_t)other->block_weight;
     }
     return votes < 0;
+}
+
+// A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the
+// highest epoch can belong to a deposed leader's uncommitted records, and must not win then.
+static bool is_superseded(const struct tally *t, const struct log_answer *a)
+{
+    for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
+        const struct log_answer *other = &t->survey->answers[i];
+        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a) ||
+            is_outvoted(t, other))
+            continue;
+        log_offset fork = divergence(a, other);
+        if (fork < other->end && a->high_watermark <= fork &&
+            (led_last(t, other) || other->high_watermark > fork))
+            return true;
+    }
+    return false;
 }
 
 static int sign(int64_t a, int64_t b)

@@ -46,7 +46,8 @@ static const char *find_fault(const struct repair_range *range, const struct rep
     log_offset base = batch_base_offset(batch);
     if (batch_check_crc(batch, NULL) != 0)
         return "its copy fails the checksum";
-    log_offset bound = range->leads ? INT64_MAX : r->high_watermark;
+    bool uncommitted = range->leads && range->to > range->high_watermark;
+    log_offset bound = uncommitted ? INT64_MAX : r->high_watermark;
     if (base < 0 || base >= bound || batch_last_offset_delta(batch) >= bound - base)
         return "the range is not committed there";
     if (batch_next_offset(batch) <= next || (base < next && next != range->next))

@@ -152,10 +152,7 @@ static void judge_end(struct check *c, struct partition_log *log, struct segment
                (plog__hole_from(s, r->end - 1) || !plog__gap_is_valid(log, r->next, r->end, r->sparse));
     if (!c->found)
         c->out->next = r->end;
-    if (r->next == r->end && s != plog__active(log) && c->good_to < r->scan.end) {
-        log->size -= s->size - c->good_to;
-        s->size = s->synced = c->good_to;
-    }
+    plog__reader_trim(r, log, s);
 }
 
 // Returns whether the log's damage has changed.

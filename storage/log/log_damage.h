@@ -40,7 +40,7 @@ struct plog_doubt {
     uint32_t crc;        // of the batch
     bool comparable;     // compaction has not touched it, so its copies have the same checksum
     bool one_block;      // the log ends within that block
-    bool cut_in_block;   // and does so because recovery has cut its segment
+    bool cut_in_block;   // recovery has cut the log inside that block, which was not flushed
     bool cut;            // recovery cut the log behind it
     log_offset log_end;  // of the log then; 0 once the doubt has ended
     uint64_t generation; // likewise

@@ -39,6 +39,8 @@ int plog__check_decided(const struct partition_log *log, log_offset from, log_of
 // Gives a reader of segment `i` what the log knows: the segment's end, the epoch history, whether it has
 // gaps.
 void plog__reader_configure(struct segment_reader *r, const struct partition_log *log, unsigned i);
+// If the reader has reached the end offset of a closed segment, drops the bytes behind it from its size.
+void plog__reader_trim(const struct segment_reader *r, struct partition_log *log, struct segment *s);
 // Sets up such a reader at the start of the segment. Load the index first, if there is one.
 void plog__reader_init(struct segment_reader *r, const struct partition_log *log, unsigned i,
                        struct vfs_file *file);

@@ -80,8 +80,8 @@ static int begin(struct read_ahead *a, struct partition_log *log)
     return 0;
 }
 
-// No lock. ERR_NOTFOUND: the segment has ended. Plain reads let the kernel read ahead into large folios, which
-// costs half of what readahead(2) does.
+// No lock. ERR_NOTFOUND: the segment has ended. Plain reads let the kernel read ahead into large folios,
+// which costs half of what readahead(2) does.
 static int verify(struct read_ahead *a)
 {
     struct segment_reader *r = &a->reader;
@@ -114,6 +114,9 @@ static int verify(struct read_ahead *a)
 static void note_positions(const struct read_ahead *a, struct partition_log *log)
 {
     if (log && log->loaded && log->loaded->generation == a->out->generation && a->bytes > 0) {
+        struct segment *s = log->loaded->segments[plog__segment_index(log, a->reader.base)];
+        if (s->base == a->reader.base)
+            plog__reader_trim(&a->reader, log, s);
         plog__hint(log, a->out->from, a->reader.base, a->first);
         plog__hint(log, a->next, a->reader.base, a->out->end);
     }

@@ -18,6 +18,15 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     segment_reader_use_history(r, &l->epochs, l->history_below);
 }
 
+void plog__reader_trim(const struct segment_reader *r, struct partition_log *log, struct segment *s)
+{
+    uint64_t end = segment_reader_at(r);
+    if (r->next != r->end || s == plog__active(log) || end >= r->scan.end || end >= s->size)
+        return;
+    log->size -= s->size - end;
+    s->size = s->synced = end;
+}
+
 void plog__reader_init(struct segment_reader *r, const struct partition_log *log, unsigned i,
                        struct vfs_file *file)
 {

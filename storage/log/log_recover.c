@@ -409,7 +409,8 @@ static void settle_doubt(const struct recovery *r)
     const struct segment *s = l->segments[plog__segment_index(r->log, l->doubt.offset)];
     l->doubt.one_block = s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES;
     l->doubt.cut = r->report->cut;
-    l->doubt.cut_in_block = l->doubt.cut && l->doubt.one_block && r->report->cut_segment == s->base;
+    l->doubt.cut_in_block = l->doubt.cut && r->report->cut_segment == s->base &&
+                            s->size - r->doubt_pos < SEGMENT_BLOCK_BYTES && l->doubt.offset >= r->durable;
     l->doubt.log_end = r->next;
     l->doubt.generation = l->generation;
 }

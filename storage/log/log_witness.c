@@ -92,8 +92,7 @@ static bool is_foreign(const struct witness_slot *noted, const struct plog_doubt
         return false;
     if (doubt->comparable && (differs & ~MARK_CRC) == 0)
         return true;
-    return doubt->log_end != noted->end &&
-           (doubt->log_end > noted->end ? !(noted->mark & MARK_CHANGING) : doubt->cut_in_block);
+    return doubt->cut_in_block && !(noted->mark & MARK_CHANGING && doubt->log_end >= noted->end);
 }
 
 struct checking {

@@ -184,10 +184,12 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
 {
     MUST_HOLD(&p->lock);
     struct plog_doubt doubt;
-    out->block_weight = !plog_doubt(p->log, &doubt) ? BLOCK_CERTAIN : doubt.cut ? BLOCK_CUT : BLOCK_LAST;
-    out->block_weight = doubt.comparable ? out->block_weight : 0;
-    out->block_offset = doubt.comparable ? doubt.offset : 0;
-    out->block_crc = doubt.comparable ? (int32_t)doubt.crc : 0;
+    (void)plog_doubt(p->log, &doubt);
+    if (doubt.comparable) {
+        out->block_weight = !doubt.one_block ? BLOCK_CERTAIN : doubt.cut_in_block ? BLOCK_CUT : BLOCK_LAST;
+        out->block_offset = doubt.offset;
+        out->block_crc = (int32_t)doubt.crc;
+    }
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;

@@ -451,7 +451,7 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
         r->high_watermark < a->range.high_watermark ? r->high_watermark : a->range.high_watermark;
     a->diverged |= r->diverged;
     plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL,
-                    a->range.leads ? a->range.to : committed);
+                    a->range.leads && a->range.to > a->range.high_watermark ? a->range.to : committed);
     log_offset next = plog_patch_next(a->patch);
     if (next > a->range.next)
         a->range.next = next;
@@ -488,7 +488,7 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     struct errmsg why = {""};
     struct repair_decision d = repair_judge(&a->range, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
-    if (may_patch(a) ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
+    if (a->range.from < a->range.high_watermark ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
         hand_over(a, source->id);
     if (!may_patch(a) && healthy && may_cut_uncommitted(a, source->id, r))
         return cut(a,

@@ -244,6 +244,13 @@ def test_a_flipped_byte_in_the_records_is_never_served_as_good(prepared):
         n.stop()
 
 
+def test_bytes_behind_a_closed_segment_are_not_sent(prepared):
+    prepared.restore('clean')
+    with open(os.path.join(prepared.node.data, 'data-0', f'{0:020}.log'), 'ab') as f:
+        f.write(bytes(100))
+    start_and_check(prepared, 'padded')
+
+
 def test_junk_beside_the_partitions_is_left_alone(prepared):
     n = prepared.node
     prepared.restore('killed')
