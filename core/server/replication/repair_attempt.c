@@ -9,7 +9,7 @@
 //    all of that is intact does the follower start over.
 //  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that could not
 //  hand
-//    it over patches it.
+//    it over patches it, or else resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
 #include "core/server/replication/repair_attempt.h"
 
@@ -17,6 +17,7 @@
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "storage/log/log_patch.h"
@@ -123,12 +124,34 @@ static void skip_missing_locked(struct repair_attempt *a)
         partition_skip_missing_locked(p, start);
 }
 
+// Followers cannot pass the range, so none can join the ISR and take over. An eligible replica has every
+// committed record, and is elected once this one reports its log as lost.
+static void resign_locked(struct repair_attempt *a)
+{
+    MUST_HOLD(&a->partition->lock);
+    struct partition *p = a->partition;
+    struct plog_damage d;
+    bool stuck = a->history->failures > UNCOMMITTED_FAILURES && !a->patched && !a->postponed &&
+                 !a->source_damaged && p->others_in_elr && p->state.isr_count == 1 &&
+                 partition_check_locked(p, a->epoch, true) == KE_NONE &&
+                 partition_next_damage_locked(p, 0, &d) && d.from >= p->state.high_watermark;
+    for (int32_t i = 0; i < a->sources_count; i++)
+        stuck = stuck && !a->sources[i].unreachable;
+    if (!stuck)
+        return;
+    if (damage_may_log(p->env))
+        log_warn(p->env->log, "repair", "handing over the leadership of a damaged log",
+                 "log=%s-%d successor=eligible", plog_topic(p->log), p->index);
+    partition_report_loss_locked(p, p->state.log_end);
+}
+
 static struct repair_command finish(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->lock);
     skip_missing_locked(a);
+    resign_locked(a);
     bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
     bool whole = partition_end_repair_locked(p, failed);
     if (whole || a->patched)

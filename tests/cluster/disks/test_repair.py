@@ -178,18 +178,22 @@ def test_another_topics_block_wins_no_election(cluster):
 
 @pytest.mark.slow
 def test_a_leader_with_the_only_copy_of_damaged_uncommitted_records_hands_over(cluster):
-    brokers = replicated.start(cluster, 2, extra={'kraft.log.scrub.interval.ms': 1000})
-    fill(brokers, 't', [11, 12], {'min.insync.replicas': 2})
+    brokers = replicated.start(cluster, 2)
+    log = fill(brokers, 't', [11, 12], {'min.insync.replicas': 2})
     brokers[12].stop()
     brokers.wait_isr('t', [11])
     brokers.append('t', wire.batch([b'u' * 100]))
+    brokers[11].stop()  # it would serve the follower from memory
     flip(brokers[11], 't', BATCHES)
+    brokers[11].start()
+    brokers.wait_leader('t')
+    kraft.admin(brokers[11].address, 'partitions', 'verify', 't', '--wait', '0', check=False)
     kraft.wait_for('attempts to patch it', lambda: logged(brokers[11], 'waiting for another replica', 't'), 60, 0.1)
     brokers[12].start()
     kraft.wait_for('a handover', lambda: logged(brokers[11], 'handing over', 't'), 60, 0.1)
-    brokers.wait_equal('t', [11, 12])
+    assert brokers.wait_equal('t', [11, 12]) == log
     brokers.wait_isr('t', [11, 12])
-    assert brokers.produce('t', wire.batch()) == BATCHES
+    brokers.produce('t', wire.batch())
 
 
 def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
