@@ -23,11 +23,11 @@ TOPIC_PARTITIONS = 1000
 WAIT_SECONDS = 600
 
 
-def keyed(bench, peer, topic, partitions):
+def keyed(bench, peer, topic, partitions, create=True):
     """Writes to every partition once, and returns a function that runs the load with further options."""
     shape = ['produce', '--topic', topic, '--acks', -1, '--partitions', partitions, '--per-request', PER_REQUEST,
              '--batch-bytes', 1024, '--record-bytes', 200]
-    bench.load(peer, *shape, '--create', '--requests', partitions // PER_REQUEST)
+    bench.load(peer, *shape, *(['--create'] if create else []), '--requests', partitions // PER_REQUEST)
 
     def measure(*options):
         before = peer.cpu()
@@ -63,7 +63,8 @@ def sync_points(bench, name):
         with wire.Client(node.port, timeout=WAIT_SECONDS) as client:
             grown = wire.string('keyed') + struct.pack('>ii', 10_000, -1)
             client.call(wire.CREATE_PARTITIONS, 0, wire.array([grown]) + struct.pack('>ib', 60000, 0))
-        load = keyed(bench, node, 'keyed', 10_000)
+            kraft.wait_for('the last partition', lambda: client.list_offset('keyed', -1, partition=9999)[0] == 0, WAIT_SECONDS)
+        load = keyed(bench, node, 'keyed', 10_000, create=False)
         load('--rate', 100, '--seconds', interval * 5 // 6)  # until the first sync points are due
         return node, load('--rate', 100, '--seconds', interval)
     finally:
