@@ -158,6 +158,23 @@ static bool ends_what_kafka_cannot(struct cluster *k)
            broker_list_missing(staying, PARTITION_LIST(ours, replicas)) == 0;
 }
 
+static bool names_a_removed_replica(const struct image_partition *p)
+{
+    return p->leader != LEADER_NONE
+               ? !partition_has_replica(p, p->leader)
+               : p->last_elr_count == 1 && !partition_has_replica(p, partition_last_elr(p)[0]);
+}
+
+// Kafka remembers a last leader that a move has removed, and elects it although it has no replica.
+static bool avoids_a_removed_leader(struct cluster *k)
+{
+    const struct image_partition *ours = cluster_part(k, "t", 0), *theirs = cluster_part(k, "t", 1);
+    return names_a_removed_replica(theirs) && ours->replicas_count == theirs->replicas_count &&
+           (theirs->leader != LEADER_NONE
+                ? ours->leader == LEADER_NONE || partition_has_replica(ours, ours->leader)
+                : ours->leader == LEADER_NONE && !names_a_removed_replica(ours));
+}
+
 static bool agrees(const json_t *vector)
 {
     struct cluster k;
@@ -165,7 +182,7 @@ static bool agrees(const json_t *vector)
     set_up(&k, vector);
     change(&k, vector);
     const char *ours = describe(&k, 0), *theirs = describe(&k, 1);
-    bool same = strcmp(ours, theirs) == 0 || ends_what_kafka_cannot(&k);
+    bool same = strcmp(ours, theirs) == 0 || ends_what_kafka_cannot(&k) || avoids_a_removed_leader(&k);
     if (!same)
         print_message("case %d\n  Kraft: %s\n  Kafka: %s\n", number(vector, "case"), ours, theirs);
     cluster_fini(&k);
