@@ -2,8 +2,8 @@
 // One partition of the image: how it is packed, checked and read.
 #include "core/metadata/image_priv.h"
 
-#include "core/base/broker_list.h"
 #include "core/base/assert.h"
+#include "core/base/broker_list.h"
 #include "core/base/mem.h"
 
 static uint32_t ids_count(const struct image_partition *p)

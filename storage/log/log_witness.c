@@ -9,7 +9,7 @@
 #include "storage/log/log_impl.h"
 #include "storage/vfs_memory.h"
 
-#define WITNESS_MAGIC 0x325449574652414bULL // a new layout needs a new one
+#define WITNESS_MAGIC 0x335449574652414bULL // a new layout needs a new one
 #define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
 
 // The bits of a slot's mark.
@@ -36,7 +36,6 @@ struct witness_table {
     _Atomic uint32_t count;
     _Atomic uint32_t is_void;
     uint32_t first_free;
-    uint32_t has_marks; // release 0.2 left this 0
     struct witness_slot slots[];
 };
 
@@ -96,7 +95,6 @@ static bool is_foreign(const struct witness_slot *noted, const struct plog_doubt
 }
 
 struct checking {
-    const struct witness_table *table;
     void (*disown)(void *data, struct partition_log *log, log_offset offset);
     void *data;
 };
@@ -105,7 +103,7 @@ struct checking {
 static bool check_log(const struct checking *c, struct partition_log *log, const struct witness_slot *noted)
 {
     struct plog_doubt doubt;
-    if (!log || !c->table->has_marks || noted->topic != topic_of(log) || !plog_doubt(log, &doubt))
+    if (!log || noted->topic != topic_of(log) || !plog_doubt(log, &doubt))
         return reaches(log, noted);
     if (is_foreign(noted, &doubt))
         c->disown(c->data, log, doubt.offset);
@@ -159,12 +157,11 @@ const char *log_witness_start(struct log_dir *d,
     if (!memory)
         return d->was_clean ? NULL : "/dev/shm cannot be used";
     struct witness_table *t = memory->base;
-    const char *doubt = d->was_clean ? NULL : check(d, memory, &(struct checking){t, disown, data});
+    const char *doubt = d->was_clean ? NULL : check(d, memory, &(struct checking){disown, data});
     d->witnessed = d->was_clean || doubt ? -1 : t->epoch;
     t->epoch = -1;
     t->magic = WITNESS_MAGIC;
     t->first_free = 0;
-    t->has_marks = true;
     t->count = 0;
     t->is_void = false;
     atomic_store(&d->witness, memory);
