@@ -120,8 +120,10 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     const struct ledger_partition *l =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), p->topic_id, p->index);
     bool rotten = (l && l->rotted) || p->resigned; // what is damaged is cut off
-    // A follower truncates, and a replica that moves away and back starts empty.
-    bool same_log = !plan_is_replicated(m->sim->plan) || (s->role == REPLICA_LEADER && s->epoch == r->epoch);
+    // A follower truncates, and a replica that moves away and back starts empty. The autopilot also moves
+    // single replicas.
+    bool same_log = (!plan_is_replicated(m->sim->plan) && s->replicas_count == 1) ||
+                    (s->role == REPLICA_LEADER && s->epoch == r->epoch);
     struct mirror_pair copy;
     if (same_log && l && m->sim->mirror && s->log_end < r->log_end &&
         mirror_pair_named(m->sim, l->topic, p->index, &copy))
