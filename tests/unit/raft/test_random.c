@@ -269,7 +269,7 @@ static void grow_slowly(struct cluster *c)
     uint32_t us = (uint32_t)world_between(c->w, 1000000, 20000000);
     world_host_set_disk_us(c->servers[1].host, us, us);
     cluster_add(c, 1);
-    if (!cluster_wait_change(c, done + 1, 500000) || c->change_err)
+    if (!cluster_wait_change(c, done + 1, 100ULL * us / 1000) || c->change_err) // it takes up to 40 calls
         cluster_fail("a-slow-member-becomes-a-voter", "with a disk that takes %u ms: %s", us / 1000,
                      c->change_why);
     world_heal(c->w);
