@@ -41,6 +41,24 @@ static bool is_disputed(const struct plog_patch *p, const uint8_t *own, struct s
     return false;
 }
 
+// Where no copy can be identified, guesses that compaction has not touched the range. The commit checks that.
+static const uint8_t *find_copy(struct plog_patch *p, const uint8_t *bad, size_t room, struct slice batches,
+                                log_offset committed)
+{
+    const uint8_t *guess = NULL;
+    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);) {
+        if (it.size > room || batch_base_offset(it.batch) >= committed - batch_last_offset_delta(it.batch) ||
+            !is_next(p, it.batch, it.size))
+            continue;
+        if (is_copy_of(p, it.batch, bad))
+            return it.batch;
+        if (batch_base_offset(it.batch) == p->next && !batch_is_rewritten(it.batch) && !p->lacks_records)
+            guess = it.batch;
+    }
+    p->guessed |= guess != NULL;
+    return guess;
+}
+
 void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset committed)
 {
     if (!p->held && hole_bytes(p) > 0) {
@@ -53,21 +71,18 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
         bool good = is_next(p, own, room);
         if (good && is_disputed(p, own, &batches))
             return;
-        for (struct batch_iter it = batch_iter_of(batches); !good && batch_iter_next(&it);) {
-            good = it.size <= room &&
-                   batch_base_offset(it.batch) < committed - batch_last_offset_delta(it.batch) &&
-                   is_next(p, it.batch, it.size) && is_copy_of(p, it.batch, own);
-            if (good) {
-                memcpy(own, it.batch, it.size);
-                batches = slice_of(it.batch, batches.len - (size_t)(it.batch - batches.data));
-                p->mended = true;
-            }
+        if (!good) {
+            const uint8_t *copy = find_copy(p, own, room, batches, committed);
+            if (!copy)
+                return;
+            memcpy(own, copy, batch_size(copy));
+            batches = slice_of(copy, batches.len - (size_t)(copy - batches.data));
+            p->mended = true;
         }
-        if (!good)
-            return;
+        p->lacks_records |= batch_base_offset(own) > p->next || batch_is_rewritten(own);
         plog_patch__accept(p, own);
     }
-    if (p->sparse && p->written > 0 && p->written == hole_bytes(p) &&
+    if (p->sparse && p->written > 0 && p->written == hole_bytes(p) && !p->guessed &&
         p->hole->end < p->size) // what is left of the range is a gap
         p->next = p->hole->to;
 }

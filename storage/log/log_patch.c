@@ -376,6 +376,8 @@ static bool hole_remains(struct plog_patch *p)
 // Without the whole range, the bad bytes may only go if the patch has all that was among them.
 static bool is_usable(const struct plog_patch *p)
 {
+    if (p->guessed) // only a range that lacks nothing and has the hole's length is the same
+        return p->old && is_complete(p) && !p->lacks_records && p->written == hole_bytes(p);
     if (p->image_bytes > 0)
         return p->old && (p->mended || (is_complete(p) && p->hole->undecided >= 0));
     return is_complete(p) || is_full(p) ||

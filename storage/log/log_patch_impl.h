@@ -20,6 +20,7 @@ struct plog_patch {
     struct vfs_file *old;                  // its file; NULL if that is gone
     bool separate;                         // the batches become a segment behind it
     bool sparse;                           // the log is compacted, so offsets may be missing
+    bool guessed;                          // mending has taken a batch that the bad bytes do not identify
     bool as_written;                       // compaction has not changed this log yet
     int64_t segment_bytes, index_interval; // of the log's configuration
     log_offset log_start;
