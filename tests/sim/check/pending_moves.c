@@ -16,3 +16,8 @@ struct pending_move *pending_moves(const struct image *img, struct arena *arena,
     }
     return all;
 }
+
+bool move_plan_runs(const struct image *img)
+{
+    return plan_read(img).state == MOVE_PLAN_RUNNING;
+}

@@ -13,5 +13,6 @@ struct pending_move {
 };
 
 struct pending_move *pending_moves(const struct image *img, struct arena *arena, int32_t *count);
+bool move_plan_runs(const struct image *img);
 
 #endif

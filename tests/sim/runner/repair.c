@@ -10,6 +10,8 @@
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/ledger.h"
+#include "tests/sim/check/pending_moves.h"
+#include "tests/sim/check/reference.h"
 #include "tests/sim/runner/runner.h"
 
 #define ASK_MS 3000     // between two requests of the operator for one node
@@ -302,6 +304,8 @@ const char *run_repair_open(struct run *r)
         if (x->joins)
             return "a controller is no voter yet";
     }
+    if (move_plan_runs(sim_reference_image(sim_checks_reference(r->sim.checks))))
+        return "a move plan has not ended";
     const char *damage = run_damage_open(r);
     return damage ? damage : open_copy(r);
 }
