@@ -18,7 +18,7 @@ struct repair_range {
     leader_epoch last_epoch;   // of offset `to` - 1 by the log's epoch history; -1 unknown
     leader_epoch next_epoch;   // of offset `to`; -1 unknown
     bool in_sync;              // the source and the damaged replica are both in the ISR
-    bool leads;                // the damaged replica does, so the range need not be committed
+    bool leads;                // the damaged replica leads and could not hand over
     bool compacted;            // offsets may be absent from the range
     log_offset purged_below;   // compaction may have removed tombstones or markers below this offset
 };

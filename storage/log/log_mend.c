@@ -22,9 +22,8 @@ static bool is_copy_of(const struct plog_patch *p, const uint8_t *b, const uint8
 {
     bool same_crc = batch_crc(b) == batch_crc(bad);
     bool same_rest = memcmp(b + BATCH_CRC_START, bad + BATCH_CRC_START, batch_size(b) - BATCH_CRC_START) == 0;
-    bool whole = batch_count(b) > batch_last_offset_delta(b) && !batch_has_delete_horizon(b);
-    if (!p->sparse ||
-        (((same_crc && same_rest) || (p->as_written && whole)) && batch_base_offset(b) == p->next))
+    if (!p->sparse || (((same_crc && same_rest) || (p->as_written && !batch_is_rewritten(b))) &&
+                       batch_base_offset(b) == p->next))
         return true;
     return batch_base_offset(b) == batch_base_offset(bad) && (same_crc || same_rest);
 }

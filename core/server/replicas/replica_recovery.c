@@ -173,11 +173,16 @@ static void disown(void *data, struct partition_log *log, log_offset offset)
     if (err == 0)
         err = plog_keep_cut(log, &keep, &why);
     plog_keep_fini(&keep);
-    log_warn(d->m->env->log, "log", "truncated a corrupt log",
-             "log=%s-%d bytes=%llu end_offset=%lld reason=\"its last block is not what was written\"",
-             plog_topic(log), plog_partition(log), (unsigned long long)keep.kept_bytes, (long long)offset);
-    if (err != 0 && plog_end_offset(log) > offset)
+    if (err != 0 && plog_end_offset(log) > offset) {
         fail(d, err, why.text);
+        return;
+    }
+    log_warn(d->m->env->log, "log", "truncated a corrupt log",
+             "log=%s-%d bytes=%llu end_offset=%lld reason=\"its last block may belong to another file\"",
+             plog_topic(log), plog_partition(log), (unsigned long long)keep.kept_bytes, (long long)offset);
+    if (keep.dropped_bytes > 0)
+        log_error(d->m->env->log, "log", "no space to keep the truncated records",
+                  "log=%s-%d end_offset=%lld", plog_topic(log), plog_partition(log), (long long)offset);
 }
 
 // Opens the logs that no thread has, and hands all of them to the manager.

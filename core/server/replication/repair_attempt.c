@@ -7,9 +7,8 @@
 //  - If none has the range, they are asked for the good batches among their own damage, to mend it.
 //  - A range that cannot be patched safely makes a follower read the leader's whole log (the survey). Only if
 //    all of that is intact does the follower start over.
-//  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that could not
-//  hand
-//    it over patches it, or else resigns.
+//  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that cannot
+//    hand over patches it, or else resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
 #include "core/server/replication/repair_attempt.h"
 
