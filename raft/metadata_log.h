@@ -107,6 +107,7 @@ struct mlog {
     struct mlog_base base;     // what lies before the first entry of the table
     struct mlog_epoch *epochs; // of the log on disk, ascending
     uint32_t epochs_count, epochs_cap;
+    struct mlog_place risen;        // the last batch at the start, if it raised the epoch; else segment -1
     log_offset end;                 // offset after the last entry
     uint32_t generation;            // cuts and resets so far
     raft_index synced_index;        // everything up to here is on disk

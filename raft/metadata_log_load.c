@@ -101,6 +101,7 @@ static int count_to_base(struct scan *s, raft_index *first_index)
 static int take_entry(struct scan *s, struct mlog_segment *seg, uint64_t pos, const struct entry_batch *e)
 {
     struct mlog *m = s->m;
+    m->risen = (struct mlog_place){e->epoch > s->epoch ? seg->base : -1, pos};
     s->index++;
     s->epoch = e->epoch;
     s->next = e->base + e->offsets;
@@ -177,6 +178,17 @@ static int bad_batch(struct scan *s, struct mlog_segment *seg, uint64_t pos, con
                    path, (unsigned long long)pos, (long long)s->next, (long long)s->mark, why);
 }
 
+// No checksum covers an epoch. If one falls right after it has risen, either batch can be the wrong one.
+static int falling_epoch(struct scan *s, struct errmsg *msg)
+{
+    char path[MLOG_PATH_BYTES];
+    mlog__path(s->m, s->m->risen.segment, ".log", path);
+    note_damage(s, s->m->risen.segment, s->m->risen.pos);
+    return err_set(msg, ERR_CORRUPT,
+                   "%s is damaged at position %llu: the next batch has a lower leader epoch", path,
+                   (unsigned long long)s->m->risen.pos);
+}
+
 // NULL: it follows what was read so far.
 static const char *unfit(const struct scan *s, const struct entry_batch *e)
 {
@@ -234,7 +246,8 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
         const char *reason = err ? (why.text[0] ? why.text : "it is truncated") : unfit(s, &e);
         if (reason) {
             voter_set_unref(err ? NULL : e.voters);
-            return bad_batch(s, seg, pos, reason, msg);
+            bool falls = !err && e.base == s->next && s->m->risen.segment >= 0;
+            return falls ? falling_epoch(s, msg) : bad_batch(s, seg, pos, reason, msg);
         }
         err = take_entry(s, seg, pos, &e);
         if (!err && s->next > s->mark)
@@ -346,6 +359,7 @@ static int empty_log(struct scan *s, struct errmsg *msg)
         mlog__segment_unref(seg);
     }
     m->epochs_count = 0;
+    m->risen.segment = -1;
     m->end = s->base.offset;
     if (!err)
         err = m->opts.fs->ops->sync_dir(m->opts.fs, m->opts.dir);
@@ -392,6 +406,7 @@ int mlog_open(const struct mlog_opts *opts, const struct mlog_base *base, mlog_e
     m->opts = *opts;
     m->opts.dir = mem_strdup(opts->dir);
     m->base = *base;
+    m->risen.segment = -1;
     list_init(&m->queue);
     list_init(&m->flight);
     struct scan s = {.m = m, .base = *base, .each = each, .data = data, .next = -1, .epoch = -1};

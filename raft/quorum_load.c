@@ -376,7 +376,6 @@ static int load_log(struct quorum *q, struct errmsg *msg)
                           .log = q->log,
                           .imported = q->state.imported,
                           .damage = &q->damage_at};
-    q->damage_at.segment = -1;
     struct mlog_base base = {q->current.index, (leader_epoch)q->current.term, q->current.manifest.end_offset};
     if (q->current_set)
         quorum__sets_push(q, q->current_conf_index, true, q->current_set);
@@ -437,12 +436,14 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
                    (q->state.kafkas && q->log_store->end == 0); // Kafka's epochs begin at 0
     if (may_lag && q->state.term < last)
         q->state.term = last;
-    if (had_file && q->state.term < last)
+    if (had_file && q->state.term < last) {
+        q->damage_at = q->log_store->risen; // if one batch alone has that term, it may be the one at fault
         return damaged(q, DAMAGED_STATE,
                        err_set(msg, ERR_CORRUPT,
                                "%s/quorum-state has term %d, but the log has entries of term %d: the file is "
                                "outdated",
                                q->dir, (int)q->state.term, (int)last));
+    }
     if (!had_file && q->log_store->end > 0)
         return lost_vote(q, msg);
     if (q->state.term < last)
@@ -494,6 +495,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
 {
     struct found f = {.q = q};
     bool had_state = false;
+    q->damage_at.segment = -1;
     int err = load_state(q, &had_state, msg);
     if (!err)
         err = q->opts.fs->ops->list(q->opts.fs, q->dir, found_name, &f);

@@ -250,7 +250,7 @@ int salvage(struct quorum *q, struct errmsg *msg)
     if (q->damage == DAMAGED_GENERATION)
         return generation_write(q->opts.fs, q->dir, q->known.generation, msg);
     int err = record_loss(q, msg);
-    if (err || q->damage == DAMAGED_STATE)
+    if (err || (q->damage == DAMAGED_STATE && q->damage_at.segment < 0))
         return err;
     bool all = q->damage == DAMAGED_SNAPSHOTS;
     err = set_files_aside(q, all, all ? (struct mlog_place){0} : q->damage_at);

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
+#include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
 
@@ -170,6 +171,25 @@ static void damaged_files_are_kept(void **state)
     assert_int_equal(vfs_faulty_peek(disk(c, 0), files_of(c, 0, ".damaged").paths[0], true).len, size);
     assert_in_range(quorum_log_end(c->servers[0].q), 1, end - 1);
     expect_healed(c, 0);
+}
+
+// With that epoch, its log would beat all others in an election.
+static void a_batch_whose_epoch_has_risen_is_set_aside(void **state)
+{
+    for (unsigned from_end = 0; from_end < 3; from_end++) {
+        struct cluster *c = running(1, (struct cluster_opts){.voters = 3});
+        unsigned i = follower(c, 1);
+        const struct mlog *m = c->servers[i].q->log_store;
+        struct mlog_entry bad = *mlog_entry_at(m, mlog_last_index(m) - from_end);
+        cluster_crash(c, i, false);
+        assert_int_equal(vfs_faulty_corrupt(disk(c, i), files_of(c, i, ".log").paths[0],
+                                            bad.pos + BATCH_OVERHEAD_BYTES, 8),
+                         0);
+        start_forgetful(c, i);
+        assert_int_equal(quorum_log_end(c->servers[i].q), bad.offset);
+        assert_int_equal(mlog_last_epoch(c->servers[i].q->log_store), bad.epoch);
+        expect_healed(c, i);
+    }
 }
 
 static void a_crash_during_the_salvage_loses_no_restriction(void **state)
@@ -374,6 +394,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damaged_files_are_kept),
+        cmocka_unit_test(a_batch_whose_epoch_has_risen_is_set_aside),
         cmocka_unit_test(a_start_without_enough_descriptors_finds_no_damage),
         cmocka_unit_test(a_file_of_another_user_is_not_taken_for_damage),
         cmocka_unit_test(a_voter_heals_whatever_kind_of_file_is_damaged),
