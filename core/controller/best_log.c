@@ -65,7 +65,9 @@ static log_offset divergence(const struct log_answer *newer, const struct log_an
                 log_offset right = o > 0 ? older->epochs[o - 1].start : older->end;
                 return left < right ? left : right;
             }
-    return older->end;
+    bool complete = older->epochs_count > 0 && older->epochs[older->epochs_count - 1].start == 0 &&
+                    newer->epochs[newer->epochs_count - 1].start == 0;
+    return complete ? 0 : older->end;
 }
 
 static bool led_last(const struct tally *t, const struct log_answer *a)
@@ -82,17 +84,27 @@ static leader_epoch epoch_at(const struct log_answer *a, log_offset offset)
     return -1;
 }
 
-// One leader writes one batch at an offset. Where replicas differ, some have a block of another file.
-static bool is_outvoted(const struct tally *t, const struct log_answer *a)
+// The weights of the replicas that have the same batch as `a`, less those that have another of that epoch.
+static int64_t votes_for(const struct tally *t, const struct log_answer *a, const struct log_block *block)
 {
-    leader_epoch epoch = a->block_weight > 0 ? epoch_at(a, a->block_offset) : -1;
+    leader_epoch epoch = block->weight > 0 ? epoch_at(a, block->offset) : -1;
     int64_t votes = 0;
     for (int32_t i = 0; i < t->survey->answers_count && epoch >= 0; i++) {
         const struct log_answer *other = &t->survey->answers[i];
-        if (other->block_offset == a->block_offset && epoch_at(other, a->block_offset) == epoch)
-            votes += other->block_crc == a->block_crc ? other->block_weight : -(int64_t)other->block_weight;
+        for (const struct log_block *b = other->blocks; b < other->blocks + LOG_SURVEY_BLOCKS_MAX; b++)
+            if (b->offset == block->offset && epoch_at(other, b->offset) == epoch)
+                votes += b->crc == block->crc ? b->weight : -(int64_t)b->weight;
     }
-    return votes < 0;
+    return votes;
+}
+
+// One leader writes one batch at an offset. Where replicas differ, some have a block of another file.
+static bool is_outvoted(const struct tally *t, const struct log_answer *a)
+{
+    for (const struct log_block *b = a->blocks; b < a->blocks + LOG_SURVEY_BLOCKS_MAX; b++)
+        if (votes_for(t, a, b) < 0)
+            return true;
+    return false;
 }
 
 // A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the

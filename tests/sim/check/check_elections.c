@@ -7,12 +7,15 @@
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
 #include "core/record/batch.h"
+#include "storage/log/log_damage.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/replica.h"
 
 #define NAME "elections-are-safe"
+#define PATH_BYTES 160
 #define RECOVERY_WAIT_US 30000000 // kraft.election.recovery.wait.ms
 
 struct elections {
@@ -38,6 +41,17 @@ static const struct partition *replica_at_rest(struct elections *e, const struct
     return r && r->state.epoch == elected->epoch - 1 && plog_is_loaded(r->log) ? r : NULL;
 }
 
+// Another file's block can make a log longer than it ever was.
+static bool has_its_end(struct elections *e, const struct ledger_partition *p, const struct partition *r)
+{
+    const struct sim_node *n = sim_broker(e->sim, r->state.self);
+    struct disk_log_cursor cursor = {0};
+    char dir[PATH_BYTES];
+    return plog_is_damaged(r->log) || !disk_log_dir(n, p, dir, sizeof dir) ||
+           !slice_is_null(
+               disk_log_search(world_host_disk(n->host), dir, plog_end_offset(r->log) - 1, &cursor));
+}
+
 // Looks at the logs themselves. Until the wait is over, every replica must have been heard.
 static void check_comparison(struct elections *e, const struct image *img, const struct ledger_partition *p,
                              const struct image_partition *elected)
@@ -51,7 +65,7 @@ static void check_comparison(struct elections *e, const struct image *img, const
         // Nobody waits for a broker that the operator has unregistered.
         if (other && image_broker(img, other->state.self) &&
             plog_last_epoch(other->log) == plog_last_epoch(leader->log) &&
-            plog_end_offset(other->log) > plog_end_offset(leader->log))
+            plog_end_offset(other->log) > plog_end_offset(leader->log) && has_its_end(e, p, other))
             sim_fail(e->sim, NAME,
                      "%s-%d: broker %d leads in epoch %d with a log that ends at %lld, but that of "
                      "broker %d ends at %lld",

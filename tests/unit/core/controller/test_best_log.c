@@ -135,6 +135,8 @@ static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
 {
     struct kp_report_logs_request_epoch epochs[] = {{.epoch = log.epoch, .start_offset = log.epoch_start},
                                                     {0}};
+    struct kp_report_logs_request_block blocks[] = {{.offset = log.end - 1, .weight = BLOCK_LAST},
+                                                    {.crc = log.crc, .weight = log.weight}};
     struct kp_report_logs_request_log in = {.topic_id = topic(),
                                             .leader_epoch = asked_epoch,
                                             .error_code = log.error,
@@ -142,10 +144,10 @@ static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
                                             .high_watermark = log.committed,
                                             .former_end = log.former_end,
                                             .damaged_offsets = log.damaged,
-                                            .block_crc = log.crc,
-                                            .block_weight = log.weight,
+                                            .blocks = blocks,
+                                            .blocks_count = 2,
                                             .epochs = epochs,
-                                            .epochs_count = log.epoch > 0 ? 2 : 1};
+                                            .epochs_count = log.epoch_start > 0 ? 2 : 1};
     (void)report(id, (struct kp_report_logs_request){.logs = &in, .logs_count = 1});
 }
 
@@ -187,6 +189,9 @@ static void the_best_log_leads_as_soon_as_all_have_answered(void **state)
          3},
         {"nor one beside committed records",
          {{.end = 120, .epoch = 1, .epoch_start = 50}, {.end = 100, .committed = 100}, {.end = 40}},
+         2},
+        {"nor one that forks at the first record",
+         {{.end = 120, .epoch = 1}, {.end = 100, .committed = 100}, {.end = 40}},
          2},
         {"but a committed branch",
          {{.end = 70, .committed = 70, .epoch = 1, .epoch_start = 50}, {.end = 50}, {.end = 100}},
