@@ -128,7 +128,7 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
     struct segment *s = r->log->loaded->segments[i];
     struct log_dir_saved saved;
     log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
-    w->vouched = w->end >= 0 ? INT64_MAX : saved.watermark > w->vouched ? saved.watermark : w->vouched;
+    w->vouched = w->end >= 0 ? w->end : saved.watermark > w->vouched ? saved.watermark : w->vouched;
     w->end = w->end <= r->durable ? w->end : -1;
     w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
     w->sparse = r->sparse;

@@ -49,11 +49,12 @@ struct segment_reader {
 
     struct batch_scan scan;
     log_offset base;
-    bool may_end_early; // bytes behind the batch that reaches `end` may be no part of the segment
-    bool anchored;      // `next` is exact; after a seek it is only a lower bound
-    uint64_t good_to;   // end of the verified extent
-    bool buffered;      // all of that is in the scan's buffer
-    unsigned entry;     // the first of `entries` behind the scan's position
+    bool may_end_early;  // bytes behind the batch that reaches `end` may be no part of the segment
+    bool anchored;       // `next` is exact; after a seek it is only a lower bound
+    uint64_t good_to;    // end of the verified extent
+    uint64_t foreign_to; // the batches from the scan's position up to here may be another file's; 0 none
+    bool buffered;       // all of that is in the scan's buffer
+    unsigned entry;      // the first of `entries` behind the scan's position
     unsigned entries_count, holes_count, holes_passed;
     struct offset_entry *entries;
     struct batch_hole *holes;

@@ -68,7 +68,7 @@ static bool is_one_bit(struct segment_reader *r, uint64_t bad, log_offset from, 
 static struct batch_run follow_run(struct segment_reader *r, uint64_t pos, uint64_t limit, uint64_t enough,
                                    bool over_gaps)
 {
-    struct batch_run run = {.pos = pos, .end = pos};
+    struct batch_run run = {.pos = pos, .end = pos, .first = r->next, .next = r->next};
     struct verdict v = {.first = -1, .next = r->next, .epoch = r->epoch};
     r->scan.pos = pos;
     while (run.end < limit && run.end - pos <= enough &&
@@ -118,6 +118,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
 {
     struct batch_run best = {0};
     uint64_t pos = bad < r->unindexed_from ? r->unindexed_from : first_candidate(r, bad, from, limit);
+    pos = pos < r->foreign_to ? r->foreign_to : pos;
     unsigned misses = 0;
     for (uint64_t stop = limit; pos < stop;) {
         r->scan.pos = pos;
@@ -142,15 +143,10 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
             stop = limit - run.pos > RUN_BYTES_MAX ? run.pos + RUN_BYTES_MAX : limit;
         }
     }
+    if (best.end == 0)
+        best.after_one_bit = is_one_bit(
+            r, bad, from, &(struct batch_run){.pos = limit, .first = r->end >= 0 ? r->end : r->synced});
     return best;
-}
-
-// Whether the damage from the run's end to `limit` is one batch whose length is intact, or one flipped bit.
-static bool spoils_only_last_batch(struct segment_reader *r, const struct batch_run *run, uint64_t limit)
-{
-    struct batch_run end = {.pos = limit, .end = limit, .first = r->end >= 0 ? r->end : r->synced};
-    return first_candidate(r, run->end, run->next, limit) == limit ||
-           is_one_bit(r, run->end, run->next, &end);
 }
 
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
@@ -159,17 +155,24 @@ static bool spoils_only_last_batch(struct segment_reader *r, const struct batch_
 bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
 {
     uint64_t pos = r->scan.pos;
+    r->foreign_to = 0;
     if (r->synced < 0 || pos != block_start(pos) || pos < r->unindexed_from)
         return false;
     struct batch_run run = follow_run(r, pos, limit, SEGMENT_BLOCK_BYTES, true);
-    bool suspect = false;
-    if (run.end > pos && !leaves_its_block(r, &run, limit)) {
+    bool after_gap = run.first > r->next && !may_have_gaps(r) && !leaves_its_block(r, &run, limit);
+    while (!leaves_its_block(r, &run, limit)) {
         struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
+        if (rest.end > 0 && block_start(rest.pos) == pos) { // damage inside the block decides nothing
+            run = rest;
+            continue;
+        }
         bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
-        bool is_local = rest.end > 0 ? rest.after_one_bit || block_start(rest.pos) == pos
-                                     : r->all_synced && spoils_only_last_batch(r, &run, limit);
-        suspect = !is_local && (is_damage || (run.first > r->next && !may_have_gaps(r)));
+        bool is_one_batch =
+            rest.after_one_bit || (rest.end == 0 && first_candidate(r, run.end, run.next, limit) == limit);
+        if (run.end > pos && is_damage && !is_one_batch)
+            r->foreign_to = run.end;
+        break;
     }
     r->scan.pos = pos;
-    return suspect;
+    return after_gap || r->foreign_to > 0;
 }

@@ -19,7 +19,7 @@ struct verdict {
 struct batch_run {
     uint64_t pos, end;      // equal if there is no such run
     log_offset first, next; // base offset of the first one; offset behind the last one
-    bool after_one_bit;     // the damage in front of it is one flipped bit
+    bool after_one_bit;     // the damage in front of it, or else up to the limit, is one flipped bit
 };
 
 // Verifies the batch at the scan's position, which must end by `limit`, and moves past it.

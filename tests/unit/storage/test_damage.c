@@ -126,16 +126,18 @@ static void recovery_ends_the_log_at_new_damage_among_unflushed_records(void **s
 // No unfinished write looks like that. Release 0.2 never flushed the active segment, however old it was.
 static void recovery_keeps_unflushed_records_behind_one_flipped_bit(void **state)
 {
-    for (size_t byte = 0; byte < BATCH_HEADER_BYTES + 4; byte++) {
-        if (byte >= 12 && byte < 16) // nothing on disk shows what the leader epoch was
+    for (size_t i = 0; i < 2 * (size_t)(BATCH_HEADER_BYTES + 4); i++) {
+        size_t byte = i / 2;
+        int bad = i % 2 ? 35 : 3 * PER_SEGMENT - 1; // the last one of a closed segment
+        if (byte >= 12 && byte < 16)                // nothing on disk shows what the leader epoch was
             continue;
         struct replica r;
         replica_init(&r, NULL, false);
         go_down(&r, KILLED);
-        flip(&r, 35, byte, (uint8_t)(1U << byte % 8));
+        flip(&r, bad, byte, (uint8_t)(1U << byte % 8));
         come_up(&r, KILLED);
         assert_int_equal(plog_end_offset(r.locks.log), END);
-        assert_int_equal(only_damage(&r).to, 36 * RECORDS);
+        assert_int_equal(only_damage(&r).to, (bad + 1) * RECORDS);
         patch_all(&r);
         assert_whole(&r);
         replica_fini(&r);
