@@ -84,6 +84,14 @@ struct sim_ledger *sim_checks_ledger(struct sim_checks *c)
     return c->ledger;
 }
 
+void *sim_checks_state(const struct sim_checks *c, const struct sim_checker *checker)
+{
+    for (unsigned i = 0; i < c->count; i++)
+        if (c->list[i] == checker)
+            return c->state[i];
+    return NULL;
+}
+
 const struct sim_record *sim_checks_records(const struct sim_checks *c, size_t *count)
 {
     *count = c->records.count;

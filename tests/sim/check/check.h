@@ -47,6 +47,7 @@ struct sim_checks *sim_checks_new_of(struct sim *s, const struct sim_checker *co
 struct sim_reference *sim_checks_reference(struct sim_checks *c);
 // What clients were told of partitions; up to date with a note before any checker gets it.
 struct sim_ledger *sim_checks_ledger(struct sim_checks *c);
+void *sim_checks_state(const struct sim_checks *c, const struct sim_checker *checker); // NULL: it has none
 void sim_checks_free(struct sim_checks *c);
 void sim_checks_note(struct sim_checks *c, const struct sim_note *n);
 void sim_checks_after_event(struct sim_checks *c, struct sim_node *n);

@@ -117,7 +117,8 @@ static bool must_survive(struct last_copy *c, const struct ledger_partition *p, 
 {
     uintptr_t deleted = (uintptr_t)hmap_get_u64(&c->deleted, place_key(p->topic, p->partition));
     if (batch_check_crc(batch.data, NULL) != 0 || (uint64_t)batch_base_offset(batch.data) + 1 < deleted ||
-        sim_records_read(&c->records, batch) != 0 || c->records.count == 0)
+        sim_batch_is_foreign(c->sim, p, batch) || sim_records_read(&c->records, batch) != 0 ||
+        c->records.count == 0)
         return false;
     const struct sim_record *r = &c->records.list[0];
     return hmap_get_u64(&c->committed,

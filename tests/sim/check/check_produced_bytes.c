@@ -61,9 +61,10 @@ static void remember(struct produced *p, const struct kp_produce_request *m)
 }
 
 // Brokers write markers, dead letters and the internal topics. Those are only held to their checksums.
-static bool is_foreign(const struct produced *p, const struct ledger_partition *l, struct slice batch)
+bool sim_batch_is_foreign(struct sim *s, const struct ledger_partition *l, struct slice batch)
 {
-    return l != NULL && !batch_is_control(batch.data) && batch_count(batch.data) > 0 &&
+    const struct produced *p = sim_checks_state(s->checks, &check_produced_bytes);
+    return p != NULL && l != NULL && !batch_is_control(batch.data) && batch_count(batch.data) > 0 &&
            !batch_has_delete_horizon(batch.data) &&
            hmap_get_u64(&p->sent, key_of(slice_str(l->topic), l->partition, SLICE_NULL)) != NULL &&
            hmap_get_u64(&p->sent, key_of(slice_str(l->topic), l->partition, batch)) == NULL;
@@ -83,7 +84,7 @@ static void check(const struct produced *p, const struct sim_note *n, struct uui
             fault = "a batch that fails its checksum";
         else if (batch_base_offset(it.batch) < next || batch_leader_epoch(it.batch) < epoch)
             fault = "offsets or leader epochs that go backwards";
-        else if (is_foreign(p, l, slice_of(it.batch, it.size)))
+        else if (sim_batch_is_foreign(p->sim, l, slice_of(it.batch, it.size)))
             fault = "a batch that nobody produced there";
         else
             next = batch_next_offset(it.batch);

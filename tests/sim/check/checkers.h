@@ -53,4 +53,8 @@ extern const struct sim_checker check_lost_objects_keep_their_copies;
 extern const struct sim_checker check_no_consumer_skips;
 extern const struct sim_checker check_remote_tier_is_whole;
 
+// Whether a client's batch was not produced to this partition, and so belongs to another.
+struct ledger_partition;
+bool sim_batch_is_foreign(struct sim *s, const struct ledger_partition *l, struct slice batch);
+
 #endif

@@ -205,7 +205,7 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
 static bool may_cut_a_source(struct run *r, const struct run_damage *d, log_offset offset)
 {
     const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
-    if (p && p->log && offset < plog_recovery_point(p->log))
+    if (p && p->log && offset < p->log->recovery_on_disk)
         return false;
     for (const struct run_damage *o = r->damages; o; o = o->next)
         if (o->node != d->node && o->partition == d->partition && o->last > offset &&
