@@ -50,6 +50,7 @@ struct repair_attempt {
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it, or surveyed
     bool diverged;                  // a source lacks the epoch in which the range ends
+    bool by_next_epoch;             // so the sources are asked for the epoch behind it
     bool unsafe;                    // a source's batches for it could revive records
     bool must_restore;              // some of them are in the patch
     bool source_damaged;            // a source may have batches of it inside its own damage
@@ -325,6 +326,8 @@ static int begin_patch(struct repair_attempt *a)
     // a compaction gap. From here on, a change of the range cancels the patch.
     if (err == 0)
         (void)find_range(a, a->range.from);
+    if (a->by_next_epoch && a->range.next_epoch > a->range.last_epoch)
+        a->range.last_epoch = a->range.next_epoch;
     return err;
 }
 
@@ -333,7 +336,7 @@ static bool open_range(struct repair_attempt *a)
 {
     a->asked = 0;
     a->bytes = 0;
-    a->diverged = a->unsafe = a->source_damaged = a->mending = false;
+    a->diverged = a->by_next_epoch = a->unsafe = a->source_damaged = a->mending = false;
     if (a->history->failures > 0) {
         struct plog_check_args args = {
             .from = a->range.from, .bound = a->range.to, .max_bytes = RECHECK_BYTES};
@@ -355,8 +358,9 @@ static bool open_range(struct repair_attempt *a)
 // never wrote one. A source that has the epoch behind the range agrees with this log up to there too.
 static bool use_next_epoch(struct repair_attempt *a)
 {
-    if (!a->diverged || a->range.next_epoch <= a->range.last_epoch)
+    if (!a->diverged || a->by_next_epoch || a->range.next_epoch <= a->range.last_epoch)
         return false;
+    a->by_next_epoch = true;
     a->range.last_epoch = a->range.next_epoch;
     return true;
 }
@@ -369,7 +373,7 @@ static bool begin_mending(struct repair_attempt *a)
     if (a->mending || !(a->source_damaged || partial) || a->damage.missing)
         return false;
     a->mending = true;
-    a->diverged = false;
+    a->diverged = a->by_next_epoch = false;
     return begin_patch(a) == 0;
 }
 
