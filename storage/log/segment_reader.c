@@ -337,7 +337,8 @@ static void find_end(struct segment_reader *r)
             return;
         }
     }
-    struct batch_run run = segment_search__resume(r, bad, r->next, r->flaw == FLAW_WIDE ? bad : limit);
+    struct batch_run run =
+        segment_search__resume(r, r->hole.pos, r->next, r->flaw == FLAW_WIDE ? bad : limit);
     r->one_bit = run.after_one_bit;
     move_to(r, run.end > 0 ? run.pos : limit);
     r->hole.to = run.end > 0 ? run.first : known && limit == known->pos ? known->from : r->end;

@@ -216,24 +216,27 @@ static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
 // Every log's first block begins with the same offsets, and here no good batch follows it.
 static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void **state)
 {
-    for (int shape = 0; shape < 6; shape++) {
+    for (int shape = 0; shape < 8; shape++) {
         int value_bytes = shape % 2 ? 400 : 100; // fewer batches, or more
         struct replica r = {0};
         struct plog_damage damage;
         uint8_t block[BLOCK];
         store_init(&r.store, 1);
+        if (shape >= 6) // recovery begins in the middle of the block
+            r.store.config.index_interval_bytes = 0;
         owner_init(&r.locks, store_create(&r.store, "t"));
         append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
         size_t size = (size_t)plog_size(r.locks.log);
         go_down(&r, STOPPED);
         copy_foreign_block(block, 0, 0, value_bytes);
-        if (shape >= 2) // a flipped bit in its first or second batch
+        if (shape >= 2 && shape < 6) // a flipped bit in its first or second batch
             block[(size_t)(shape / 4) * batch_size(block) + BATCH_HEADER_BYTES] ^= 1;
         vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), slice_of(block, size));
         start(&r, CLEAN);
         assert_int_equal(plog_end_offset(r.locks.log), 4);
         assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
         assert_int_equal(damage.from, 0);
+        assert_int_equal(damage.to, 4);
         replica_fini(&r);
     }
 }
