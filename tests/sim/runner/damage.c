@@ -201,12 +201,9 @@ static bool has_copy(struct run *r, const struct run_damage *d, struct slice bat
     return copies > 0 && (committed || copies == ip->replicas_count - 1);
 }
 
-// Recovery cuts a log at damage above its recovery point, with what another replica's repair needs behind it.
-static bool may_cut_a_source(struct run *r, const struct run_damage *d, log_offset offset)
+// Whether a cut of the log at `offset` would take what another replica's repair needs.
+static bool cuts_a_source(struct run *r, const struct run_damage *d, log_offset offset)
 {
-    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
-    if (p && p->log && offset < p->log->recovery_on_disk)
-        return false;
     for (const struct run_damage *o = r->damages; o; o = o->next)
         if (o->node != d->node && o->partition == d->partition && o->last > offset &&
             first_unhealed(r, o) >= 0)
@@ -243,16 +240,29 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
         last = batch_last_offset(it.batch);
         d->pos = pos;
     }
-    if (it.err != 0 || (first >= 0 && may_cut_a_source(r, d, first)))
+    // Recovery cuts a log at damage above its recovery point.
+    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
+    bool synced = p && p->log && first < p->log->recovery_on_disk;
+    if (it.err != 0 || (first >= 0 && !synced && cuts_a_source(r, d, first)))
         return false;
     if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_compacted(&r->sim, d->partition->topic) &&
         hides_a_damaged_gap(r, d, known_below))
         return false;
-    const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     d->ends_file = to > file.len;
-    d->unsynced = d->event->a != PLAN_DAMAGE_FLIP && !(p && p->log && first < p->log->recovery_on_disk);
+    d->unsynced = d->event->a != PLAN_DAMAGE_FLIP && !synced;
     d->first = first;
     d->last = last;
+    return true;
+}
+
+// Without its recovery points, a node takes all damage on its disk for unfinished writes.
+static bool may_lose_recovery_points(struct run *r, const struct sim_node *n)
+{
+    for (const struct run_damage *o = r->damages; o; o = o->next)
+        if (o->node == n && first_unhealed(r, o) >= 0 && cuts_a_source(r, o, o->first))
+            return false;
+    for (struct run_damage *o = r->damages; o; o = o->next)
+        o->unsynced |= o->node == n;
     return true;
 }
 
@@ -310,7 +320,8 @@ static const char *inflict(struct run *r, struct run_damage *d)
         from -= from % BLOCK_BYTES;
         to = from + BLOCK_BYTES;
     }
-    if (is_segment && !is_expendable(r, d, file, from, to))
+    if (is_segment ? !is_expendable(r, d, file, from, to)
+                   : strstr(d->path, "recovery-point") && !may_lose_recovery_points(r, d->node))
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
