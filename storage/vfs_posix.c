@@ -17,6 +17,7 @@
 #include <sys/uio.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/base/cpu_yield.h"
@@ -24,6 +25,7 @@
 #include "storage/vfs.h"
 #include "storage/vfs_memory.h"
 
+#define LABEL_NAME "user.kraft.first"
 #define SYS_CACHESTAT 451      // cachestat(2), Linux 6.5; the same number on every architecture
 #define MINCORE_PAGES 4096U    // asked about in one call
 #define IOV_CALL_MAX 1024      // IOV_MAX of Linux
@@ -226,6 +228,18 @@ static int posix_truncate(struct vfs_file *f, uint64_t size)
         rc = ftruncate(f->rope.fd, (off_t)size);
     while (rc != 0 && errno == EINTR);
     return rc == 0 ? 0 : err_from_errno(errno);
+}
+
+static bool posix_get_label(struct vfs_file *f, uint8_t *label)
+{
+    return fgetxattr(f->rope.fd, LABEL_NAME, label, VFS_LABEL_BYTES) == VFS_LABEL_BYTES;
+}
+
+static int posix_set_label(struct vfs_file *f, const uint8_t *label)
+{
+    uint8_t older[VFS_LABEL_BYTES];
+    int rc = fsetxattr(f->rope.fd, LABEL_NAME, label, VFS_LABEL_BYTES, 0) == 0 ? 0 : err_from_errno(errno);
+    return rc != 0 && posix_get_label(f, older) ? rc : 0;
 }
 
 static int posix_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
@@ -527,6 +541,8 @@ static const struct vfs_ops posix_ops = {
     .pwritev = posix_pwritev,
     .size = posix_size,
     .truncate = posix_truncate,
+    .set_label = posix_set_label,
+    .get_label = posix_get_label,
     .allocate = posix_allocate,
     .sync = posix_sync,
     .write_back = posix_write_back,

@@ -75,46 +75,13 @@ static bool led_last(const struct tally *t, const struct log_answer *a)
     return a->broker == t->last_leader && !is_lost(t->b, a->broker);
 }
 
-// -1 if the answer does not reach back that far.
-static leader_epoch epoch_at(const struct log_answer *a, log_offset offset)
-{
-    for (int32_t i = 0; i < a->epochs_count; i++)
-        if (a->epochs[i].start <= offset)
-            return a->epochs[i].epoch;
-    return -1;
-}
-
-// The weights of the replicas that have the same batch as `a`, less those that have another of that epoch.
-static int64_t votes_for(const struct tally *t, const struct log_answer *a, const struct log_block *block)
-{
-    leader_epoch epoch = block->weight > 0 ? epoch_at(a, block->offset) : -1;
-    int64_t votes = 0;
-    for (int32_t i = 0; i < t->survey->answers_count && epoch >= 0; i++) {
-        const struct log_answer *other = &t->survey->answers[i];
-        for (const struct log_block *b = other->blocks; b < other->blocks + LOG_SURVEY_BLOCKS_MAX; b++)
-            if (b->offset == block->offset && epoch_at(other, b->offset) == epoch)
-                votes += b->crc == block->crc ? b->weight : -(int64_t)b->weight;
-    }
-    return votes;
-}
-
-// One leader writes one batch at an offset. Where replicas differ, some have a block of another file.
-static bool is_outvoted(const struct tally *t, const struct log_answer *a)
-{
-    for (const struct log_block *b = a->blocks; b < a->blocks + LOG_SURVEY_BLOCKS_MAX; b++)
-        if (votes_for(t, a, b) < 0)
-            return true;
-    return false;
-}
-
 // A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the
 // highest epoch can belong to a deposed leader's uncommitted records, and must not win then.
 static bool is_superseded(const struct tally *t, const struct log_answer *a)
 {
     for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
         const struct log_answer *other = &t->survey->answers[i];
-        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a) ||
-            is_outvoted(t, other))
+        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a))
             continue;
         log_offset fork = divergence(a, other);
         if (fork < other->end && a->high_watermark <= fork &&
@@ -132,7 +99,7 @@ static int sign(int64_t a, int64_t b)
 // Above 0 if `a` reaches further than `b`. A log that retention has emptied has only its end to show.
 static int compare_position(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
 {
-    int order = sign(is_outvoted(t, b) || is_superseded(t, b), is_outvoted(t, a) || is_superseded(t, a));
+    int order = sign(is_superseded(t, b), is_superseded(t, a));
     if (order == 0 && a->epochs_count > 0 && b->epochs_count > 0)
         order = sign(log_answer_last_epoch(a), log_answer_last_epoch(b));
     return order != 0 ? order : sign(a->end, b->end);

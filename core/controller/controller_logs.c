@@ -83,8 +83,6 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .high_watermark = in->high_watermark,
                                 .former_end = in->former_end,
                                 .damaged = in->damaged_offsets};
-    for (int32_t i = 0; i < in->blocks_count && i < LOG_SURVEY_BLOCKS_MAX; i++)
-        answer.blocks[i] = (struct log_block){in->blocks[i].offset, in->blocks[i].crc, in->blocks[i].weight};
     read_epochs(in, &answer);
     log_survey_put(survey, &answer);
     struct partition_change b;

@@ -12,26 +12,10 @@
 
 #define LOG_SURVEY_EPOCHS_MAX 4   // per answer; two logs that diverged earlier are compared by last epoch
 #define LOG_SURVEY_BATCH_MAX 1000 // logs, and losses, per request
-#define LOG_SURVEY_BLOCKS_MAX 2   // of an answer
 #define LOG_SURVEY_RETRY_MS 5000  // until a log that could not be read is asked for again
 #define LOG_SURVEY_SWEEP_MS 5000  // between searches for finished surveys
 
 struct image;
-
-// The weight of a replica's word that a block is its own, and not another file's.
-enum block_weight {
-    BLOCK_CUT = 2,       // damage or an unfinished write followed it
-    BLOCK_LAST = 3,      // the log ends in it
-    BLOCK_CERTAIN = 100, // it was synced, or a checksum ties it to the next block
-};
-
-// A batch that begins a disk block. Another file's batches can join a log only there, and only if their
-// offsets fit, as those of all first blocks do.
-struct log_block {
-    log_offset offset;
-    int32_t crc;
-    int32_t weight; // an enum block_weight; 0: there is no such batch
-};
 
 struct log_answer {
     broker_id broker;          // whose log
@@ -42,8 +26,7 @@ struct log_answer {
     log_offset high_watermark; // as far as the replica knows
     log_offset former_end;     // where the log ended before a loss; 0 unknown
     int64_t damaged;           // offsets in damaged ranges
-    struct log_block blocks[LOG_SURVEY_BLOCKS_MAX];
-    int32_t epochs_count; // 0: the log has no records
+    int32_t epochs_count;      // 0: the log has no records
     struct {
         leader_epoch epoch;
         log_offset start;

@@ -83,34 +83,9 @@ static struct follower_action on_records(const struct follower_position *at,
     return a;
 }
 
-// A batch that compaction has rewritten contradicts nothing. Whatever else may be wrong with the position,
-// the next fetch finds it.
-static struct follower_action resolve_doubt(const struct follower_position *at,
-                                            const struct follower_response *r, struct errmsg *why)
-{
-    if (r->error == KE_OFFSET_OUT_OF_RANGE || r->error == KE_OFFSET_MOVED_TO_TIERED_STORAGE ||
-        r->error == KE_CORRUPT_MESSAGE)
-        return step(FOLLOWER_ACCEPT_END);
-    if (r->error != KE_NONE)
-        return on_error(r->error, why);
-    struct batch_iter it = batch_iter_of(r->records);
-    if (!batch_iter_next(&it)) {
-        bool follows = r->diverging_epoch < 0 && r->high_watermark > at->doubt.offset &&
-                       (it.err == 0 || it.err == ERR_AGAIN);
-        return step(follows ? FOLLOWER_WAIT : FOLLOWER_ACCEPT_END);
-    }
-    const uint8_t *b = it.batch;
-    if (batch_base_offset(b) > at->doubt.offset || batch_is_rewritten(b) || batch_check_crc(b, NULL) != 0 ||
-        batch_crc(b) == at->doubt.crc)
-        return step(FOLLOWER_ACCEPT_END);
-    return (struct follower_action){.step = FOLLOWER_TRUNCATE, .epoch = -1, .offset = at->doubt.offset};
-}
-
 struct follower_action follower_on_fetch(const struct follower_position *at,
                                          const struct follower_response *r, struct errmsg *why)
 {
-    if (at->doubt.pending)
-        return resolve_doubt(at, r, why);
     if (r->error == KE_OFFSET_OUT_OF_RANGE)
         return step(FOLLOWER_ASK_END);
     if (r->error == KE_OFFSET_MOVED_TO_TIERED_STORAGE)

@@ -24,14 +24,6 @@ struct follower_position {
     bool start_unchecked;    // that is still to be done
     int64_t retention_ms;    // after which the topic's records expire; -1 never
     log_offset leader_start; // the answer to FOLLOWER_ASK_START, while FOLLOWER_ASK_UNEXPIRED is under way
-
-    // The end of a recovered log may be another file's batches, so the first fetch asks for it again.
-    struct {
-        bool pending;
-        log_offset offset;       // the fetch offset meanwhile
-        leader_epoch last_epoch; // in front of it; -1 none
-        uint32_t crc;            // of the batch there
-    } doubt;
 };
 
 // One partition of a Fetch response. Nothing in it is trusted.
@@ -62,8 +54,6 @@ enum follower_step {
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
     FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
     FOLLOWER_ACCEPT_START,  // the unchecked log start hides no loss: fetch
-    FOLLOWER_ACCEPT_END,    // the leader does not contradict the batch in doubt: fetch from the log end
-    FOLLOWER_WAIT,          // the response had no room for that batch: go on fetching
     FOLLOWER_REALIGN,       // empty the log and let it continue at the remote end
     FOLLOWER_RETRY,         // fetch again after the backoff
     FOLLOWER_REJECT,        // no correct leader sends this response: fetch again after a long pause

@@ -208,7 +208,7 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     check_last_page(log->loaded, f, s->size, now);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
-    rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
+    rc = segment_write(f, iov, gather(iov, batches, count), s->size);
     if (rc == 0) {
         uint64_t end = s->size;
         for (unsigned i = 0; i < count; i++)
@@ -237,8 +237,6 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
         size_t size = batches[i].len;
         if (s->size == 0)
             s->first_timestamp = batch_max_timestamp(b);
-        if (s->size % SEGMENT_BLOCK_BYTES == 0)
-            log_witness__note_block(log, b);
         sparse_index_note(s->index, s->base, log->config->index_interval_bytes, s->size, size,
                           batch_last_offset(b), batch_max_timestamp(b));
         plog__note_epoch(log, b);
@@ -294,7 +292,6 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
     for (unsigned at = 0; at < count;) {
         struct segment *s = plog__active(log);
         const uint8_t *first = batches[at].data;
-        log_witness__begin_append(log); // a roll can move the end too
         if (may_roll && must_roll(log, s, first, 0, now)) {
             int rc = plog__roll(log, next_base(log, first), now, NULL, msg);
             if (rc)

@@ -33,21 +33,4 @@ bool plog_damage_hides_producers(const struct partition_log *log);
 // Copies up to `max` ranges in offset order and returns how many there are. Under the owner's lock.
 unsigned plog_damage_list(const struct partition_log *log, struct plog_damage *out, unsigned max);
 
-// The last unsynced batch that recovery found at the start of a block. Another file's batches can join a log
-// only there. Whether they have, only the previous process (log_witness.h) or another replica can tell.
-struct plog_doubt {
-    log_offset offset;   // where it begins; -1: there is none
-    uint32_t crc;        // of the batch
-    bool comparable;     // compaction has not touched it, so its copies have the same checksum
-    bool one_block;      // the log ends within that block
-    bool cut_in_block;   // recovery has cut the log inside that block, which was not flushed
-    bool cut;            // recovery cut the log behind it
-    log_offset log_end;  // of the log then; 0 once the doubt has ended
-    uint64_t generation; // likewise
-};
-// True: the batch is in doubt, because `one_block` or `cut` holds. `offset` is -1 if the log has changed
-// since its recovery. Under the owner's lock.
-bool plog_doubt(const struct partition_log *log, struct plog_doubt *out);
-void plog_doubt_end(struct partition_log *log);
-
 #endif

@@ -69,7 +69,6 @@ struct log_loaded {
     log_offset history_below;                      // `epochs` can be relied on below this offset
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
-    struct plog_doubt doubt;                       // as recovery left it
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one
     struct log_checksums checksums;                // of the side files

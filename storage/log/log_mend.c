@@ -104,6 +104,8 @@ bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog
 size_t plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
 {
     file_trust_before_read(remains->file, remains->pos, remains->pos + remains->len);
+    if (remains->pos < SEGMENT_BLOCK_BYTES && segment_begins_foreign(remains->file, NULL, 0))
+        return 0;
     size_t done = 0;
     while (done < remains->len) {
         uint64_t pos = remains->pos + done;

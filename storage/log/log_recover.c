@@ -28,7 +28,6 @@ struct recovery {
     bool index_current;       // the index files of the segment being read list nothing above `replay_from`
     bool bad;                 // the segment ends in something that is no batch
     bool torn;                // namely: less bytes than a batch
-    uint64_t doubt_pos;       // of the batch that the log's `doubt` names
     uint64_t end;             // good bytes of the segment
 };
 
@@ -48,13 +47,6 @@ static void note_batch(struct recovery *r, struct segment *s, uint64_t pos, cons
                       batch_max_timestamp(b));
     if (batch_last_offset(b) < r->replay_from)
         return;
-    if (pos % SEGMENT_BLOCK_BYTES == 0) {
-        r->log->loaded->doubt =
-            (struct plog_doubt){.offset = r->next,
-                                .crc = batch_crc(b),
-                                .comparable = batch_base_offset(b) == r->next && !batch_is_rewritten(b)};
-        r->doubt_pos = pos;
-    }
     plog__note_epoch(r->log, b);
     epoch_cache_forget_within(&r->log->loaded->epochs, batch_base_offset(b), batch_last_offset(b));
     plog__note_producer(r->log, b, len, &r->aborted);
@@ -128,7 +120,8 @@ static uint64_t begin_segment(struct recovery *r, unsigned i, struct segment_rea
     struct segment *s = r->log->loaded->segments[i];
     struct log_dir_saved saved;
     log_dir__saved(r->log->dir, r->log->topic, r->log->partition, &saved);
-    w->vouched = w->end >= 0 ? w->end : saved.watermark > w->vouched ? saved.watermark : w->vouched;
+    w->closed = w->end >= 0;
+    w->vouched = w->closed ? w->end : saved.watermark > w->vouched ? saved.watermark : w->vouched;
     w->end = w->end <= r->durable ? w->end : -1;
     w->epoch_behind = plog__first_epoch(r->log, i + 1, NULL);
     w->sparse = r->sparse;
@@ -400,38 +393,6 @@ static bool resume_at_sync_point(struct recovery *r)
     return true;
 }
 
-// The batches of another file end in a cut, or with their block.
-static void settle_doubt(const struct recovery *r)
-{
-    struct log_loaded *l = r->log->loaded;
-    if (l->doubt.offset < plog__load(&r->log->start) || l->count == 0 || r->log->no_producers)
-        return;
-    const struct segment *s = l->segments[plog__segment_index(r->log, l->doubt.offset)];
-    l->doubt.one_block = s->size - r->doubt_pos <= SEGMENT_BLOCK_BYTES;
-    l->doubt.cut = r->report->cut;
-    l->doubt.cut_in_block = l->doubt.cut && r->report->cut_segment == s->base &&
-                            s->size - r->doubt_pos < SEGMENT_BLOCK_BYTES && l->doubt.offset >= r->durable;
-    l->doubt.log_end = r->next;
-    l->doubt.generation = l->generation;
-}
-
-bool plog_doubt(const struct partition_log *log, struct plog_doubt *out)
-{
-    const struct log_loaded *l = log->loaded;
-    *out = (struct plog_doubt){.offset = -1};
-    if (!l || l->doubt.log_end <= l->doubt.offset || l->doubt.log_end != plog_end_offset(log) ||
-        l->doubt.generation != l->generation || l->doubt.offset < plog_start_offset(log))
-        return false;
-    *out = l->doubt;
-    return out->one_block || out->cut;
-}
-
-void plog_doubt_end(struct partition_log *log)
-{
-    if (log->loaded)
-        log->loaded->doubt.log_end = 0;
-}
-
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg)
 {
@@ -447,7 +408,6 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     if (l->count)
         r.next = l->segments[r.first]->base;
     r.replay_from = r.next;
-    l->doubt.offset = -1;
     bool resumed = l->count && resume_at_sync_point(&r);
     plog__snapshots_distrust_above(log, r.replay_from); // they may be of batches that a truncation removed
     // The producer snapshot that the log begins with stays, and need not be on the disk: the segment that it
@@ -460,9 +420,13 @@ int plog__recover(struct partition_log *log, log_offset intact_below, struct plo
     txn_index_fini(&r.aborted);
     if (rc)
         return rc;
+    if (resumed && r.next < r.replay_from) { // the sync point's indexes and producers have what was cut
+        txn_index_fini(&l->aborted);
+        plog__store(&log->recovery, r.next);
+        return plog__recover(log, intact_below, report, msg);
+    }
     if (l->count)
         plog__active(log)->cut_unsynced = true; // a cut before this start need not be on the disk
-    settle_doubt(&r);
     plog__store(&log->end, l->count ? r.next : plog__load(&log->start));
     if (plog__load(&log->end) < intact_below)
         return err_set(msg, ERR_CORRUPT,

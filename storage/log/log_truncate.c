@@ -147,7 +147,6 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     l->generation++;
     plog__hints_clear(log);
     int rc = 0;
-    log_witness__begin_cut(log);
     log_offset last_end = plog__load(&log->end);
     log_offset dropped_from =
         keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
@@ -243,7 +242,6 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__hints_clear(log);
     plog__store(&log->first_base, -1);
     l->compaction_canceled = true;
-    log_witness__begin_cut(log);
     bool had = l->count > 0;
     time_ms created = had ? plog__active(log)->created : 0;
     log_offset last_end = plog__load(&log->end);

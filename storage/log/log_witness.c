@@ -5,18 +5,11 @@
 #include <stdio.h>
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
-#include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "storage/vfs_memory.h"
 
-#define WITNESS_MAGIC 0x335449574652414bULL // a new layout needs a new one
+#define WITNESS_MAGIC 0x325449574652414bULL // a new layout needs a new one
 #define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
-
-// The bits of a slot's mark.
-#define MARK_CHANGING 1U     // during a write or a truncation
-#define MARK_KNOWN 2U        // the other bits describe the last batch that begins a block
-#define MARK_OFFSET 0xfffcU  // the low bits of its offset
-#define MARK_CRC 0xffff0000U // the high bits of its checksum
 
 // The process can die between any two stores, so their order matters and each is atomic.
 struct witness_slot {
@@ -24,10 +17,7 @@ struct witness_slot {
     _Atomic uint64_t topic;     // digest of its topic id; 0 not known
     _Atomic int64_t end;        // log end offset
     _Atomic leader_epoch epoch; // of the last batch; -1 not known
-    union {
-        _Atomic uint32_t mark;
-        uint32_t next_free; // in a free slot, the number of the next one, from 1; 0 none
-    };
+    uint32_t next_free;         // in a free slot, the number of the next one, from 1; 0 none
 };
 
 struct witness_table {
@@ -76,47 +66,15 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
 }
 
-static uint32_t mark_of(log_offset offset, uint32_t crc)
-{
-    return (crc & MARK_CRC) | ((uint32_t)offset << 2 & MARK_OFFSET) | MARK_KNOWN;
-}
-
-// Whether the log's last block may be another file's. A crash of the process leaves no unfinished write
-// behind a noted one, so a block that ends in damage goes with it, unless the mark shows that it is the log's
-// own.
-static bool is_foreign(const struct witness_slot *noted, const struct plog_doubt *doubt)
-{
-    uint32_t differs = (mark_of(doubt->offset, doubt->crc) ^ noted->mark) & ~MARK_CHANGING;
-    if (differs == 0 || !doubt->one_block)
-        return false;
-    if (doubt->comparable && (differs & ~MARK_CRC) == 0)
-        return true;
-    return doubt->cut_in_block && !(noted->mark & MARK_CHANGING && doubt->log_end >= noted->end);
-}
-
-struct checking {
-    void (*disown)(void *data, struct partition_log *log, log_offset offset);
-    void *data;
-};
-
-// A log that was not being changed has exactly the noted end, unless a block there is bad.
-static bool check_log(const struct checking *c, struct partition_log *log, const struct witness_slot *noted)
-{
-    struct plog_doubt doubt;
-    if (!log || noted->topic != topic_of(log) || !plog_doubt(log, &doubt))
-        return reaches(log, noted);
-    if (is_foreign(noted, &doubt))
-        c->disown(c->data, log, doubt.offset);
-    return reaches(log, noted) && (noted->mark & MARK_CHANGING || plog_end_offset(log) == noted->end);
-}
-
-static const char *check(struct log_dir *d, const struct vfs_memory *memory, const struct checking *c)
+static const char *check(struct log_dir *d, const struct vfs_memory *memory)
 {
     const struct witness_table *t = memory->base;
     if (t->magic != WITNESS_MAGIC || t->count > SLOTS_MAX || table_bytes(t->count) > memory->size)
         return "the machine or container was restarted";
     if (t->is_void || d->in_doubt)
         return "a write or sync had failed";
+    if (t->epoch < 0)
+        return "the last process had not registered";
     struct hmap logs;
     hmap_init(&logs, HMAP_U64);
     LIST_FOR_EACH(it, &d->logs)
@@ -125,11 +83,9 @@ static const char *check(struct log_dir *d, const struct vfs_memory *memory, con
         (void)hmap_put_u64(&logs, key_of(log), log);
     }
     bool whole = true;
-    for (const struct witness_slot *s = t->slots; s < t->slots + t->count; s++)
-        whole &= s->key == 0 || check_log(c, hmap_get_u64(&logs, s->key), s);
+    for (const struct witness_slot *s = t->slots; whole && s < t->slots + t->count; s++)
+        whole = s->key == 0 || reaches(hmap_get_u64(&logs, s->key), s);
     hmap_fini(&logs);
-    if (t->epoch < 0)
-        return "the last process had not registered";
     return whole ? NULL : "a log is damaged, or differs from what the last process wrote";
 }
 
@@ -138,9 +94,7 @@ static leader_epoch last_batch_epoch(const struct partition_log *log)
     return log->loaded ? epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1) : -1;
 }
 
-const char *log_witness_start(struct log_dir *d,
-                              void (*disown)(void *data, struct partition_log *log, log_offset offset),
-                              void *data)
+const char *log_witness_start(struct log_dir *d)
 {
     char id[UUID_TEXT_BYTES];
     char name[UUID_TEXT_BYTES + 20];
@@ -157,7 +111,7 @@ const char *log_witness_start(struct log_dir *d,
     if (!memory)
         return d->was_clean ? NULL : "/dev/shm cannot be used";
     struct witness_table *t = memory->base;
-    const char *doubt = d->was_clean ? NULL : check(d, memory, &(struct checking){disown, data});
+    const char *doubt = d->was_clean ? NULL : check(d, memory);
     d->witnessed = d->was_clean || doubt ? -1 : t->epoch;
     t->epoch = -1;
     t->magic = WITNESS_MAGIC;
@@ -213,9 +167,6 @@ void log_witness__add(struct partition_log *log)
         t->is_void = true;
         return;
     }
-    struct plog_doubt doubt;
-    (void)plog_doubt(log, &doubt);
-    log->witness->mark = doubt.comparable ? mark_of(doubt.offset, doubt.crc) : 0;
     log_witness__note(log, last_batch_epoch(log));
     log->witness->key = key_of(log);
 }
@@ -233,30 +184,6 @@ void log_witness__remove(struct partition_log *log)
     log->witness = NULL;
 }
 
-static void change_mark(struct partition_log *log, uint32_t kept, uint32_t added)
-{
-    if (!log->witness)
-        return;
-    uint32_t mark = atomic_load_explicit(&log->witness->mark, memory_order_relaxed);
-    atomic_store_explicit(&log->witness->mark, (mark & kept) | added, memory_order_release);
-}
-
-void log_witness__begin_append(struct partition_log *log)
-{
-    change_mark(log, UINT32_MAX, MARK_CHANGING);
-}
-
-void log_witness__begin_cut(struct partition_log *log)
-{
-    change_mark(log, 0, MARK_CHANGING);
-}
-
-void log_witness__note_block(struct partition_log *log, const uint8_t *batch)
-{
-    change_mark(log, MARK_CHANGING,
-                batch_is_rewritten(batch) ? 0 : mark_of(batch_base_offset(batch), batch_crc(batch)));
-}
-
 void log_witness__note(struct partition_log *log, leader_epoch last)
 {
     if (!log->witness)
@@ -264,7 +191,6 @@ void log_witness__note(struct partition_log *log, leader_epoch last)
     atomic_store_explicit(&log->witness->topic, topic_of(log), memory_order_release);
     atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
     atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
-    change_mark(log, ~MARK_CHANGING, 0);
 }
 
 void log_witness__close(struct log_dir *d)

@@ -6,9 +6,6 @@
 // recovered logs with these notes. If all of them still reach their noted end, in the same leader epoch and
 // undamaged, the crash lost nothing and counts as a clean stop.
 //
-// The notes also identify the last batch that begins a block, which exposes another file's block in its
-// place.
-//
 // A reboot takes the notes away, and a failed write or sync voids them. They are not on the disk, so an old
 // copy of the disk or of a file does not take them back with it.
 #ifndef KRAFT_STORAGE_LOG_WITNESS_H
@@ -18,10 +15,8 @@
 
 // Checks the notes of the previous process and starts new ones. Call it once, when all logs are open and
 // before other threads use them. Returns why a crash may have lost records; NULL if it cannot have, or if the
-// last stop was clean. Calls `disown` for each log whose batches from `offset` on are not its own.
-const char *log_witness_start(struct log_dir *d,
-                              void (*disown)(void *data, struct partition_log *log, log_offset offset),
-                              void *data);
+// last stop was clean.
+const char *log_witness_start(struct log_dir *d);
 // The broker has registered; the notes stand for this registration from now on. Any thread.
 void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch);
 // The registration whose writes are all known to be in the directory, by its clean mark or by the notes; -1
@@ -31,10 +26,6 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 // ---- inside storage/log -----------------------------------------------------------------------------------
 void log_witness__add(struct partition_log *log);    // under the directory's mutex
 void log_witness__remove(struct partition_log *log); // its files are about to go
-void log_witness__begin_append(struct partition_log *log);
-void log_witness__begin_cut(struct partition_log *log);
-// A batch was appended at the start of a block.
-void log_witness__note_block(struct partition_log *log, const uint8_t *batch);
 // The log's end has changed. `last` is the leader epoch of its last batch; -1 not known.
 void log_witness__note(struct partition_log *log, leader_epoch last);
 void log_witness__void(struct log_dir *d); // any thread

@@ -13,9 +13,9 @@
 #include "storage/format/checksums.h"
 #include "storage/format/sparse_index.h"
 #include "storage/vfs.h"
+#include "storage/log/segment_label.h"
 
 #define SEGMENT_TIME_UNKNOWN (-2) // not read from the disk yet
-#define SEGMENT_BLOCK_BYTES 4096U // what a disk loses at a time
 
 // A part of a segment that holds no usable batch. It has no bytes where the segment was cut short or the
 // segments behind it are missing.

@@ -4,7 +4,8 @@
 // An extent is the bytes between two entries of the offset index. It is good if its batches pass their
 // checksums, fill it exactly, include the indexed offset, rise from the extent before to the one behind, and
 // have the leader epochs of the log's history. Otherwise, and if it cannot be read, all of it is damaged and
-// reading resumes at the next good extent. So a block of another file is rejected with the batches in it.
+// reading resumes at the next good extent. So a block of another file is rejected with the batches in it. A
+// reader that has the history also holds the first block to the segment's label (segment_label.h).
 //
 // Where no index can be trusted, each batch is an extent, and segment_search.c finds the end of damage.
 //
@@ -40,6 +41,7 @@ struct segment_reader {
     log_offset end;            // at which the segment ends; -1 not known
     bool compacted;            // the log is known to have gaps
     log_offset vouched;        // otherwise, without `end`, the last batch may follow one only up to here
+    bool closed;               // `vouched` is the next segment's base, and bounds a compacted log too
     log_offset synced;         // while a log is loaded, its recovery point; else -1
     bool all_synced;           // meanwhile: the file is known to have been synced at its present size
     leader_epoch epoch_behind; // of the first batch of the next segment; -1 not known
@@ -60,6 +62,8 @@ struct segment_reader {
     struct batch_hole *holes;
     struct epoch_cache history; // the epochs of the offsets below `history_below`
     log_offset history_below;
+    bool label_due;      // the label is still to be compared, which needs the history
+    bool begins_foreign; // the label says that the first block is another file's
 };
 
 // Begins at the start of the segment, with its index if that is in memory. Takes a reference to `file`.

@@ -81,7 +81,7 @@ static struct batch_run follow_run(struct segment_reader *r, uint64_t pos, uint6
 static bool leaves_its_block(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
 {
     return run->end > block_start(run->pos) + SEGMENT_BLOCK_BYTES || run->end == limit ||
-           (run->next == r->end && (r->may_end_early || run->pos != block_start(run->pos)));
+           (run->next == r->end && r->may_end_early);
 }
 
 // The bad batch's values are not searched if its length leads to the end, or to the expected offset.

@@ -174,12 +174,10 @@ static bool gather_log(struct gathering *g, wanted_log w)
         return true;
     }
     struct kp_report_logs_request_epoch epochs[LOG_SURVEY_EPOCHS_MAX] = {0};
-    struct kp_report_logs_request_block blocks[LOG_SURVEY_BLOCKS_MAX] = {0};
     log_description out = {.topic_id = w.topic_id,
                            .partition_index = w.partition_index,
                            .leader_epoch = w.leader_epoch,
-                           .epochs = epochs,
-                           .blocks = blocks};
+                           .epochs = epochs};
     if (partition_needs_load(p))
         (void)partition_load(p); // the partition keeps the error
     bool answers = partition_loss_survey(p, &out);
@@ -188,7 +186,6 @@ static bool gather_log(struct gathering *g, wanted_log w)
         return false;
     if (answers) {
         out.epochs = arena_dup(&r->arena, epochs, sizeof epochs);
-        out.blocks = arena_dup(&r->arena, blocks, sizeof blocks);
         r->out.logs[r->out.logs_count++] = out;
     }
     return true;

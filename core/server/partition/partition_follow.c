@@ -55,14 +55,6 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
-    struct plog_doubt doubt;
-    at->doubt.pending = !at->in_isr && plog_doubt(p->log, &doubt);
-    if (at->doubt.pending) {
-        at->doubt.offset = doubt.offset;
-        at->doubt.last_epoch =
-            doubt.offset > plog_start_offset(p->log) ? plog_epoch_of(p->log, doubt.offset - 1) : -1;
-        at->doubt.crc = doubt.crc;
-    }
     at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
     return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
 }
@@ -84,14 +76,6 @@ void partition_follow_accept_start(struct partition *p)
 {
     mutex_lock(&p->lock);
     p->state.unchecked_start = 0;
-    mutex_unlock(&p->lock);
-}
-
-void partition_follow_accept_end(struct partition *p)
-{
-    mutex_lock(&p->lock);
-    if (p->log != NULL)
-        plog_doubt_end(p->log);
     mutex_unlock(&p->lock);
 }
 

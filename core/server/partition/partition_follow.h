@@ -19,8 +19,6 @@ enum follow_result partition_follow_position(struct partition *p, struct followe
                                              struct errmsg *why);
 // Carries out FOLLOWER_ACCEPT_START.
 void partition_follow_accept_start(struct partition *p);
-// Carries out FOLLOWER_ACCEPT_END.
-void partition_follow_accept_end(struct partition *p);
 // Carries out an APPEND, RESTART or TRUNCATE that was decided at `at`, and moves `at`. If the log no longer
 // ends there, the action is skipped.
 enum follow_result partition_follow(struct partition *p, struct follower_position *at,

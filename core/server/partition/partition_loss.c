@@ -2,15 +2,12 @@
 // The states of a replica's loss: pending, known to the controller, and made good.
 #include "core/server/partition/partition_loss.h"
 
-#include "core/base/mem.h"
 #include "core/controller/log_survey.h"
 #include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/report_logs_request.h"
-#include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_verify.h"
 
 bool partition_has_successor_locked(const struct partition *p)
 {
@@ -181,32 +178,7 @@ enum loss_state partition_loss_advance(struct partition *p, enum loss_state stat
     return state;
 }
 
-static void add_block(struct kp_report_logs_request_log *out, log_offset offset, uint32_t crc, int32_t weight)
-{
-    out->blocks[out->blocks_count++] =
-        (struct kp_report_logs_request_block){.offset = offset, .crc = (int32_t)crc, .weight = weight};
-}
-
-// Releases the lock while it reads.
-static void describe_blocks_locked(struct partition *p, struct kp_report_logs_request_log *out)
-{
-    MUST_HOLD(&p->lock);
-    struct plog_doubt doubt;
-    (void)plog_doubt(p->log, &doubt);
-    if (doubt.comparable)
-        add_block(out, doubt.offset, doubt.crc,
-                  !doubt.one_block     ? BLOCK_CERTAIN
-                  : doubt.cut_in_block ? BLOCK_CUT
-                                       : BLOCK_LAST);
-    struct plog_read_args args = {.bound = plog_end_offset(p->log), .min_one = true};
-    struct slice first = SLICE_NULL;
-    if (doubt.offset != 0 && plog_start_offset(p->log) == 0)
-        (void)plog_read_verified(p->log, &args, &p->lock, &first, NULL); // a damaged batch has no vote
-    if (first.len > 0 && batch_base_offset(first.data) == 0 && !batch_is_rewritten(first.data))
-        add_block(out, 0, batch_crc(first.data), BLOCK_CERTAIN);
-    mem_free((void *)(uintptr_t)first.data);
-}
-
+// `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
 static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
 {
     MUST_HOLD(&p->lock);
@@ -229,8 +201,6 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
 bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_log *out)
 {
     mutex_lock(&p->lock);
-    if (p->log && !partition_needs_load(p))
-        describe_blocks_locked(p, out);
     bool answers = p->log && p->state.epoch == out->leader_epoch && p->state.leader < 0 &&
                    !partition_loss_is_due_locked(p);
     if (answers && partition_needs_load(p))

@@ -41,7 +41,7 @@ enum loss_state {
 enum loss_state partition_loss_advance(struct partition *p, enum loss_state state, struct loss_report *report,
                                        int version, bool assigning);
 // Takes the lock and describes the log for an election, if it has no leader in out->leader_epoch and no loss
-// to report. `out` has room for LOG_SURVEY_EPOCHS_MAX epochs and LOG_SURVEY_BLOCKS_MAX blocks. May read.
+// to report. out->epochs has room for LOG_SURVEY_EPOCHS_MAX.
 struct kp_report_logs_request_log;
 bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_log *out);
 

@@ -7,7 +7,6 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/foreign.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_keep.h"
 #include "storage/log/log_witness.h"
 #include "storage/log/log_future.h"
 
@@ -161,30 +160,6 @@ static void store(struct dir_recovery *d, struct found_log *f)
     (void)atomic_fetch_add(&m->dirs[d->index].partitions, 1);
 }
 
-static void disown(void *data, struct partition_log *log, log_offset offset)
-{
-    struct dir_recovery *d = data;
-    struct plog_keep keep = {
-        .reason = ASIDE_UNCONFIRMED, .now = node_wall(d->m->env->node), .offset = offset};
-    struct errmsg why = {""};
-    int err = plog_keep_begin(log, &keep, &why);
-    if (err == 0)
-        err = plog_keep_run(&keep, &why);
-    if (err == 0)
-        err = plog_keep_cut(log, &keep, &why);
-    plog_keep_fini(&keep);
-    if (err != 0 && plog_end_offset(log) > offset) {
-        fail(d, err, why.text);
-        return;
-    }
-    log_warn(d->m->env->log, "log", "truncated a corrupt log",
-             "log=%s-%d bytes=%llu end_offset=%lld reason=\"its last block may belong to another file\"",
-             plog_topic(log), plog_partition(log), (unsigned long long)keep.kept_bytes, (long long)offset);
-    if (keep.dropped_bytes > 0)
-        log_error(d->m->env->log, "log", "no space to keep the truncated records",
-                  "log=%s-%d end_offset=%lld", plog_topic(log), plog_partition(log), (long long)offset);
-}
-
 // Opens the logs that no thread has, and hands all of them to the manager.
 static void finish(struct dir_recovery *d, mono_us began)
 {
@@ -201,9 +176,7 @@ static void finish(struct dir_recovery *d, mono_us began)
     mem_free(d->logs);
     if (d->failed)
         return;
-    const char *doubt = log_witness_start(d->dir, disown, d);
-    if (d->failed)
-        return;
+    const char *doubt = log_witness_start(d->dir);
     log_dir_find_losses(d->dir);
     log_dir_loaded(d->dir);
     if (d->recovered > 0 && doubt)

@@ -237,12 +237,6 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
         partition_follow_accept_start(e->partition);
         followed__resume(e);
         break;
-    case FOLLOWER_ACCEPT_END:
-        partition_follow_accept_end(e->partition);
-        followed__resume(e);
-        break;
-    case FOLLOWER_WAIT:
-        break;
     case FOLLOWER_REALIGN:
         realign(e);
         break;

@@ -46,8 +46,8 @@ static void add_partition(struct fetch_builder *b, const struct followed *e)
     *p = b->defaults;
     p->partition = e->key.index;
     p->current_leader_epoch = e->at.epoch;
-    p->fetch_offset = e->at.doubt.pending ? e->at.doubt.offset : e->at.log_end;
-    p->last_fetched_epoch = e->at.doubt.pending ? e->at.doubt.last_epoch : e->at.last_epoch;
+    p->fetch_offset = e->at.log_end;
+    p->last_fetched_epoch = e->at.last_epoch;
     p->log_start_offset = e->saved_start;
     p->partition_max_bytes = e->fetcher->broker->config->replica_fetch_max_bytes;
     if (list_is_linked(&e->throttle_link) && e->fetcher->throttled_bytes_max < p->partition_max_bytes)
@@ -204,8 +204,8 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);
     follower_check_purged(&e->source, &e->at, &response, &action);
-    // These ignore the log start and high watermark, which the leader sends once in a session.
-    if (action.step == FOLLOWER_ACCEPT_END || action.step == FOLLOWER_TRUNCATE)
+    // A truncation ignores the log start and high watermark, which the leader sends once in a session.
+    if (action.step == FOLLOWER_TRUNCATE)
         f->session_epoch = 0;
     followed__act(e, &action, &why);
 }

@@ -266,26 +266,66 @@ static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void 
     }
 }
 
-// This log's own batches in front of an unfinished write look the same.
-static void an_unsynced_block_with_the_expected_offsets_is_in_doubt(void **state)
+// Without the label, this log's own batches in front of an unfinished write would look the same.
+static void an_unsynced_first_block_with_the_expected_offsets_is_cut_off(void **state)
 {
-    for (int foreign = 0; foreign < 2; foreign++) {
-        struct replica r;
-        struct plog_doubt doubt;
-        init(&r);
-        go_down(&r, KILLED);
-        if (foreign)
-            spoil(&r, SECOND, 0, SAME_LAYOUT);
-        come_up(&r, KILLED);
-        assert_int_equal(plog_doubt(r.locks.log, &doubt), foreign);
-        if (foreign) {
-            assert_int_equal(doubt.offset, SECOND);
-            assert_int_not_equal(doubt.crc, batch_crc(fetch(&r, SECOND, 1).data));
-            assert_int_equal(plog_truncate_to(r.locks.log, doubt.offset, NULL), 0);
-            assert_false(plog_doubt(r.locks.log, &doubt));
-        }
+    struct replica r;
+    init(&r);
+    go_down(&r, KILLED);
+    spoil(&r, SECOND, 0, SAME_LAYOUT);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_end_offset(r.locks.log), SECOND);
+    replica_fini(&r);
+}
+
+// A log of one block, which has the same size, offsets and positions as the other file.
+static void init_small(struct replica *r, leader_epoch epoch, uint8_t fill)
+{
+    store_init(&r->store, 1);
+    r->store.config.index_interval_bytes = 0;
+    owner_init(&r->locks, store_create(&r->store, "t"));
+    r->owner = (struct plog_owner){&r->locks.io_lock, &r->locks.lock, &r->locks.log};
+    append(r, r->locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = fill, .epoch = epoch});
+    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
+    r->batch_bytes = batch_size(r->source.data);
+}
+
+static void the_label_exposes_a_first_block_that_fits_in_every_respect(void **state)
+{
+    for (enum stop how = NONE; how <= CLEAN; how++) {
+        struct replica r, other;
+        init_small(&r, 0, 't');
+        init_small(&other, 0, 'u');
+        stop(&r, how);
+        assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, other.source), 0);
+        start(&r, how);
+        assert_int_equal(count_unreadable(&r, 1), 4);
+        (void)check_all(&r, 5000);
+        assert_int_equal(only_damage(&r).from, 0);
+        patch_all(&r);
+        assert_whole(&r);
+        replica_fini(&other);
         replica_fini(&r);
     }
+}
+
+static void the_label_of_batches_that_an_older_release_has_replaced_is_ignored(void **state)
+{
+    struct replica r, earlier;
+    struct vfs_file *file;
+    init_small(&earlier, 1, 'u');
+    init_small(&r, 2, 't');
+    stop(&r, CLEAN);
+    struct vfs *fs = vfs_faulty_fs(r.store.disk);
+    assert_int_equal(fs->ops->open(fs, segment_path(0, ".log"), VFS_WRITE, &file, NULL), 0);
+    assert_int_equal(fs->ops->set_label(file, earlier.source.data), 0);
+    vfs_file_unref(file);
+    start(&r, CLEAN);
+    assert_int_equal(count_unreadable(&r, 1), 0);
+    (void)check_all(&r, 5000);
+    assert_false(plog_is_damaged(r.locks.log));
+    replica_fini(&earlier);
+    replica_fini(&r);
 }
 
 // Its cleaner indexes the last record that it kept of a chunk, which may lie inside a later batch.
@@ -437,7 +477,9 @@ int main(void)
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
-        cmocka_unit_test(an_unsynced_block_with_the_expected_offsets_is_in_doubt),
+        cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
+        cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
+        cmocka_unit_test(the_label_of_batches_that_an_older_release_has_replaced_is_ignored),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
         cmocka_unit_test(recovery_replays_nothing_below_a_sync_point),

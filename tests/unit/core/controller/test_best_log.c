@@ -31,7 +31,6 @@ struct log {
     leader_epoch epoch;     // a second one; 0 none
     log_offset epoch_start; // of that
     int16_t error;
-    int32_t crc, weight; // of its first block
 };
 
 static const struct image_partition *partition(void)
@@ -135,8 +134,6 @@ static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
 {
     struct kp_report_logs_request_epoch epochs[] = {{.epoch = log.epoch, .start_offset = log.epoch_start},
                                                     {0}};
-    struct kp_report_logs_request_block blocks[] = {{.offset = log.end - 1, .weight = BLOCK_LAST},
-                                                    {.crc = log.crc, .weight = log.weight}};
     struct kp_report_logs_request_log in = {.topic_id = topic(),
                                             .leader_epoch = asked_epoch,
                                             .error_code = log.error,
@@ -144,8 +141,6 @@ static void answer_at(broker_id id, leader_epoch asked_epoch, struct log log)
                                             .high_watermark = log.committed,
                                             .former_end = log.former_end,
                                             .damaged_offsets = log.damaged,
-                                            .blocks = blocks,
-                                            .blocks_count = 2,
                                             .epochs = epochs,
                                             .epochs_count = log.epoch_start > 0 ? 2 : 1};
     (void)report(id, (struct kp_report_logs_request){.logs = &in, .logs_count = 1});
@@ -196,31 +191,6 @@ static void the_best_log_leads_as_soon_as_all_have_answered(void **state)
         {"but a committed branch",
          {{.end = 70, .committed = 70, .epoch = 1, .epoch_start = 50}, {.end = 50}, {.end = 100}},
          1},
-        {"not a block that two others contradict",
-         {{.end = 20, .crc = 7, .weight = BLOCK_LAST},
-          {.end = 16, .crc = 8, .weight = BLOCK_CUT},
-          {.end = 9, .crc = 8, .weight = BLOCK_CUT}},
-         2},
-        {"nor one that ends in damage beside one that does not",
-         {{.end = 20, .crc = 7, .weight = BLOCK_CUT},
-          {.end = 16, .crc = 8, .weight = BLOCK_LAST},
-          {.end = 0}},
-         2},
-        {"but one that is only torn",
-         {{.end = 20, .crc = 8, .weight = BLOCK_CUT},
-          {.end = 16, .crc = 8, .weight = BLOCK_LAST},
-          {.end = 0}},
-         1},
-        {"and one that another leader wrote",
-         {{.end = 20, .committed = 20, .epoch = 1, .crc = 7, .weight = BLOCK_CUT},
-          {.end = 30, .crc = 8, .weight = BLOCK_CERTAIN},
-          {.end = 0}},
-         1},
-        {"an outvoted last leader supersedes nobody",
-         {{.end = 10, .crc = 8, .weight = BLOCK_LAST},
-          {.end = 60, .epoch = 1, .epoch_start = 50, .crc = 8, .weight = BLOCK_LAST},
-          {.end = 70, .crc = 7, .weight = BLOCK_LAST}},
-         2},
         {"not an epoch from the future",
          {{.end = 90, .epoch = 4096, .epoch_start = 89}, {.end = 100}, {.end = 9}},
          2},

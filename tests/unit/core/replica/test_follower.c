@@ -229,28 +229,6 @@ static void a_log_start_above_the_leaders_needs_expired_records_in_between(void 
     assert_int_equal(a.offset, 3);
 }
 
-static void a_batch_in_doubt_is_cut_only_if_the_leader_has_another_as_it_was_written(void **state)
-{
-    struct follower_position from = at;
-    struct batches all = {.len = 0};
-    add(&all, 4, 4);
-    from.doubt.pending = true;
-    from.doubt.offset = 4;
-    assert_int_equal(decide(&from, &all).step, FOLLOWER_ACCEPT_END); // compacted
-    batch_set_count(all.bytes[0], 3);
-    batch_seal(all.bytes[0]);
-    struct follower_action a = decide(&from, &all);
-    assert_int_equal(a.step, FOLLOWER_TRUNCATE);
-    assert_int_equal(follower_truncation_offset(&from, &a, -1), 4);
-    from.doubt.crc = batch_crc(all.bytes[0]);
-    assert_int_equal(decide(&from, &all).step, FOLLOWER_ACCEPT_END);
-
-    struct follower_response empty = {.high_watermark = 5, .diverging_epoch = -1};
-    assert_int_equal(follower_on_fetch(&from, &empty, NULL).step, FOLLOWER_WAIT);
-    empty.high_watermark = 4;
-    assert_int_equal(follower_on_fetch(&from, &empty, NULL).step, FOLLOWER_ACCEPT_END);
-}
-
 static void an_epoch_that_no_leader_has_had_is_cut_off(void **state)
 {
     struct follower_position from = at;
@@ -274,7 +252,6 @@ int main(void)
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
         cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
-        cmocka_unit_test(a_batch_in_doubt_is_cut_only_if_the_leader_has_another_as_it_was_written),
         cmocka_unit_test(an_epoch_that_no_leader_has_had_is_cut_off),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),
         cmocka_unit_test(offsets_that_fall_or_overflow_are_rejected),
