@@ -246,7 +246,7 @@ static int scan_segment(struct scan *s, struct mlog_segment *seg, uint8_t *windo
         const char *reason = err ? (why.text[0] ? why.text : "it is truncated") : unfit(s, &e);
         if (reason) {
             voter_set_unref(err ? NULL : e.voters);
-            bool falls = !err && e.base == s->next && s->m->risen.segment >= 0;
+            bool falls = !err && e.base == s->next && s->next < s->mark && s->m->risen.segment >= 0;
             return falls ? falling_epoch(s, msg) : bad_batch(s, seg, pos, reason, msg);
         }
         err = take_entry(s, seg, pos, &e);
