@@ -10,8 +10,8 @@
 static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
 {
     size_t size;
-    if (batch_parse(slice_of(b, room), &size, NULL) != 0 || batch_base_offset(b) < p->next ||
-        batch_base_offset(b) >= p->hole->to || plog_patch__check(p, b, NULL) != 0)
+    if (room < BATCH_HEADER_BYTES || batch_base_offset(b) < p->next || batch_base_offset(b) >= p->hole->to ||
+        batch_parse(slice_of(b, room), &size, NULL) != 0 || plog_patch__check(p, b, NULL) != 0)
         return false;
     return plog_patch__fits_history(p, b);
 }
@@ -45,14 +45,17 @@ static const uint8_t *find_copy(struct plog_patch *p, const uint8_t *bad, size_t
                                 log_offset committed)
 {
     const uint8_t *guess = NULL;
-    for (struct batch_iter it = batch_iter_of(batches); batch_iter_next(&it);) {
-        if (it.size > room || batch_base_offset(it.batch) >= committed - batch_last_offset_delta(it.batch) ||
-            !is_next(p, it.batch, it.size))
+    for (size_t at = 0; at + BATCH_HEADER_BYTES <= batches.len;
+         at++) { // the source's bytes may be damaged too
+        const uint8_t *b = batches.data + at;
+        if (!is_next(p, b, batches.len - at < room ? batches.len - at : room) ||
+            batch_base_offset(b) >= committed - batch_last_offset_delta(b))
             continue;
-        if (is_copy_of(p, it.batch, bad))
-            return it.batch;
-        if (batch_base_offset(it.batch) == p->next && !batch_is_rewritten(it.batch) && !p->lacks_records)
-            guess = it.batch;
+        if (is_copy_of(p, b, bad))
+            return b;
+        if (batch_base_offset(b) == p->next && !batch_is_rewritten(b) && !p->lacks_records)
+            guess = b;
+        at += batch_size(b) - 1;
     }
     p->guessed |= guess != NULL;
     return guess;
@@ -101,19 +104,18 @@ bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog
     return true;
 }
 
-size_t plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
+void plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
 {
     file_trust_before_read(remains->file, remains->pos, remains->pos + remains->len);
-    if (remains->pos < SEGMENT_BLOCK_BYTES && segment_begins_foreign(remains->file, NULL, 0))
-        return 0;
-    size_t done = 0;
-    while (done < remains->len) {
+    bool foreign = remains->pos < SEGMENT_BLOCK_BYTES && segment_begins_foreign(remains->file, NULL, 0);
+    for (size_t done = 0; done < remains->len;) {
         uint64_t pos = remains->pos + done;
         size_t got = 0, len = SEGMENT_BLOCK_BYTES - pos % SEGMENT_BLOCK_BYTES;
         len = len < remains->len - done ? len : remains->len - done;
-        if (remains->file->fs->ops->pread(remains->file, buf + done, len, pos, &got) != 0 || got < len)
-            break;
+        if ((foreign && pos < SEGMENT_BLOCK_BYTES) ||
+            remains->file->fs->ops->pread(remains->file, buf + done, len, pos, &got) != 0)
+            got = 0;
+        memset(buf + done + got, 0, len - got);
         done += len;
     }
-    return done;
 }

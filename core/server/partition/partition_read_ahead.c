@@ -47,7 +47,8 @@ void partition_read_ahead(struct partition *p, size_t max_bytes, bool committed,
     if (cold->remains) {
         plog_verified_release(out);
         out->remains = chunk_alloc(cold->range.len);
-        out->end = plog_remains_copy(&cold->range, out->remains->data);
+        out->end = cold->range.len;
+        plog_remains_copy(&cold->range, out->remains->data);
         return;
     }
     if (cold->from_store) {

@@ -47,6 +47,7 @@ struct repair_attempt {
     log_offset cursor;              // the ranges that end at or below it have been tried
     struct plog_damage damage;      // the current range
     struct repair_range range;      // the same, for the rules; during the survey, the leader's log
+    leader_epoch first_epoch;       // in which it begins
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it, or surveyed
     bool diverged;                  // a source lacks the epoch in which the range ends
@@ -292,6 +293,7 @@ static bool find_range(struct repair_attempt *a, log_offset offset)
     bool found = partition_next_damage_locked(p, offset, d);
     if (found) {
         log_offset start = partition_local_start_locked(p), from = d->from > start ? d->from : start;
+        a->first_epoch = plog_epoch_of(p->log, from);
         a->range = (struct repair_range){
             .from = from,
             .next = from,
@@ -326,8 +328,6 @@ static int begin_patch(struct repair_attempt *a)
     // a compaction gap. From here on, a change of the range cancels the patch.
     if (err == 0)
         (void)find_range(a, a->range.from);
-    if (a->by_next_epoch && a->range.next_epoch > a->range.last_epoch)
-        a->range.last_epoch = a->range.next_epoch;
     return err;
 }
 
@@ -358,18 +358,31 @@ static bool open_range(struct repair_attempt *a)
 // never wrote one. A source that has the epoch behind the range agrees with this log up to there too.
 static bool use_next_epoch(struct repair_attempt *a)
 {
-    if (!a->diverged || a->by_next_epoch || a->range.next_epoch <= a->range.last_epoch)
+    if (!a->diverged || a->by_next_epoch || (!a->mending && a->range.next_epoch <= a->range.last_epoch))
         return false;
     a->by_next_epoch = true;
-    a->range.last_epoch = a->range.next_epoch;
     return true;
 }
 
+// The epoch that a source must have. Mending takes single batches, so it can use a source that ends earlier.
+static leader_epoch epoch_to_ask(const struct repair_attempt *a)
+{
+    const struct repair_range *r = &a->range;
+    struct partition *p = a->partition;
+    if (a->by_next_epoch || !a->mending)
+        return a->by_next_epoch && r->next_epoch > r->last_epoch ? r->next_epoch : r->last_epoch;
+    mutex_lock(&p->lock);
+    leader_epoch epoch = p->log ? plog_epoch_of(p->log, r->next) : r->last_epoch;
+    mutex_unlock(&p->lock);
+    return epoch;
+}
+
 // A damaged range is wider than the bad batches in it, so ranges can overlap although every batch has a copy.
-// Likewise, a source that ends inside the range may have all that is bad in it.
+// Likewise, a source that ends inside the range may have all that is bad in it. If it lacks the last epoch,
+// it has sent nothing yet.
 static bool begin_mending(struct repair_attempt *a)
 {
-    bool partial = a->bytes > 0 && plog_patch_may_restore(a->patch);
+    bool partial = a->bytes > 0 ? plog_patch_may_restore(a->patch) : a->first_epoch < a->range.last_epoch;
     if (a->mending || !(a->source_damaged || partial) || a->damage.missing)
         return false;
     a->mending = true;
@@ -388,7 +401,7 @@ static struct repair_command proceed(struct repair_attempt *a)
                                            .source = a->sources[a->asked].id,
                                            .epoch = -1,
                                            .offset = a->range.next,
-                                           .last_epoch = a->range.last_epoch,
+                                           .last_epoch = epoch_to_ask(a),
                                            .unverified = a->mending,
                                            .max_bytes = a->mending ? REPAIR_FETCH_BYTES_MAX
                                                                    : repair_fetch_bytes(&a->range, a->bytes)};
@@ -512,7 +525,9 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     a->range.in_sync = partition_state_in_isr(s, source->id) && partition_state_in_isr(s, s->self);
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
-    struct repair_decision d = repair_judge(&a->range, r, &why);
+    struct repair_range asked = a->range;
+    asked.last_epoch = epoch_to_ask(a);
+    struct repair_decision d = repair_judge(&asked, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
     if (a->range.from < a->range.high_watermark ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
         hand_over(a, source->id);

@@ -208,6 +208,7 @@ static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
     copy_foreign_block(block, SECOND, 0, VALUE_BYTES);
     assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, BLOCK)),
                      0);
+    relabel(&r, 0, block);
     come_up(&r, KILLED);
     assert_int_equal(plog_end_offset(r.locks.log), 0);
     replica_fini(&r);
@@ -232,6 +233,7 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
         if (shape >= 2 && shape < 6) // a flipped bit in its first or second batch
             block[(size_t)(shape / 4) * batch_size(block) + BATCH_HEADER_BYTES] ^= 1;
         vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), slice_of(block, size));
+        relabel(&r, 0, block); // as good as none
         start(&r, CLEAN);
         assert_int_equal(plog_end_offset(r.locks.log), 4);
         assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
@@ -258,6 +260,7 @@ static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void 
         copy_foreign_block(block, 0, 0, 100);
         assert_int_equal(
             vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, size)), 0);
+        relabel(&r, 0, block);
         if (closed)
             start(&r, AFTER_FLUSH);
         struct plog_read_args args = {.bound = 4, .max_bytes = 1, .min_one = true};
@@ -312,14 +315,10 @@ static void the_label_exposes_a_first_block_that_fits_in_every_respect(void **st
 static void the_label_of_batches_that_an_older_release_has_replaced_is_ignored(void **state)
 {
     struct replica r, earlier;
-    struct vfs_file *file;
     init_small(&earlier, 1, 'u');
     init_small(&r, 2, 't');
     stop(&r, CLEAN);
-    struct vfs *fs = vfs_faulty_fs(r.store.disk);
-    assert_int_equal(fs->ops->open(fs, segment_path(0, ".log"), VFS_WRITE, &file, NULL), 0);
-    assert_int_equal(fs->ops->set_label(file, earlier.source.data), 0);
-    vfs_file_unref(file);
+    relabel(&r, 0, earlier.source.data);
     start(&r, CLEAN);
     assert_int_equal(count_unreadable(&r, 1), 0);
     (void)check_all(&r, 5000);
@@ -437,6 +436,26 @@ static void a_log_opens_with_a_bad_block_on_a_full_disk(void **state)
     }
 }
 
+// The flush has listed a later end than the checkpoint has, so nothing bounds the damage.
+static void a_cut_below_the_sync_point_forgets_the_producers_of_that_point(void **state)
+{
+    struct replica r;
+    init(&r);
+    stop(&r, CLEAN);
+    come_up(&r, STOPPED);
+    append(&r, r.locks.log, 1, (struct batch_spec){0});
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+    go_down(&r, KILLED);
+    spoil(&r, SECOND, (r.source.len / 2 - 1) / BLOCK * BLOCK, ZEROS);
+    come_up(&r, KILLED);
+    const struct producer_entry *e = producer_states_find(plog_producers(r.locks.log), 0);
+    assert_in_range(plog_end_offset(r.locks.log), SECOND + 1, COUNT - 1);
+    assert_int_equal(e->batches[e->batches_count - 1].last_sequence, plog_end_offset(r.locks.log) - 1);
+    replica_fini(&r);
+}
+
 static void what_follows_a_bad_sector_is_kept_aside(void **state)
 {
     struct replica r;
@@ -484,6 +503,7 @@ int main(void)
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
         cmocka_unit_test(recovery_replays_nothing_below_a_sync_point),
         cmocka_unit_test(a_log_opens_with_a_bad_block_on_a_full_disk),
+        cmocka_unit_test(a_cut_below_the_sync_point_forgets_the_producers_of_that_point),
         cmocka_unit_test(what_follows_a_bad_sector_is_kept_aside),
         cmocka_unit_test(a_wrong_index_without_a_checksum_is_no_damage),
     };

@@ -114,7 +114,8 @@ static int mend_from(struct replica *r, struct replica *source, log_offset commi
     assert_int_equal(plog_patch_begin(&r->owner, only_damage(r).from, 0, &patch, NULL), 0);
     assert_true(plog_remains_find(source->locks.log, only_damage(source).from, &remains));
     uint8_t *bytes = mem_alloc(remains.len);
-    plog_patch_mend(patch, slice_of(bytes, plog_remains_copy(&remains, bytes)), committed);
+    plog_remains_copy(&remains, bytes);
+    plog_patch_mend(patch, slice_of(bytes, remains.len), committed);
     mem_free(bytes);
     plog_range_release(&remains);
     return plog_patch_commit(patch, NULL);
@@ -136,9 +137,7 @@ static void two_replicas_that_are_damaged_in_one_extent_mend_each_other(void **s
         assert_int_equal(mend_from(&r[0], &r[1], (log_offset)END + 17),
                          ERR_AGAIN); // its copy is not committed
         assert_int_equal(mend_from(&r[0], &r[1], INT64_MAX), 0);
-        if (plog_is_damaged(r[0].locks.log)) // a bad header hides the source's later batches
-            assert_int_equal(mend_from(&r[1], &r[0], INT64_MAX), 0);
-        assert_false(plog_is_damaged(r[0].locks.log) && plog_is_damaged(r[1].locks.log));
+        assert_false(plog_is_damaged(r[0].locks.log));
         for (int k = 0; k < 2; k++) {
             patch_all(&r[k]);
             assert_whole(&r[k]);
@@ -156,6 +155,7 @@ static void a_batch_that_the_source_contradicts_is_not_kept_by_mending(void **st
     struct slice other =
         batch_make(&(struct batch_spec){.base = (log_offset)END, .count = 9, .epoch = 5, .fill = 'u'});
     assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path((log_offset)END, ".log"), 0, other), 0);
+    relabel(&r, (log_offset)END, other.data); // as good as none
     assert_int_equal(
         vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), other.len + 70, 1), 0);
     (void)check_all(&r, UINT64_MAX);
