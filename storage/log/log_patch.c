@@ -167,9 +167,8 @@ uint8_t *plog_patch__read_hole(const struct plog_patch *p, size_t *len)
     *len = hole_bytes(p) < HELD_BYTES_MAX ? (size_t)hole_bytes(p) : HELD_BYTES_MAX;
     uint8_t *bytes = mem_alloc(*len);
     (void)plog_patch__read_old(p, bytes, *len, p->hole->pos);
-    size_t of_first_block = p->hole->pos < SEGMENT_BLOCK_BYTES ? SEGMENT_BLOCK_BYTES - p->hole->pos : 0;
-    if (of_first_block > 0 && p->old && segment_begins_foreign(p->old, &p->history, INT64_MAX))
-        memset(bytes, 0, *len < of_first_block ? *len : of_first_block);
+    if (p->hole->pos == 0 && p->old && segment_begins_foreign(p->old, &p->history, INT64_MAX))
+        plog_patch__erase_foreign(bytes, *len);
     return bytes;
 }
 
