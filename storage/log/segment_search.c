@@ -58,8 +58,8 @@ static bool is_one_bit(struct segment_reader *r, uint64_t bad, log_offset from, 
     if (flipped > 1 || (b = batch_scan_bytes(&r->scan, (size_t)size)) == NULL)
         return false;
     uint32_t crc = crc32c(b + BATCH_CRC_START, (size_t)size - BATCH_CRC_START);
-    if (crc == batch_crc(b))
-        return flipped == 1;
+    if (crc == batch_crc(b)) // if nothing else is wrong, its epoch is
+        return true;
     return flipped == 0 && differ_by_one_bit(crc, batch_crc(b), size - BATCH_CRC_START);
 }
 
@@ -145,7 +145,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
     }
     if (best.end == 0)
         best.after_one_bit = is_one_bit(
-            r, bad, from, &(struct batch_run){.pos = limit, .first = r->end >= 0 ? r->end : r->synced});
+            r, bad, from, &(struct batch_run){.pos = limit, .first = r->end >= 0 ? r->end : r->vouched});
     return best;
 }
 
@@ -159,8 +159,8 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
     if (r->synced < 0 || pos != block_start(pos) || pos < r->unindexed_from)
         return false;
     struct batch_run run = follow_run(r, pos, limit, SEGMENT_BLOCK_BYTES, true);
-    bool after_gap = run.first > r->next && !may_have_gaps(r) && !leaves_its_block(r, &run, limit);
-    while (!leaves_its_block(r, &run, limit)) {
+    bool suspect = run.first > r->next && !may_have_gaps(r) && !leaves_its_block(r, &run, limit);
+    while (!suspect && !leaves_its_block(r, &run, limit)) {
         struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
         if (rest.end > 0 && block_start(rest.pos) == pos) { // damage inside the block decides nothing
             run = rest;
@@ -169,10 +169,10 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
         bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
         bool is_one_batch =
             rest.after_one_bit || (rest.end == 0 && first_candidate(r, run.end, run.next, limit) == limit);
-        if (run.end > pos && is_damage && !is_one_batch)
-            r->foreign_to = run.end;
+        suspect = run.end > pos && is_damage && !is_one_batch;
         break;
     }
     r->scan.pos = pos;
-    return after_gap || r->foreign_to > 0;
+    r->foreign_to = suspect ? run.end : 0;
+    return suspect;
 }

@@ -129,8 +129,6 @@ static void recovery_keeps_unflushed_records_behind_one_flipped_bit(void **state
     for (size_t i = 0; i < 2 * (size_t)(BATCH_HEADER_BYTES + 4); i++) {
         size_t byte = i / 2;
         int bad = i % 2 ? 35 : 3 * PER_SEGMENT - 1; // the last one of a closed segment
-        if (byte >= 12 && byte < 16)                // nothing on disk shows what the leader epoch was
-            continue;
         struct replica r;
         replica_init(&r, NULL, false);
         go_down(&r, KILLED);
