@@ -64,12 +64,14 @@ bool checkpoint_is_valid(struct slice text)
     return walk(text, NULL, NULL, NULL) == 0;
 }
 
-bool checkpoint_lacks_checksum(struct slice text)
+enum checkpoint_author checkpoint_author_of(struct slice text)
 {
     struct slice version, count, first;
     struct checkpoint_entry e;
-    return text_line(&text, &version) && text_line(&text, &count) && text_line(&text, &first) &&
-           parse_entry(first, &e) && !slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC));
+    if (!text_line(&text, &version) || !text_line(&text, &count) || !text_line(&text, &first) ||
+        !parse_entry(first, &e))
+        return CHECKPOINT_BY_UNKNOWN;
+    return slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC)) ? CHECKPOINT_BY_KRAFT : CHECKPOINT_BY_OTHER;
 }
 
 void checkpoint_begin(struct checkpoint_writer *w)

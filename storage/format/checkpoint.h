@@ -32,8 +32,9 @@ struct checkpoint_entry {
 int checkpoint_parse(struct slice text, int (*each)(void *data, const struct checkpoint_entry *e), void *data,
                      struct errmsg *msg);
 bool checkpoint_is_valid(struct slice text); // checkpoint_parse would accept it
-// Whether a valid text has entries but no checksum, and so was written by other software.
-bool checkpoint_lacks_checksum(struct slice text);
+// Who wrote a valid text: Kraft adds a checksum, and one without entries shows nothing.
+enum checkpoint_author { CHECKPOINT_BY_UNKNOWN, CHECKPOINT_BY_KRAFT, CHECKPOINT_BY_OTHER };
+enum checkpoint_author checkpoint_author_of(struct slice text);
 
 struct checkpoint_writer {
     struct strbuf lines; // entries so far

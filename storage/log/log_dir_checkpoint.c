@@ -120,7 +120,7 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         struct reading r = {d, field};
         *sum = crc32c(text, len);
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
-        d->used_by_others |= rc == 0 && checkpoint_lacks_checksum(slice_of(text, len));
+        d->used_by_others |= rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER;
         mem_free(text);
     } else if (rc != ERR_IO) {
         return rc == ERR_NOTFOUND ? 0 : rc;

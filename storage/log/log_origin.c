@@ -36,14 +36,15 @@ static bool manifest_is_current(struct vfs *fs, const char *dir)
 }
 
 // Kafka rewrites this checkpoint every few seconds, without Kraft's checksum.
-static bool has_foreign_checkpoint(struct vfs *fs, const char *dir)
+static enum checkpoint_author last_author(struct vfs *fs, const char *dir)
 {
     size_t len;
     char *text = dir_file_read(fs, dir, CHECKPOINT_HIGH_WATERMARK, &len);
-    bool foreign =
-        text && checkpoint_lacks_checksum(slice_of(text, len)) && checkpoint_is_valid(slice_of(text, len));
+    enum checkpoint_author author = text && checkpoint_is_valid(slice_of(text, len))
+                                        ? checkpoint_author_of(slice_of(text, len))
+                                        : CHECKPOINT_BY_UNKNOWN;
     mem_free(text);
-    return foreign;
+    return author;
 }
 
 // Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with
@@ -54,10 +55,11 @@ enum log_origin log_origin_of(struct vfs *fs, const char *dir)
          clean = dir_file_exists(fs, dir, CLEAN_MARK_NAME);
     if (manifest && manifest_is_current(fs, dir))
         return ORIGIN_KRAFT;
-    if (!manifest && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) &&
+    enum checkpoint_author author = last_author(fs, dir);
+    if (!manifest && author != CHECKPOINT_BY_KRAFT && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) &&
         !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
         return clean ? ORIGIN_KAFKA : ORIGIN_OTHER;
-    if (has_foreign_checkpoint(fs, dir))
+    if (author == CHECKPOINT_BY_OTHER)
         return ORIGIN_OTHER;
     return manifest || clean ? ORIGIN_UNCLEAR : ORIGIN_KRAFT;
 }
