@@ -406,6 +406,8 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->others_in_elr = a->others_in_elr;
+    p->copying = a->copying;
+    p->sync_below = a->copying ? p->state.log_end : 0;
     if (p->state.role == REPLICA_LEADER && isr_before > 0) {
         traffic_add(p, TRAFFIC_ISR_EXPANDS, p->state.isr_count - isr_before);
         traffic_add(p, shrinking ? TRAFFIC_ISR_SHRINKS : TRAFFIC_ISR_REMOVALS,

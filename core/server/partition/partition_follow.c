@@ -56,7 +56,11 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
     at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
-    return plog_is_loaded(p->log) && plog_flush_due(p->log) ? FOLLOW_UNFLUSHED : FOLLOW_READY;
+    if (!plog_is_loaded(p->log))
+        return FOLLOW_READY;
+    log_offset synced = plog_recovery_point(p->log);
+    bool is_due = plog_flush_due(p->log) || (synced < p->sync_below && synced < at->log_end);
+    return is_due ? FOLLOW_UNFLUSHED : FOLLOW_READY;
 }
 
 enum follow_result partition_follow_position(struct partition *p, struct follower_position *at,
@@ -94,6 +98,10 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
     if (a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark)
         p->loss.unrefilled = false;
+    if (p->copying && a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark) {
+        p->sync_below = s->log_end;
+        p->copying = false;
+    }
     if (p->lost_end > 0 && caught_up && a->step == FOLLOWER_APPEND)
         partition_clear_loss_locked(p);
     traffic_add(p, TRAFFIC_REPLICATION_IN, (int64_t)a->records.len);

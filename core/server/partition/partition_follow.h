@@ -8,7 +8,7 @@
 
 enum follow_result {
     FOLLOW_READY,       // fetch at the position
-    FOLLOW_UNFLUSHED,   // flush.messages is reached: flush first, because a fetch acknowledges the records
+    FOLLOW_UNFLUSHED,   // flush first, for flush.messages or a move: a fetch acknowledges the records
     FOLLOW_WOULD_BLOCK, // nothing was done: call partition_follow_blocking on a pool
     FOLLOW_FAILED,      // the disk is full or offline; `why` is set
     FOLLOW_STALE,       // the partition is deleted, or no longer follows in at->epoch

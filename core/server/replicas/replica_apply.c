@@ -583,6 +583,11 @@ static bool has_others_in_elr(const struct image_partition *p, broker_id self)
     return p->elr_count > 1 || (p->elr_count == 1 && partition_elr(p)[0] != self);
 }
 
+static bool is_copying(const struct image_partition *p, broker_id self)
+{
+    return broker_list_has(PARTITION_LIST(p, adding), self) && !broker_list_has(PARTITION_LIST(p, isr), self);
+}
+
 static void follow(struct applying *a, const struct delta_partition *d)
 {
     struct replica_manager *m = a->m;
@@ -603,6 +608,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .partition_epoch = d->after->partition_epoch,
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
                                       .others_in_elr = has_others_in_elr(d->after, m->env->settings->id),
+                                      .copying = is_copying(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,
                                       .isr = partition_isr(d->after),
