@@ -115,6 +115,18 @@ static unsigned used_logs(const struct server *s)
     return count;
 }
 
+// Deleted logs that the checkpoints of the start, or the present ones, still name.
+static unsigned deleted_logs(const struct replica_manager *m)
+{
+    size_t count = 0;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        const struct log_dir *d = m->dirs[i].dir;
+        size_t present = (size_t)m->dirs[i].partitions;
+        count += d ? d->gone.count + (d->saved.count > present ? d->saved.count - present : 0) : 0;
+    }
+    return (unsigned)count;
+}
+
 static unsigned kept(struct sim_node *n)
 {
     const struct quorum *q = sim_node_quorum(n);
@@ -124,7 +136,7 @@ static unsigned kept(struct sim_node *n)
         return count;
     for (const struct doomed *d = n->server->broker.replicas->doomed; d; d = d->next)
         count++;
-    count += used_logs(n->server) + cached_spans(n);
+    count += used_logs(n->server) + deleted_logs(n->server->broker.replicas) + cached_spans(n);
     // Each session has an entry for each partition that was asked for, be it gone meanwhile.
     return count + (unsigned)fetch_sessions_count(n->server->broker.sessions) +
            (unsigned)fetch_sessions_partitions(n->server->broker.sessions);
