@@ -81,6 +81,7 @@ struct controller {
     const struct image *image;            // latest image, uncommitted changes included
     struct controller_sessions *sessions; // heartbeats of brokers; an operation may change it
     mono_us now;                          // monotonic time
+    mono_us waited;                       // since the request came; one can be decided again and again
     time_ms wall;                         // wall clock
     int16_t kraft_version;                // of the quorum: 0 static voters, 1 dynamic
     log_offset next_offset;               // offset that the first record of this operation gets

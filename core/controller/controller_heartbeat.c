@@ -193,7 +193,8 @@ void controller_broker_heartbeat(struct controller *c, const struct kp_broker_he
     }
     const struct image_broker *b = image_broker(c->image, in->broker_id);
     struct controller_session *session = controller_session_of(c->sessions, b->id, b->epoch);
-    session->heard = session->heartbeat = c->now;
+    session->heard = c->now;
+    session->heartbeat = c->now - c->waited;
     session->gone = false;
     session->contacted = true;
     silent_brokers_note_heartbeat(session, &in->unknown_tags);

@@ -353,6 +353,7 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
     controller_node_context(cn, op->arena, &c);
     c.image = cn->latest;
     c.next_offset = next_offset;
+    c.waited = op->submitted ? c.now - op->submitted : 0;
     c.client_id = op->rq ? op->rq->client_id : SLICE_NULL;
     if (op->rq)
         c.mutations = quota_meter_mutations(op->rq, op->mutations);

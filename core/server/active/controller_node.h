@@ -55,7 +55,7 @@ struct controller_op {
     bool committed;                        // set before `reply`: it was carried out (not failed)
     struct audit_line *audit;              // what its records change
     uint32_t audit_count;                  // lines
-    mono_us submitted;                     // for the metrics; 0 unknown
+    mono_us submitted;                     // when it was queued; 0 unknown
 };
 
 // One who fetches the metadata log without a vote (DescribeQuorum).

@@ -127,6 +127,18 @@ static void an_extended_session_does_not_make_a_restarted_broker_a_clone(void **
     assert_int_equal(cluster_register(k, restarted), KE_NONE);
 }
 
+// While the quorum takes no proposals, the queue is decided again at every turn.
+static void a_heartbeat_that_has_waited_does_not_make_a_restarted_broker_a_clone(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *restarted = cluster_registration(k, 2, 902, "r2");
+    k->c.now = 5000000;
+    for (k->c.waited = 0; k->c.waited <= 2000000; k->c.waited += 2000000, k->c.now += 2000000) {
+        (void)cluster_beat(k, 2, false, false);
+        assert_null(refuse(k, restarted));
+    }
+}
+
 static void a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down(void **state)
 {
     struct cluster *k = *state;
@@ -406,6 +418,7 @@ int main(void)
         T(a_restarted_process_shows_its_directories_and_is_let_in_at_once),
         T(a_clone_is_sent_away_once_the_holder_has_outlived_its_start),
         T(an_extended_session_does_not_make_a_restarted_broker_a_clone),
+        T(a_heartbeat_that_has_waited_does_not_make_a_restarted_broker_a_clone),
         T(a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down),
         T(a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs),
         T(the_same_process_may_register_again_and_stays_as_it_is),
