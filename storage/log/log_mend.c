@@ -2,6 +2,7 @@
 // Puts a damaged range together from the good batches that several damaged replicas have of it.
 #include "storage/log/log_patch_impl.h"
 
+#include "core/base/mem.h"
 #include "core/record/batch.h"
 
 #define REMAINS_BYTES_MAX (4U << 20) // of a hole that a source sends
@@ -97,6 +98,34 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
     if (p->sparse && p->written > 0 && p->written == hole_bytes(p) && !p->guessed &&
         p->hole->end < p->size) // what is left of the range is a gap
         p->next = p->hole->to;
+}
+
+// Whether these are good batches from the patch's next offset to the end of the range.
+static bool completes(const struct plog_patch *p, struct slice rest)
+{
+    log_offset next = p->next;
+    struct batch_iter it = batch_iter_of(rest);
+    if (batch_base_offset(rest.data) != next)
+        return false;
+    while (batch_iter_next(&it) && batch_base_offset(it.batch) >= next && is_next(p, it.batch, it.size)) {
+        next = batch_next_offset(it.batch);
+        if (it.rest.len == 0)
+            return next == p->hole->to;
+    }
+    return false;
+}
+
+void plog_patch_keep_rest(struct plog_patch *p)
+{
+    if (!p->sparse || p->written == 0 || p->image_bytes > 0 || hole_bytes(p) > HELD_BYTES_MAX)
+        return;
+    size_t len, at = 0;
+    uint8_t *own = plog_patch__read_hole(p, &len);
+    while (at + BATCH_HEADER_BYTES <= len && !completes(p, slice_of(own + at, len - at)))
+        at++;
+    if (at + BATCH_HEADER_BYTES <= len)
+        (void)plog_patch_add(p, slice_of(own + at, len - at), NULL);
+    mem_free(own);
 }
 
 bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out)

@@ -405,6 +405,8 @@ static struct repair_command proceed(struct repair_attempt *a)
                                            .unverified = a->mending,
                                            .max_bytes = a->mending ? REPAIR_FETCH_BYTES_MAX
                                                                    : repair_fetch_bytes(&a->range, a->bytes)};
+        if (a->patch != NULL && !a->must_restore && plog_patch_next(a->patch) >= 0)
+            plog_patch_keep_rest(a->patch);
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
         if (a->patch != NULL && !complete && (use_next_epoch(a) || begin_mending(a))) {
             a->asked = 0;
