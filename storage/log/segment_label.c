@@ -12,6 +12,12 @@ int segment_write(struct vfs_file *file, const struct iovec *iov, int count, uin
     return rc ? rc : file->fs->ops->pwritev(file, iov, count, pos);
 }
 
+bool segment_has_label(struct vfs_file *file)
+{
+    uint8_t label[VFS_LABEL_BYTES];
+    return file->fs->ops->get_label(file, label);
+}
+
 int segment_label_copy(struct vfs_file *from, struct vfs_file *to)
 {
     uint8_t label[VFS_LABEL_BYTES];

@@ -17,6 +17,7 @@
 
 // pwritev for a segment's batches. Labels the file first if `pos` is 0.
 int segment_write(struct vfs_file *file, const struct iovec *iov, int count, uint64_t pos);
+bool segment_has_label(struct vfs_file *file);
 // For a file that begins with the bytes of `from`.
 int segment_label_copy(struct vfs_file *from, struct vfs_file *to);
 // Whether the first block is another file's. `history` has the log's epochs below offset `below`, and may be

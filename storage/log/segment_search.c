@@ -12,7 +12,8 @@
 
 #define RUN_BYTES_MAX (2U << 20)   // a run this long is no misdirected write, and is not followed further
 #define FLIP_BYTES_MAX (16U << 20) // of a batch; locating a flipped bit takes eight steps for each byte
-#define MISSES_MAX 4               // bad checksums in a search, after which a long batch needs more evidence
+#define SECTOR_BYTES 512U
+#define MISSES_MAX 4 // bad checksums in a search, after which a long batch needs more evidence
 #define CRC32C_POLYNOMIAL 0x82f63b78U
 
 static bool may_have_gaps(const struct segment_reader *r)
@@ -149,6 +150,19 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
     return best;
 }
 
+// What a power failure keeps from the disk reads as zeros, up to the end of a sector.
+static bool may_be_unwritten(struct segment_reader *r, uint64_t from, uint64_t to)
+{
+    static const uint8_t zeros[SECTOR_BYTES];
+    bool unwritten = false;
+    for (size_t len; !unwritten && from + (len = SECTOR_BYTES - from % SECTOR_BYTES) <= to; from += len) {
+        r->scan.pos = from;
+        const uint8_t *bytes = batch_scan_bytes(&r->scan, len);
+        unwritten = !bytes || memcmp(bytes, zeros, len) == 0;
+    }
+    return unwritten;
+}
+
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
 // that takes the rest of the block, they go with the damage. They stay if that may be an unfinished write,
 // because they may have been synced before it; unless they follow a gap, which this log cannot have.
@@ -169,6 +183,8 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
         bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
         bool is_one_batch =
             rest.after_one_bit || (rest.end == 0 && first_candidate(r, run.end, run.next, limit) == limit);
+        if (!is_damage && rest.end > 0 && (pos > 0 || !segment_has_label(r->scan.file)))
+            is_damage = !may_be_unwritten(r, run.end, rest.pos);
         suspect = run.end > pos && is_damage && !is_one_batch;
         break;
     }

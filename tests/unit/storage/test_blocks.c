@@ -16,6 +16,7 @@
 #define COUNT 240          // batches of one record, in two segments
 #define SECOND (COUNT / 2) // base offset of the active one
 #define VALUE_BYTES 210    // no block ends in the first bytes of a batch, which are equal in all logs
+#define FILLS_A_BLOCK 4023 // bytes of a value
 #define LOST_MAX 56        // batches in three extents
 
 enum fault { ZEROS, GARBAGE, SAME_LAYOUT, OTHER_LAYOUT, UNREADABLE, FAULTS };
@@ -281,6 +282,36 @@ static void an_unsynced_first_block_with_the_expected_offsets_is_cut_off(void **
     replica_fini(&r);
 }
 
+// Here a batch begins at the block in both logs, and the one that leaves it has no zeros, as it would if a
+// power failure had interrupted its write.
+static void an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off(void **state)
+{
+    for (int foreign = 0; foreign < 2; foreign++) {
+        struct replica r[2];
+        uint8_t block[BLOCK];
+        for (int k = 0; k < 2; k++) {
+            store_init(&r[k].store, 1);
+            owner_init(&r[k].locks, store_create(&r[k].store, "t"));
+            append(&r[k], r[k].locks.log, 1, (struct batch_spec){.value_bytes = FILLS_A_BLOCK});
+            assert_int_equal(plog_size(r[k].locks.log), BLOCK);
+            append(&r[k], r[k].locks.log, 40,
+                   (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = k ? 'u' : 't'});
+            r[k].source.data = store_read_all(r[k].locks.log, 0, &r[k].source.len);
+        }
+        size_t size = batch_size(r[0].source.data + BLOCK), whole = BLOCK / size;
+        memcpy(block, r[foreign].source.data + BLOCK, BLOCK);
+        if (!foreign)
+            memset(block + whole * size, 0, BLOCK % size);
+        go_down(&r[0], KILLED);
+        assert_int_equal(
+            vfs_faulty_overwrite(r[0].store.disk, segment_path(0, ".log"), BLOCK, slice_of(block, BLOCK)), 0);
+        come_up(&r[0], KILLED);
+        assert_int_equal(plog_end_offset(r[0].locks.log), foreign ? 1 : 1 + whole);
+        replica_fini(&r[0]);
+        replica_fini(&r[1]);
+    }
+}
+
 // A log of one block, which has the same size, offsets and positions as the other file.
 static void init_small(struct replica *r, leader_epoch epoch, uint8_t fill)
 {
@@ -497,6 +528,7 @@ int main(void)
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
         cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
+        cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
         cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
         cmocka_unit_test(the_label_of_batches_that_an_older_release_has_replaced_is_ignored),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
