@@ -98,7 +98,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     bool caught_up = s->log_end >= p->lost_end || (a->records.len == 0 && s->log_end >= a->high_watermark);
     if (a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark)
         p->loss.unrefilled = false;
-    if (p->copying && a->step == FOLLOWER_APPEND && s->log_end >= a->high_watermark) {
+    if (p->copying && (a->step == FOLLOWER_APPEND || a->records.len > 0) && s->log_end >= a->high_watermark) {
         p->sync_below = s->log_end;
         p->copying = false;
     }
