@@ -27,14 +27,15 @@ static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
     return plog_patch__fits_history(p, b);
 }
 
-// In a compacted log the source may have batches that this log has removed, so what is left of the bad batch
-// must identify its copy, unless this log has never been compacted.
-static bool is_copy_of(const struct plog_patch *p, const uint8_t *b, const uint8_t *bad)
+// What is left of the bad batch must identify its copy if the source may have batches that this log has
+// compacted away. So it must if the copy lies `behind_damage`, where it may be of another file or in a
+// record.
+static bool is_copy_of(const struct plog_patch *p, const uint8_t *b, const uint8_t *bad, bool behind_damage)
 {
     bool same_crc = batch_crc(b) == batch_crc(bad);
     bool same_rest = memcmp(b + BATCH_CRC_START, bad + BATCH_CRC_START, batch_size(b) - BATCH_CRC_START) == 0;
-    if (!p->sparse || (((same_crc && same_rest) || (p->as_written && !batch_is_rewritten(b))) &&
-                       batch_base_offset(b) == p->next))
+    bool same_batches = !behind_damage && (!p->sparse || (p->as_written && !batch_is_rewritten(b)));
+    if (batch_base_offset(b) == p->next && (same_batches || (same_crc && same_rest)))
         return true;
     return batch_base_offset(b) == batch_base_offset(bad) && (same_crc || same_rest);
 }
@@ -56,17 +57,18 @@ static const uint8_t *find_copy(struct plog_patch *p, const uint8_t *bad, size_t
                                 log_offset committed)
 {
     const uint8_t *guess = NULL;
-    for (size_t at = 0; at + BATCH_HEADER_BYTES <= batches.len;
-         at++) { // the source's bytes may be damaged too
+    bool behind_damage = false;
+    for (size_t at = 0, size = 0; at + BATCH_HEADER_BYTES <= batches.len; at += behind_damage ? 1 : size) {
         const uint8_t *b = batches.data + at;
+        behind_damage = behind_damage || batch_parse(slice_of(b, batches.len - at), &size, NULL) != 0 ||
+                        batch_check_crc(b, NULL) != 0;
         if (!is_next(p, b, batches.len - at < room ? batches.len - at : room) ||
             batch_base_offset(b) >= committed - batch_last_offset_delta(b))
             continue;
-        if (is_copy_of(p, b, bad))
+        if (is_copy_of(p, b, bad, behind_damage))
             return b;
-        if (batch_base_offset(b) == p->next && !batch_is_rewritten(b) && !p->lacks_records)
+        if (!behind_damage && batch_base_offset(b) == p->next && !batch_is_rewritten(b) && !p->lacks_records)
             guess = b;
-        at += batch_size(b) - 1;
     }
     p->guessed |= guess != NULL;
     return guess;
@@ -115,17 +117,17 @@ static bool completes(const struct plog_patch *p, struct slice rest)
     return false;
 }
 
-void plog_patch_keep_rest(struct plog_patch *p)
+int plog_patch_keep_rest(struct plog_patch *p, struct errmsg *msg)
 {
     if (!p->sparse || p->written == 0 || p->image_bytes > 0 || hole_bytes(p) > HELD_BYTES_MAX)
-        return;
+        return 0;
     size_t len, at = 0;
     uint8_t *own = plog_patch__read_hole(p, &len);
     while (at + BATCH_HEADER_BYTES <= len && !completes(p, slice_of(own + at, len - at)))
         at++;
-    if (at + BATCH_HEADER_BYTES <= len)
-        (void)plog_patch_add(p, slice_of(own + at, len - at), NULL);
+    int rc = at + BATCH_HEADER_BYTES <= len ? plog_patch_add(p, slice_of(own + at, len - at), msg) : 0;
     mem_free(own);
+    return rc;
 }
 
 bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out)

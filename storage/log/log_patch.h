@@ -39,8 +39,8 @@ int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg
 // one without a copy.
 void plog_patch_mend(struct plog_patch *patch, struct slice batches, log_offset committed);
 // Completes the patch of a compacted log with the range's own last batches, if those are good. Mending cannot
-// do that where the source has compacted a bad batch away.
-void plog_patch_keep_rest(struct plog_patch *p);
+// do that where the source has compacted a bad batch away. After an error, abort the patch.
+int plog_patch_keep_rest(struct plog_patch *patch, struct errmsg *msg);
 // Writes the patch and frees it. It may be incomplete if it was mended, or if it adds to a segment's end.
 //   ERR_AGAIN     it has nothing that can be used; `msg` is not set
 //   ERR_CANCELED  the log was truncated, trimmed or removed meanwhile, or has more damage

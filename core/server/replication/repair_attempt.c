@@ -42,6 +42,7 @@ struct repair_attempt {
     struct other_replica *sources;  // in the order of asking; NULL before the first step
     int32_t sources_count;          // number of them
     int32_t asked;                  // index of the current source
+    leader_epoch asked_epoch;       // that it must have
     broker_id leader;               // at the first step; -1 none
     leader_epoch epoch;             // at the first step
     log_offset cursor;              // the ranges that end at or below it have been tried
@@ -396,17 +397,21 @@ static struct repair_command proceed(struct repair_attempt *a)
     for (;;) {
         while (a->asked < a->sources_count && a->sources[a->asked].unreachable)
             a->asked++;
+        a->asked_epoch = epoch_to_ask(a);
         if (a->asked < a->sources_count)
             return (struct repair_command){.kind = REPAIR_FETCH,
                                            .source = a->sources[a->asked].id,
                                            .epoch = -1,
                                            .offset = a->range.next,
-                                           .last_epoch = epoch_to_ask(a),
+                                           .last_epoch = a->asked_epoch,
                                            .unverified = a->mending,
                                            .max_bytes = a->mending ? REPAIR_FETCH_BYTES_MAX
                                                                    : repair_fetch_bytes(&a->range, a->bytes)};
-        if (a->patch != NULL && !a->must_restore && plog_patch_next(a->patch) >= 0)
-            plog_patch_keep_rest(a->patch);
+        if (a->patch != NULL && !a->must_restore && plog_patch_next(a->patch) >= 0 &&
+            plog_patch_keep_rest(a->patch, &a->why) != 0) {
+            plog_patch_abort(a->patch);
+            a->patch = NULL;
+        }
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
         if (a->patch != NULL && !complete && (use_next_epoch(a) || begin_mending(a))) {
             a->asked = 0;
@@ -491,8 +496,10 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
     log_offset committed =
         r->high_watermark < a->range.high_watermark ? r->high_watermark : a->range.high_watermark;
     a->diverged |= r->diverged;
-    plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL,
-                    a->range.leads && a->range.to > a->range.high_watermark ? a->range.to : committed);
+    // Above the high watermark, only the range's last epoch shows that the source has not diverged.
+    if (a->range.leads && a->range.to > a->range.high_watermark && a->asked_epoch >= a->range.last_epoch)
+        committed = a->range.to;
+    plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
     log_offset next = plog_patch_next(a->patch);
     if (next > a->range.next)
         a->range.next = next;
@@ -528,7 +535,7 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
     struct repair_range asked = a->range;
-    asked.last_epoch = epoch_to_ask(a);
+    asked.last_epoch = a->asked_epoch;
     struct repair_decision d = repair_judge(&asked, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
     if (a->range.from < a->range.high_watermark ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)

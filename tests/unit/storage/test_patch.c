@@ -168,6 +168,31 @@ static void a_batch_that_the_source_contradicts_is_not_kept_by_mending(void **st
     replica_fini(&r);
 }
 
+// Behind its damage, the source has another file's batch of that offset in front of its own.
+static void mending_takes_from_behind_damage_only_the_batch_that_was_lost(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    struct strbuf remains = {0};
+    init_with_blocks(&r);
+    struct slice own = fetch(&r, (log_offset)END, 1);
+    uint8_t *other = mem_dup(own.data, own.len);
+    other[own.len - 2] ^= 0xff;
+    batch_seal(other);
+    strbuf_add(&remains, "damage", strlen("damage"));
+    strbuf_add(&remains, other, own.len);
+    strbuf_add(&remains, own.data, own.len);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), 70, 1), 0);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, (log_offset)END, 0, &patch, NULL), 0);
+    plog_patch_mend(patch, strbuf_slice(&remains), INT64_MAX);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_whole(&r);
+    mem_free(other);
+    strbuf_fini(&remains);
+    replica_fini(&r);
+}
+
 static void a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest(void **state)
 {
     struct replica r;
@@ -838,6 +863,7 @@ int main(void)
         cmocka_unit_test(a_bad_block_is_restored_in_place_on_a_full_disk),
         cmocka_unit_test(two_replicas_that_are_damaged_in_one_extent_mend_each_other),
         cmocka_unit_test(a_batch_that_the_source_contradicts_is_not_kept_by_mending),
+        cmocka_unit_test(mending_takes_from_behind_damage_only_the_batch_that_was_lost),
         cmocka_unit_test(a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest),
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
         cmocka_unit_test(a_less_compacted_source_does_not_pass_for_the_same_bytes),
