@@ -10,7 +10,8 @@
 // The last faults may still cost the quorum its leader: a voter that was cut off stands in a higher term, a
 // leader that nobody answered steps down. Such an election excuses what the controller was asked before
 // everything is well again. A few election timeouts after the faults there is no more excuse.
-// A disk that was slow ends the call that it had begun: what is asked meanwhile waits for that.
+// A disk that was slow ends the call that it had begun, and a delayed message still arrives late: what is
+// asked meanwhile waits for that.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/protocol/gen/apis.h"
@@ -36,7 +37,7 @@ struct in_time {
     mono_us calm_us;   // when the faults were over
     mono_us well_us;   // since when everything is well; 0: it is not
     mono_us leader_us; // the same for the quorum
-    mono_us disks_us;  // when the last call of a disk that was slow is over
+    mono_us slow_us;   // when the last slow disk call or delayed message is over
     bool backlog;      // some follower was far behind when everything was well
 };
 
@@ -82,8 +83,8 @@ static void check(const struct in_time *t, const struct sim_note *n)
     mono_us slowest = (mono_us)p->net_us_max + p->disk_us_max;
     mono_us most = (b->pause_ms + n->request->wait_ms) * 1000ull + b->calls * slowest;
     mono_us took = world_now(t->sim->world) - n->request->since_us;
-    if (n->request->since_us < t->disks_us)
-        most += t->disks_us - n->request->since_us;
+    if (n->request->since_us < t->slow_us)
+        most += t->slow_us - n->request->since_us;
     // A follower that failed during the recovery may still be backing off.
     if (plan_is_replicated(p) && n->request->since_us < t->well_us + FETCH_BACKOFF_US)
         most += t->well_us + FETCH_BACKOFF_US - n->request->since_us;
@@ -102,10 +103,11 @@ static void begin_calm(struct in_time *t)
     const struct plan *p = t->sim->plan;
     int64_t slowest = 0;
     for (size_t i = 0; i < p->events_count; i++)
-        if (p->events[i].kind == PLAN_SLOW_DISK && p->events[i].b > slowest)
+        if ((p->events[i].kind == PLAN_SLOW_DISK || p->events[i].kind == PLAN_LINK_DELAY) &&
+            p->events[i].b > slowest)
             slowest = p->events[i].b;
     t->calm_us = world_now(t->sim->world);
-    t->disks_us = t->calm_us + (mono_us)slowest;
+    t->slow_us = t->calm_us + (mono_us)slowest;
 }
 
 // Below min.insync.replicas the high watermark stands still while acks=1 writes go on. A follower joins the
