@@ -48,7 +48,7 @@ static enum checkpoint_author last_author(struct vfs *fs, const char *dir)
 }
 
 // Kraft writes the manifest and the mark at a clean stop, and removes both at its start. Kafka does so with
-// the mark alone.
+// the mark alone. After a crash on a full disk, the checkpoint is Kraft's only trace.
 enum log_origin log_origin_of(struct vfs *fs, const char *dir)
 {
     bool manifest = dir_file_exists(fs, dir, MANIFEST_NAME),
@@ -56,8 +56,8 @@ enum log_origin log_origin_of(struct vfs *fs, const char *dir)
     if (manifest && manifest_is_current(fs, dir))
         return ORIGIN_KRAFT;
     enum checkpoint_author author = last_author(fs, dir);
-    if (!manifest && author != CHECKPOINT_BY_KRAFT && !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) &&
-        !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
+    if (!manifest && (clean || author != CHECKPOINT_BY_KRAFT) &&
+        !dir_file_exists(fs, dir, LOG_DIR_RESERVE_NAME) && !dir_file_exists(fs, dir, LOG_DIR_DOUBT_NAME))
         return clean ? ORIGIN_KAFKA : ORIGIN_OTHER;
     if (author == CHECKPOINT_BY_OTHER)
         return ORIGIN_OTHER;

@@ -19,3 +19,5 @@ def refusal(node, root):
 def as_left_by_kafka(data, crashed=False):
     for path in Path(data).glob('.k*' if crashed else '.kraft-*'):
         path.unlink()
+    if crashed:
+        Path(data, 'replication-offset-checkpoint').write_text('0\n0\n')  # without Kraft's checksum

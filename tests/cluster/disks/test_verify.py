@@ -77,7 +77,7 @@ def test_a_replica_with_other_valid_records_is_different(brokers):
     committed_everywhere(brokers[1], 'odd')
     path = segments(brokers[3], 'odd')[0]
     original = path.read_bytes()
-    overwrite(path, 16, batch(0, b'w')[16:])  # keeps the offset and the leader epoch
+    overwrite(path, len(batch(0)) + 16, batch(1, b'w')[16:])  # keeps the offset and the leader epoch
     found = partition(brokers[1], 'odd')
     overwrite(path, 0, original)
     one, two, three = (r['digest'] for r in found['replicas'])

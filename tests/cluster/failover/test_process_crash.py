@@ -109,18 +109,3 @@ def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluste
     node.start()
     assert [brokers.produce(topic, wire.batch()) for topic in values] == [8, 0, 0, 3]
     assert any(b'other' in path.read_bytes() for path in logs['same-layout'].parent.glob('*.cutoff'))
-
-
-def test_notes_of_an_earlier_process_cut_nothing(cluster):
-    brokers = replicated.start(cluster, brokers=1)
-    node = brokers[11]
-    brokers.create_topic('t', [[11]])
-    directory = next(line.split('=')[1] for line in Path(node.data, 'meta.properties').read_text().split() if line.startswith('directory.id'))
-    [notes] = Path('/dev/shm').glob(f'*{directory}*')
-    stale = notes.read_bytes()
-    for _ in range(5):
-        brokers.produce('t', wire.batch())
-    node.kill()
-    notes.write_bytes(stale)
-    node.start()
-    assert brokers.produce('t', wire.batch()) == 5

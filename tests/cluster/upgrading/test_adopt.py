@@ -97,11 +97,8 @@ def test_a_wide_segment_is_never_cut_after_a_crash(cluster):
     # Kafka was killed after Kraft was, so only its checkpoint shows who wrote last.
     for name in '.kafka_cleanshutdown', '.kraft-manifest':
         Path(node.data, name).unlink()
-    checkpoint = Path(node.data, 'replication-offset-checkpoint')
-    ours = checkpoint.read_text()
-    checkpoint.write_text('0\n1\nwide 0 1\n')
+    Path(node.data, 'replication-offset-checkpoint').write_text('0\n1\nwide 0 1\n')
     assert re.search(r'2\^31.*kraft-format adopt', refusal(node, node.data))
-    checkpoint.write_text(ours)
     as_left_by_kafka(node.data, crashed=True)
     assert re.search(r'2\^31.*kraft-format adopt', refusal(node, node.data))
     assert (folder / f'{0:020}.log').read_bytes() == data
