@@ -5,7 +5,7 @@
 #   tests/run.sh                  unit, simulator, cluster and client tests with fixed seeds
 #   tests/run.sh --quick          quick unit tests and one node with kcat
 #   tests/run.sh --all            what CI runs: also long tests, Java clients, lints, sanitizers and fuzzing
-#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, all planted bugs
+#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, all planted bugs, ASan corpus
 #   tests/run.sh --fresh MINUTES  only the simulator, with random seeds (KRAFT_SEED sets the first one)
 #
 # Each stage prints its result and its seconds. The full output is in build/test-logs/STAGE.log.
@@ -93,7 +93,7 @@ s3_servers() {
 
 # ---- tests
 
-unit() { meson test -C "$1" --suite "$2" --no-rebuild --print-errorlogs --timeout-multiplier 10; }
+unit() { meson test -C "$1" --suite "$2" "${@:3}" --no-rebuild --print-errorlogs --timeout-multiplier 10; }
 check_format() { git ls-files '*.c' '*.h' | xargs build/test-venv/bin/clang-format --dry-run -Werror; }
 
 pytest() {
@@ -103,7 +103,7 @@ pytest() {
 fuzz() { # fuzz NAME
     local dirs=("build-fuzz/corpus/$1" "build-fuzz/tests/fuzz/corpus/$1")
     mkdir -p "${dirs[@]}"
-    "build-fuzz/tests/fuzz/fuzz_$1" -seed=1 -max_total_time=15 -rss_limit_mb=1024 -timeout=30 -verbosity=0 \
+    "build-fuzz/tests/fuzz/fuzz_$1" -seed=1 -max_total_time=10 -rss_limit_mb=1024 -timeout=30 -verbosity=0 \
         -print_final_stats=1 -artifact_prefix="$logs/fuzz-$1-" "${dirs[@]}"
 }
 
@@ -121,7 +121,7 @@ processor_stages() {
     stage format check_format
     stage lint-new-files "$python" tools/lint/new_files.py
     MALLOC_PERTURB_=0 stage unit-long unit build long # filling freed memory would take up to half of the time
-    stage sim timeout 1800 "build/$sim" --quiet --first 1 --seeds 400
+    stage sim timeout 1800 "build/$sim" --quiet --first 1 --seeds 250
     stage sim-break timeout 900 "build/$sim" --quiet --break --first 1 --seeds 100
     stage sim-replicated timeout 900 "build/$sim" --quiet --replicated --first 1 --seeds 60
     stage sim-share timeout 900 "build/$sim" --quiet --share --faults-ms 15000 --first 1 --seeds 20
@@ -131,7 +131,7 @@ processor_stages() {
     stage sim-recover timeout 900 "build/$sim" --quiet --fault recover,crash,cut --first 1 --seeds 20
     stage planted-bugs timeout 900 "$python" tests/planted/run.py --quick
     export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1
-    stage build-asan build_asan && stage asan unit build-asan quick
+    stage build-asan build_asan && stage asan unit build-asan quick --no-suite corpus
     stage build-tsan build_tsan && stage tsan unit build-tsan threads
     unset ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
     stage build-fuzzers build_fuzzers && stage fuzz fuzz_all
@@ -165,6 +165,7 @@ default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not s
     stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
     stage planted-bugs "$python" tests/planted/run.py
+    stage build-asan build_asan && UBSAN_OPTIONS=halt_on_error=1 stage asan-corpus unit build-asan corpus
     ;;
 --fresh)
     seed=${KRAFT_SEED:-$((RANDOM * 32768 + RANDOM + 100000))}

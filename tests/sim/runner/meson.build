@@ -6,5 +6,5 @@ sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directori
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_run = executable('sim_run', 'main.c', include_directories: root_inc, dependencies: [sim_runner_dep])
 test('sim seeds', sim_run, args: ['--seeds', '8', '--first', '1', '--quiet'], suite: 'quick', timeout: 120)
-test('sim corpus', sim_run, args: ['--corpus', meson.project_source_root() / 'tests/sim/corpus', '--quiet'], suite: 'quick',
-  timeout: 240)
+test('sim corpus', sim_run, args: ['--corpus', meson.project_source_root() / 'tests/sim/corpus', '--quiet'],
+  suite: ['quick', 'corpus'], timeout: 240)
