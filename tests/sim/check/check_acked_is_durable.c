@@ -57,11 +57,12 @@ static bool rot_explains(struct sim *s, const struct ledger_partition *p)
     return explains;
 }
 
-// Only the loss of a disk may bring deleted records back. A power loss may take a log that was never flushed,
-// which then starts again at offset 0 with other records.
+// Only the loss of a disk, or the unclean election of a replica that was down, may bring deleted records
+// back. A power loss may take a log that was never flushed, which then starts again at offset 0 with other
+// records.
 static bool deletion_is_undone(const struct ledger_partition *p)
 {
-    if (p->final_start < 0 || p->final_start >= p->surely_deleted ||
+    if (p->final_start < 0 || p->final_start >= p->surely_deleted || p->compared_ms >= p->deleted_ms ||
         (p->disk_ms && p->disk_ms + LEDGER_DOUBT_MS >= p->deleted_ms))
         return false;
     for (size_t i = (size_t)p->final_start; i < p->count; i++)

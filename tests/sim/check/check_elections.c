@@ -99,6 +99,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
                  now->epoch, v.unsafe);
     if (!was_led && now->leader >= 0 && (v.by_logs || v.loss == DAMAGE_UNFLUSHED))
         check_comparison(e, img, p, now);
+    if (v.by_logs)
+        p->compared_ms = world_now(e->sim->world) / 1000;
     e->sim->transactions_damaged |= v.loss != DAMAGE_NONE && sim_topic_is_reserved(p->topic);
     sim_ledger_elected(ledger, p, now->epoch, v.loss);
 }

@@ -46,6 +46,7 @@ struct ledger_partition {
     log_offset deleted_to;     // records below may have been deleted on request
     log_offset surely_deleted; // and below this they were
     uint64_t deleted_ms;       // when that was answered
+    uint64_t compared_ms;      // when no replica was sure to be whole, and the logs decided an election
     mono_us served_us;   // since when its broker knows it: first record acknowledged or read; 0: not yet
     uint64_t machine_ms; // when a machine that holds it crashed last; 0: never
     uint64_t told_ms;    // when a warning or an error told of it, or of a directory, last; 0: never
