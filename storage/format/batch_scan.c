@@ -101,11 +101,13 @@ bool batch_scan_peek(const struct batch_scan *s, uint8_t *header)
     size_t got = BATCH_HEADER_BYTES;
     if (s->pos + BATCH_HEADER_BYTES > s->end)
         return false;
-    if (is_buffered(s, BATCH_HEADER_BYTES))
+    if (is_buffered(s, BATCH_HEADER_BYTES)) {
         memcpy(header, s->buf + (s->pos - s->buf_pos), BATCH_HEADER_BYTES);
-    else if (s->file->fs->ops->pread(s->file, header, BATCH_HEADER_BYTES, s->pos, &got) != 0)
-        return false;
-    return got == BATCH_HEADER_BYTES && is_header(header);
+        return is_header(header);
+    }
+    file_trust_before_read(s->file, s->pos, s->pos + BATCH_HEADER_BYTES);
+    return s->file->fs->ops->pread(s->file, header, BATCH_HEADER_BYTES, s->pos, &got) == 0 &&
+           got == BATCH_HEADER_BYTES && is_header(header);
 }
 
 int batch_scan_header(struct batch_scan *s, const uint8_t **header, size_t *size)

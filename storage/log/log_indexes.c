@@ -79,8 +79,8 @@ struct index_load {
 
 static void load_init(struct index_load *w, const struct partition_log *log, unsigned i)
 {
-    segment_copy_init(&w->copy, log->loaded->segments[i]);
     plog__place(log, w->dir, &w->at);
+    segment_copy_init(&w->copy, log->loaded->segments[i], w->at.files);
     w->interval = log->config->index_interval_bytes;
     w->closed = i + 1 < log->loaded->count;
     w->written = false;

@@ -23,7 +23,7 @@ void segment_free(struct segment *s, struct file_cache *files)
     mem_free(s);
 }
 
-void segment_copy_init(struct segment *copy, const struct segment *s)
+void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files)
 {
     *copy = (struct segment){.base = s->base,
                              .size = s->size,
@@ -33,6 +33,11 @@ void segment_copy_init(struct segment *copy, const struct segment *s)
     if (s->holes_count) {
         copy->holes = mem_calloc(s->holes_count, sizeof *s->holes);
         memcpy(copy->holes, s->holes, s->holes_count * sizeof *s->holes);
+    }
+    struct vfs_file *shared = file_cache_peek(files, &s->file);
+    if (shared) {
+        file_cache_put(files, &copy->file, shared);
+        vfs_file_unref(shared);
     }
 }
 

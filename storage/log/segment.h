@@ -78,8 +78,9 @@ void segment_free(struct segment *s, struct file_cache *files); // closes its fi
 struct sparse_index *segment_index_make(struct segment *s);     // an empty one in memory, marked as loaded
 void segment_index_drop(struct segment *s);                     // frees the memory
 void segment_aborted_drop(struct segment *s);
-// A copy for use without the log's lock: sizes, checksums and holes, but no open file and no index.
-void segment_copy_init(struct segment *copy, const struct segment *s);
+// A copy for use without the log's lock: sizes, checksums and holes, but no index. It shares the open file,
+// because a second handle would refill the page cache behind that one's trust (file_trust.h).
+void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files);
 void segment_copy_fini(struct segment *copy, struct file_cache *files);
 
 static inline int64_t segment_checksum(const struct segment *s, enum layout_kind kind)

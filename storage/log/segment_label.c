@@ -29,6 +29,7 @@ static bool begins_with_other_batch(struct vfs_file *file, const uint8_t *label)
 {
     uint8_t first[VFS_LABEL_BYTES];
     size_t got = 0;
+    file_trust_before_read(file, 0, sizeof first);
     return file->fs->ops->pread(file, first, sizeof first, 0, &got) == 0 && got == sizeof first &&
            batch_magic(first) == BATCH_MAGIC && __builtin_popcount(batch_crc(first) ^ batch_crc(label)) > 1;
 }
