@@ -16,6 +16,7 @@
 #include "core/base/path.h"
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
+#include "raft/advice.h"
 #include "raft/format.h"
 #include "raft/found.h"
 #include "raft/generation.h"
@@ -430,8 +431,13 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     if (last < (leader_epoch)q->current.term)
         last = (leader_epoch)q->current.term;
     const struct voter_set *set = quorum__voters(q);
-    bool sole = !q->state.lost && set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
-                voter_set_find(set, q->self)->role == RAFT_VOTER;
+    bool alone = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
+                 voter_set_find(set, q->self)->role == RAFT_VOTER;
+    bool sole = alone && !q->state.lost;
+    if (q->state.lost == LOST_VOTE && !q->known.voters &&
+        (!set || alone)) // it has nobody to ask for the term
+        return err_set(msg, ERR_CORRUPT, "%s has lost both its vote and its list of voters. " ADVICE_REPLACE,
+                       q->dir);
     bool may_lag = q->state.lost == LOST_VOTE ||
                    (q->state.kafkas && q->log_store->end == 0); // Kafka's epochs begin at 0
     if (may_lag && q->state.term < last)

@@ -262,6 +262,23 @@ static void an_upgraded_quorum_heals_without_its_list_of_voters(void **state)
     expect_healed(c, i);
 }
 
+// It would wait for ever for the terms of voters that it cannot name.
+static void a_voter_without_its_vote_and_its_voters_asks_to_be_replaced(void **state)
+{
+    struct cluster *c = running(6, (struct cluster_opts){.voters = 3, .dynamic = true});
+    unsigned i = follower(c, 1);
+    cluster_stop(c, i);
+    harm_all(c, i, ".checkpoint", FLIP);
+    harm_all(c, i, "quorum-state", FLIP);
+    start_forgetful(c, i);
+    cluster_crash(c, i, false);
+    harm_all(c, i, "raft-last-known", FLIP);
+    cluster_start(c, i);
+    assert_int_equal(c->servers[i].create_err, ERR_CORRUPT);
+    assert_non_null(strstr(c->servers[i].why.text, "Replace a controller"));
+    cluster_free(c);
+}
+
 // ---- elections ----
 struct trio {
     struct cluster *c;
@@ -402,6 +419,7 @@ int main(void)
         cmocka_unit_test(one_of_two_voters_heals),
         cmocka_unit_test(the_first_voter_does_not_lead_alone_again),
         cmocka_unit_test(an_upgraded_quorum_heals_without_its_list_of_voters),
+        cmocka_unit_test(a_voter_without_its_vote_and_its_voters_asks_to_be_replaced),
         cmocka_unit_test(a_voter_that_knows_of_its_loss_elects_no_lagging_one),
         cmocka_unit_test(an_older_disk_votes_for_the_longest_log_in_sight),
         cmocka_unit_test(an_older_disk_insists_on_the_commits_that_it_has_heard_of),
