@@ -97,7 +97,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         *p = (struct promised){n->disk_number, p->voted_for == q->self ? 0 : p->term, 0};
         return;
     }
-    if (r->current_term < p->term)
+    if (r->current_term < p->term && (p->term > 1 || p->voted_for != 0)) // the first snapshot implies term 1
         sim_fail(v->sim, NAME, "node %d was in term %llu and is in %llu now", n->id,
                  (unsigned long long)p->term, (unsigned long long)r->current_term);
     if (r->current_term == p->term && p->voted_for != 0 && r->voted_for != p->voted_for)

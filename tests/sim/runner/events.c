@@ -436,6 +436,7 @@ static void damage_voter(struct run *r, const struct plan_event *e, struct sim_n
         return;
     sim_node_crash(n, false);
     run_damage_voter(r, e, n);
+    run_node_of(r, n)->lost = true;
     run_restart_after(r, n, e->for_ms ? e->for_ms : 100);
 }
 

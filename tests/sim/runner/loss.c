@@ -187,9 +187,10 @@ void run_loss_tick(struct run *r)
     if (r->promises_lost)
         r->promises_lost = !run_promises_kept(r);
     for (unsigned i = 0; i < plan_nodes(r->sim.plan); i++) {
-        const struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
+        struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         struct run_node *x = run_node_of(r, n);
-        x->lost = x->lost && !has_all(r, n);
+        const struct quorum *q = sim_node_quorum(n); // its vote may be lost although its log is whole
+        x->lost = x->lost && !(has_all(r, n) && q && !q->state.lost);
         whole = whole && !x->lost;
     }
     if (whole && !r->promises_lost && majority(r, was_not_hit))
