@@ -5,6 +5,7 @@
 #include "storage/vfs.h"
 
 #define READ_AHEAD_BYTES (8U << 20) // how far beyond a read the kernel and vfs_ops.readahead may go
+#define PAGE_BYTES_MAX (64U << 10)  // the kernel reads whole pages
 
 // Threads read the clock at different moments, and it may be set back.
 static bool is_younger(const struct trusted_span *s, time_ms now, time_ms age)
@@ -78,6 +79,7 @@ void file_trust_before_read(struct vfs_file *f, uint64_t from, uint64_t to)
     struct trusted_span spans[FILE_TRUST_SPANS];
     memcpy(spans, f->trust.spans, sizeof spans);
     mutex_unlock(&f->trust.lock);
+    from -= from % PAGE_BYTES_MAX;
     to += READ_AHEAD_BYTES;
     for (const struct trusted_span *s = spans; s < spans + FILE_TRUST_SPANS; s++)
         (void)is_cached(f, s->from > from ? s->from : from, s->to < to ? s->to : to);
