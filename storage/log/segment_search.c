@@ -163,9 +163,21 @@ static bool may_be_unwritten(struct segment_reader *r, uint64_t from, uint64_t t
     return unwritten;
 }
 
+// Whether a run that begins a block after a gap in the offsets may be another file's. Where the segment's
+// end offset is not known, ending with the file proves nothing. A gap can then only be a compacted leader's
+// unless it was synced, so those batches can be fetched again.
+static bool follows_doubtful_gap(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
+{
+    if (run->first <= r->next || run->end > run->pos + SEGMENT_BLOCK_BYTES)
+        return false;
+    if (run->pos == 0 || r->end >= 0)
+        return !may_have_gaps(r) && !leaves_its_block(r, run, limit);
+    return !may_have_gaps(r) || run->next > (r->closed ? r->vouched : r->synced);
+}
+
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
 // that takes the rest of the block, they go with the damage. They stay if that may be an unfinished write,
-// because they may have been synced before it; unless they follow a gap, which this log cannot have.
+// because they may have been synced before it.
 bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
 {
     uint64_t pos = r->scan.pos;
@@ -173,7 +185,7 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
     if (r->synced < 0 || pos != block_start(pos) || pos < r->unindexed_from)
         return false;
     struct batch_run run = follow_run(r, pos, limit, SEGMENT_BLOCK_BYTES, true);
-    bool suspect = run.first > r->next && !may_have_gaps(r) && !leaves_its_block(r, &run, limit);
+    bool suspect = follows_doubtful_gap(r, &run, limit);
     while (!suspect && !leaves_its_block(r, &run, limit)) {
         struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
         if (rest.end > 0 && block_start(rest.pos) == pos) { // damage inside the block decides nothing

@@ -9,7 +9,9 @@
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/format/batch_scan.h"
 #include "storage/log/log_verify.h"
+#include "storage/log/segment_label.h"
 #include "tests/unit/storage/damage_fixture.h"
 
 #define BLOCK 4096U
@@ -312,6 +314,109 @@ static void an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut
     }
 }
 
+static void append_copied(struct replica *r, log_offset base, int count, int value_bytes)
+{
+    for (int i = 0; i < count; i++) {
+        struct slice batch = batch_make(&(struct batch_spec){.base = base + i, .value_bytes = value_bytes});
+        assert_int_equal(plog_append_copied(r->locks.log, batch, r->store.now, NULL), 0);
+        batch_free(batch);
+    }
+}
+
+// The second block is the segment's last. Its six batches begin at offset `second`.
+static void init_two_blocks(struct replica *r, bool compacted, log_offset second, int value_bytes)
+{
+    *r = (struct replica){0};
+    store_init(&r->store, 1);
+    r->store.config.cleanup_compact = compacted;
+    owner_init(&r->locks, store_create(&r->store, "t"));
+    append_copied(r, 0, 1, FILLS_A_BLOCK);
+    append_copied(r, second, 6, value_bytes);
+}
+
+// The other file's batches confirm each other's offsets. They end with this file, or in a torn batch.
+static void an_unsynced_last_block_with_later_offsets_is_cut_off(void **state)
+{
+    for (int shape = 0; shape < 8; shape++) {
+        struct replica r, other;
+        init_two_blocks(&r, shape & 1, 1, VALUE_BYTES);
+        init_two_blocks(&other, true, 100, shape & 2 ? VALUE_BYTES + 9 : VALUE_BYTES);
+        size_t len = plog_size(r.locks.log) - BLOCK;
+        if (shape & 4) {
+            assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+            append_copied(&r, 7, 1, VALUE_BYTES);
+        }
+        go_down(&r, KILLED);
+        struct slice file = vfs_faulty_peek(other.store.disk, segment_path(0, ".log"), false);
+        assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), BLOCK,
+                                              slice_of(file.data + BLOCK, len)),
+                         0);
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), 1);
+        replica_fini(&r);
+        replica_fini(&other);
+    }
+}
+
+static void a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_is_closed(void **state)
+{
+    for (int closed = 0; closed < 2; closed++) {
+        struct replica r;
+        init_two_blocks(&r, true, 100, VALUE_BYTES);
+        if (closed) {
+            assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+            go_down(&r, KILLED);
+        } else {
+            stop(&r, AFTER_FLUSH);
+        }
+        come_up(&r, KILLED);
+        assert_int_equal(plog_end_offset(r.locks.log), 106);
+        assert_false(plog_is_damaged(r.locks.log));
+        replica_fini(&r);
+    }
+}
+
+// Gaps are valid there, but not one that passes the next segment's base.
+static void a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch(void **state)
+{
+    struct replica r;
+    init_two_blocks(&r, true, 1, VALUE_BYTES);
+    uint64_t size = plog_size(r.locks.log), last = size - (size - BLOCK) / 6;
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    append_copied(&r, 7, 3, VALUE_BYTES);
+    go_down(&r, KILLED);
+    assert_int_equal(vfs_faulty_corrupt(r.store.disk, segment_path(0, ".log"), last + 6, 1), 0);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_end_offset(r.locks.log), 10);
+    assert_int_equal(only_damage(&r).from, 6);
+    replica_fini(&r);
+}
+
+// The kernel reads the whole page, whichever of its bytes are wanted.
+static void no_read_brings_an_evicted_page_back_behind_the_trust(void **state)
+{
+    for (int reader = 0; reader < 3; reader++) {
+        struct replica r;
+        struct vfs_file *file;
+        struct batch_scan scan;
+        uint8_t header[BATCH_HEADER_BYTES];
+        init(&r);
+        struct vfs *fs = vfs_faulty_fs(r.store.disk);
+        assert_int_equal(fs->ops->open(fs, segment_path(0, ".log"), VFS_READ, &file, NULL), 0);
+        file_trust_add(file, 0, r.batch_bytes, 0);
+        assert_true(file_trust_holds(file, 0, r.batch_bytes, 0));
+        vfs_faulty_evict_block(r.store.disk, segment_path(0, ".log"), 0);
+        batch_scan_init(&scan, file, r.batch_bytes, BLOCK, NULL, BATCH_SCAN_BYTES);
+        assert_true(reader == 0   ? batch_scan_bytes(&scan, sizeof header) != NULL
+                    : reader == 1 ? batch_scan_peek(&scan, header)
+                                  : !segment_begins_foreign(file, NULL, 0));
+        assert_false(file_trust_holds(file, 0, r.batch_bytes, 0));
+        batch_scan_fini(&scan);
+        vfs_file_unref(file);
+        replica_fini(&r);
+    }
+}
+
 // A log of one block, which has the same size, offsets and positions as the other file.
 static void init_small(struct replica *r, leader_epoch epoch, uint8_t fill)
 {
@@ -529,6 +634,10 @@ int main(void)
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
         cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
         cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
+        cmocka_unit_test(an_unsynced_last_block_with_later_offsets_is_cut_off),
+        cmocka_unit_test(a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_is_closed),
+        cmocka_unit_test(a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch),
+        cmocka_unit_test(no_read_brings_an_evicted_page_back_behind_the_trust),
         cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
         cmocka_unit_test(the_label_of_batches_that_an_older_release_has_replaced_is_ignored),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
