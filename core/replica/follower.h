@@ -54,6 +54,7 @@ enum follower_step {
     FOLLOWER_ASK_START, // send ListOffsets for the leader's log start
     FOLLOWER_ASK_UNEXPIRED, // send ListOffsets for the first record younger than retention.ms
     FOLLOWER_ACCEPT_START,  // the unchecked log start hides no loss: fetch
+    FOLLOWER_START_OVER,    // have the repairer read the leader's log, and RESTART if that is intact
     FOLLOWER_REALIGN,       // empty the log and let it continue at the remote end
     FOLLOWER_RETRY,         // fetch again after the backoff
     FOLLOWER_REJECT,        // no correct leader sends this response: fetch again after a long pause
@@ -69,7 +70,7 @@ struct follower_action {
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
     log_offset purged_below;   // as in the response that `records` come from
     bool stock_leader;         // as in that response
-    const char *start_over; // RESTART: why a log that the leader's start has not passed is given up; or NULL
+    const char *start_over;    // why a log that the leader's start has not passed is given up; or NULL
 };
 
 // The action that makes a follower copy the whole log again from `leader_start`. It leaves the ISR and keeps
@@ -77,7 +78,7 @@ struct follower_action {
 static inline struct follower_action follower_start_over(log_offset leader_start, const char *reason)
 {
     return (struct follower_action){
-        .step = FOLLOWER_RESTART, .offset = leader_start, .epoch = -1, .start_over = reason};
+        .step = FOLLOWER_START_OVER, .offset = leader_start, .epoch = -1, .start_over = reason};
 }
 
 // `why` (may be NULL) is set for FOLLOWER_RETRY and FOLLOWER_REJECT.

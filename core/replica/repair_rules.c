@@ -110,6 +110,45 @@ struct repair_decision repair_judge(const struct repair_range *range, const stru
     return judge_records(range, r, why);
 }
 
+static bool fail(struct errmsg *why, const char *reason)
+{
+    (void)err_set(why, ERR_AGAIN, "%s", reason);
+    return false;
+}
+
+// The first response tells where the leader's log starts and ends. What only the store has is left out.
+static bool bound_survey(struct repair_survey *s, const struct repair_response *r, struct errmsg *why)
+{
+    if (r->log_start < 0 || r->log_start > s->next || (!s->is_stuck && r->high_watermark < s->committed))
+        return fail(why, "the leader does not have all committed records of this replica");
+    s->leader_start = r->log_start;
+    s->next = r->state.first_stored > r->log_start ? r->state.first_stored : r->log_start;
+    s->to = r->high_watermark < s->to ? r->high_watermark : s->to;
+    return true;
+}
+
+bool repair_survey_take(struct repair_survey *s, const struct repair_response *r, struct errmsg *why)
+{
+    // Apache Kafka lets a follower copy what it may not read as a consumer.
+    if (r != NULL && r->error == KE_TOPIC_AUTHORIZATION_FAILED && s->is_stuck && s->leader_start < 0) {
+        s->leader_start = s->to = s->next;
+        return true;
+    }
+    if (r == NULL || r->error != KE_NONE || r->state.damaged)
+        return fail(why, "the whole log must be copied, and the leader's is not readable");
+    if (s->leader_start < 0)
+        return bound_survey(s, r, why);
+    struct repair_range rest = {.from = s->leader_start,
+                                .next = s->next,
+                                .to = s->to,
+                                .high_watermark = INT64_MAX,
+                                .last_epoch = -1,
+                                .compacted = true};
+    struct repair_decision d = repair_judge(&rest, r, why);
+    s->next = d.next;
+    return d.verdict == REPAIR_TAKE;
+}
+
 int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes)
 {
     if (range->next <= range->from || range->next >= range->to)

@@ -57,6 +57,18 @@ struct repair_decision {
 // `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.
 struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
                                     struct errmsg *why);
+
+// Before a follower gives its log up, it reads the leader's up to its own end.
+struct repair_survey {
+    log_offset leader_start; // -1 before the first response
+    log_offset next, to;     // what is left to read; the survey has passed once that is nothing
+    log_offset committed;    // the follower's high watermark, which the leader's must reach
+    bool is_stuck;           // the follower cannot go on with its log, so it accepts a leader that has less
+};
+
+// Takes the response to a fetch at `next`; NULL if none came. False: the survey has failed, and `why` is set.
+bool repair_survey_take(struct repair_survey *s, const struct repair_response *r, struct errmsg *why);
+
 // The size of the next fetch: an estimate of the rest of the range, from the `bytes` that came for the
 // offsets before range->next. Without any, it asks for one batch.
 int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes);

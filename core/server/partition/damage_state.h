@@ -25,6 +25,10 @@ struct damage_state {
     int32_t shrink_epoch;  // partition epoch in which a reassignment waits for a check of the log; 0 none
     bool in_repair;        // the repairer has the partition
     bool no_good_copy;     // its last attempt found none
+
+    const char *start_over;        // why the follower waits to copy the log again; NULL if it does not
+    log_offset leader_start;       // from where
+    leader_epoch start_over_epoch; // in which it has said so
 };
 
 // The same for a whole broker; any thread. See damage_stats for the figures.

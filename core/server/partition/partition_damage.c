@@ -3,6 +3,7 @@
 #include "core/server/partition/partition_damage.h"
 
 #include "core/base/mem.h"
+#include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "storage/layout.h"
@@ -179,14 +180,19 @@ static void set_no_good_copy(struct partition *p, bool value)
     p->damage.no_good_copy = value;
 }
 
+static void wake_repairer(struct partition *p)
+{
+    struct damage_listener *listener = p->env->damage.listener;
+    if (listener != NULL)
+        listener->found(listener, p);
+}
+
 static void begin_repair(struct partition *p)
 {
-    struct damage_counts *t = &p->env->damage;
-    (void)atomic_fetch_add(&t->damaged_replicas, !p->damage.in_repair);
+    (void)atomic_fetch_add(&p->env->damage.damaged_replicas, !p->damage.in_repair);
     p->damage.in_repair = true;
     set_no_good_copy(p, false);
-    if (t->listener != NULL)
-        t->listener->found(t->listener, p);
+    wake_repairer(p);
 }
 
 // `fresh`: the range that a check has just discovered; NULL if it is not known which are new.
@@ -208,8 +214,8 @@ static void report(struct partition *p, const struct plog_damage *fresh)
     p->damage.epoch = p->state.epoch;
     if (elected) // the verdict may be from a time when the other replicas were down
         set_no_good_copy(p, false);
-    if (elected && !news && t->listener != NULL)
-        t->listener->found(t->listener, p);
+    if (elected && !news)
+        wake_repairer(p);
     if (!news)
         return;
     (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
@@ -233,6 +239,26 @@ void partition_request_repair_locked(struct partition *p)
     if (p->damage.ranges > 0)
         begin_repair(p);
     partition_note_damage_locked(p);
+}
+
+const char *partition_start_over_reason_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return partition_check_locked(p, p->damage.start_over_epoch, false) == KE_NONE ? p->damage.start_over
+                                                                                   : NULL;
+}
+
+void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a)
+{
+    mutex_lock(&p->lock);
+    if (p->state.epoch == epoch && partition_start_over_reason_locked(p) == NULL) {
+        partition_report_loss_locked(p, p->state.log_end);
+        wake_repairer(p);
+    }
+    p->damage.start_over = a->start_over;
+    p->damage.leader_start = a->offset;
+    p->damage.start_over_epoch = epoch;
+    mutex_unlock(&p->lock);
 }
 
 bool partition_end_repair_locked(struct partition *p, bool no_good_copy)

@@ -6,6 +6,7 @@
 #ifndef KRAFT_SERVER_PARTITION_DAMAGE_H
 #define KRAFT_SERVER_PARTITION_DAMAGE_H
 
+#include "core/replica/follower.h"
 #include "core/replica/repair_rules.h"
 #include "core/server/partition/partition.h"
 #include "storage/log/log_check.h"
@@ -33,6 +34,10 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
 void partition_note_damage_locked(struct partition *p);
 // The same for a range that is missing through no fault: it is neither logged nor counted as found.
 void partition_request_repair_locked(struct partition *p);
+// For FOLLOWER_START_OVER in `epoch`: the replica leaves the ISR, and the repairer takes over. Repeat it with
+// each response. An append withdraws it.
+void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a);
+const char *partition_start_over_reason_locked(const struct partition *p); // NULL: none is requested
 
 // Whether damage can be expected to go away: there are other replicas, and no attempt has failed yet.
 bool partition_expects_repair_locked(const struct partition *p);

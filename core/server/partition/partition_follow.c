@@ -88,6 +88,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
                   struct errmsg *why)
 {
     struct partition_state *s = &p->state;
+    p->damage.start_over = NULL;
     plog_purge_inherit(p->log, a->purged_below, a->records);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == 0)

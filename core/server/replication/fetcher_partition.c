@@ -7,6 +7,7 @@
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
 #include "core/server/broker/data_plane.h"
+#include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/log/log_dir.h"
 
@@ -236,6 +237,10 @@ void followed__act(struct followed *e, const struct follower_action *a, struct e
     case FOLLOWER_ACCEPT_START:
         partition_follow_accept_start(e->partition);
         followed__resume(e);
+        break;
+    case FOLLOWER_START_OVER:
+        partition_request_start_over(e->partition, e->at.epoch, a);
+        followed__retry(e, "the log must be copied again, once the leader's has been read and found intact");
         break;
     case FOLLOWER_REALIGN:
         realign(e);

@@ -5,8 +5,8 @@
 // patch whatever each of them can give. Besides that:
 //  - A leader hands over to the first in-sync replica that turns out to be better off.
 //  - If none has the range, they are asked for the good batches among their own damage, to mend it.
-//  - A range that cannot be patched safely makes a follower read the leader's whole log (the survey). Only if
-//    all of that is intact does the follower start over.
+//  - A follower that must start over, because a range cannot be patched safely or its fetcher says so, first
+//    reads the leader's log up to its own end (the survey). It may have the last good copy of a part.
 //  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that cannot
 //    hand over patches it, or else resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
@@ -47,10 +47,11 @@ struct repair_attempt {
     leader_epoch epoch;             // at the first step
     log_offset cursor;              // the ranges that end at or below it have been tried
     struct plog_damage damage;      // the current range
-    struct repair_range range;      // the same, for the rules; during the survey, the leader's log
+    struct repair_range range;      // the same, for the rules
     leader_epoch first_epoch;       // in which it begins
     struct plog_patch *patch;       // of that range; NULL if it is not committed
-    uint64_t bytes;                 // added to it, or surveyed
+    uint64_t bytes;                 // added to it
+    struct repair_survey survey;    // of the leader's log
     bool diverged;                  // a source lacks the epoch in which the range ends
     bool by_next_epoch;             // so the sources are asked for the epoch behind it
     bool unsafe;                    // a source's batches for it could revive records
@@ -155,7 +156,7 @@ static struct repair_command finish(struct repair_attempt *a)
     skip_missing_locked(a);
     resign_locked(a);
     bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
-    bool whole = partition_end_repair_locked(p, failed);
+    bool whole = partition_end_repair_locked(p, failed) && partition_start_over_reason_locked(p) == NULL;
     if (whole || a->patched)
         a->history->wait_until = 0;
     else if (failed)
@@ -175,14 +176,20 @@ static struct repair_command cut(struct repair_attempt *a, struct follower_actio
 
 // ---- the survey -----------------------------------------------------------------------------------------
 
-// While the follower copies the log it does not count for min.insync.replicas.
-static bool may_start_over_locked(const struct repair_attempt *a)
+// NULL if it need not or may not. While the follower copies the log it does not count for
+// min.insync.replicas.
+static const char *start_over_reason_locked(const struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
     const struct partition_state *s = &a->partition->state;
     int32_t needed =
         partition_state_min_isr(s) < s->replicas_count ? partition_state_min_isr(s) : s->replicas_count - 1;
-    return follows_locked(a) && (!partition_state_in_isr(s, s->self) || s->isr_count > needed);
+    if (!follows_locked(a))
+        return NULL;
+    const char *requested = partition_start_over_reason_locked(a->partition);
+    bool is_spare = !partition_state_in_isr(s, s->self) || s->isr_count > needed;
+    return !requested && a->wants_whole_copy && is_spare ? "the log is damaged and cannot be patched safely"
+                                                         : requested;
 }
 
 static struct repair_command fetch_survey(struct repair_attempt *a, int32_t max_bytes)
@@ -192,7 +199,7 @@ static struct repair_command fetch_survey(struct repair_attempt *a, int32_t max_
     return (struct repair_command){.kind = REPAIR_FETCH,
                                    .source = a->leader,
                                    .epoch = a->epoch,
-                                   .offset = a->range.next,
+                                   .offset = a->survey.next,
                                    .last_epoch = -1,
                                    .max_bytes = max_bytes};
 }
@@ -201,50 +208,31 @@ static struct repair_command begin_survey(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     mutex_lock(&p->lock);
-    a->surveying = a->wants_whole_copy && may_start_over_locked(a) && now_of(a) >= a->history->survey_after;
-    a->range = (struct repair_range){.from = -1, .next = p->state.log_start, .to = p->state.high_watermark};
+    a->surveying = start_over_reason_locked(a) != NULL && now_of(a) >= a->history->survey_after;
+    bool is_stuck = partition_start_over_reason_locked(p) != NULL;
+    a->survey = (struct repair_survey){.leader_start = -1,
+                                       .next = is_stuck ? p->damage.leader_start : p->state.log_start,
+                                       .to = p->state.log_end,
+                                       .committed = p->state.high_watermark,
+                                       .is_stuck = is_stuck};
     mutex_unlock(&p->lock);
     return a->surveying ? fetch_survey(a, 1) : finish(a);
 }
 
-// The first response tells where the leader's log starts and ends.
-static struct repair_command survey_all(struct repair_attempt *a, const struct repair_response *r)
+static struct repair_command start_over(struct repair_attempt *a)
 {
-    if (r->log_start < 0 || r->log_start > a->range.next || r->high_watermark < a->range.to) {
-        (void)err_set(&a->why, ERR_AGAIN, "the leader does not have all committed records of this replica");
-        return finish(a);
-    }
-    a->range = (struct repair_range){.from = r->log_start,
-                                     .next = r->log_start,
-                                     .to = r->high_watermark,
-                                     .high_watermark = INT64_MAX,
-                                     .last_epoch = -1,
-                                     .compacted = true};
-    return fetch_survey(a, REPAIR_FETCH_BYTES_MAX);
+    mutex_lock(&a->partition->lock);
+    struct follower_action action = follower_start_over(a->survey.leader_start, start_over_reason_locked(a));
+    mutex_unlock(&a->partition->lock);
+    action.step = FOLLOWER_RESTART;
+    return action.start_over != NULL ? cut(a, action) : finish(a);
 }
 
-static struct repair_command survey(struct repair_attempt *a, const struct repair_response *response)
+static struct repair_command survey(struct repair_attempt *a, const struct repair_response *r)
 {
-    if (response == NULL || response->error != KE_NONE || response->state.damaged) {
-        (void)err_set(&a->why, ERR_AGAIN, "the whole log must be copied, and the leader's is not readable");
+    if (!repair_survey_take(&a->survey, r, &a->why))
         return finish(a);
-    }
-    if (a->range.from < 0)
-        return survey_all(a, response);
-    struct repair_response r = *response;
-    r.state.purged_below = 0; // what it removed is consistent with the rest of its own log
-    struct repair_decision d = repair_judge(&a->range, &r, &a->why);
-    if (d.verdict != REPAIR_TAKE)
-        return finish(a);
-    a->range.next = d.next;
-    if (d.next < a->range.to)
-        return fetch_survey(a, REPAIR_FETCH_BYTES_MAX);
-    mutex_lock(&a->partition->lock);
-    bool allowed = may_start_over_locked(a);
-    mutex_unlock(&a->partition->lock);
-    return allowed
-               ? cut(a, follower_start_over(a->range.from, "the log is damaged and cannot be patched safely"))
-               : finish(a);
+    return a->survey.next < a->survey.to ? fetch_survey(a, REPAIR_FETCH_BYTES_MAX) : start_over(a);
 }
 
 // ---- patches --------------------------------------------------------------------------------------------

@@ -189,7 +189,8 @@ static void cut_cb(struct node_task *t)
     f = f ? fetcher_of_pair(f, &c->where.key) : NULL;
     struct followed *e = f ? fetcher__find(f, p->topic_id, p->index) : NULL;
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
-               (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED);
+               (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED ||
+                e->state == FOLLOWED_ASKING_START || e->state == FOLLOWED_ASKING_UNEXPIRED);
     if (due && c->action.step == FOLLOWER_TRUNCATE) { // starting over reports the loss by itself
         mutex_lock(&p->lock);
         due = partition_check_locked(p, c->where.epoch, false) == KE_NONE &&

@@ -107,3 +107,31 @@ def test_a_replica_that_returns_with_an_old_disk_starts_over_once(brokers):
     node.write_config()
     assert_agrees(brokers, node.start())
     assert Path(node.log_path).read_text().count(STARTED_OVER) == 1
+
+
+def test_an_old_disk_repairs_the_leader_before_it_starts_over(cluster):
+    brokers = replicated.start(cluster, extra={'log.cleaner.backoff.ms': 20, 'kraft.log.scrub.bytes.per.second': 0})
+    brokers.create_topic('t', [[LEADER, ABSENT]], TOPIC | {'index.interval.bytes': 0})
+    leader, node = brokers[LEADER], brokers[ABSENT]
+    for key in (b'first', b'precious', b'third'):
+        put(brokers, key, b'value')
+    node.stop()
+    shutil.copytree(Path(node.data, 't-0'), node.data + '-old')
+    node.start()
+    put(brokers, b'deleted', None)
+    wait_purged(brokers, [leader, node])
+    node.stop()
+    shutil.rmtree(Path(node.data, 't-0'))
+    shutil.move(node.data + '-old', Path(node.data, 't-0'))
+    kraft.admin(leader.address, 'configs', 'alter', '--topic', 't', '--set', 'max.compaction.lag.ms=3600000',
+                '--set', 'min.cleanable.dirty.ratio=1')  # so that nothing reads the damage
+    leader.stop()
+    for path in Path(leader.data, 't-0').glob('*.log'):
+        path.write_bytes(path.read_bytes().replace(b'precious', b'PRECIOUS'))
+    leader.start()
+    put(brokers, b'new', b'value')
+    node.start()
+    kraft.wait_for('a new copy', lambda: STARTED_OVER in Path(node.log_path).read_text())
+    assert b'precious' in stored(leader)
+    kraft.wait_for('the record on the follower', lambda: b'precious' in stored(node))
+    assert Path(node.log_path).read_text().count(STARTED_OVER) == 1

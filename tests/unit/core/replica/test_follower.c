@@ -151,7 +151,7 @@ static void a_purge_does_not_restart_the_log_at_an_impossible_offset(void **stat
         response.log_start = starts[i];
         struct follower_action a = follower_on_fetch(&at, &response, NULL);
         follower_check_purged(&(struct follower_source){0}, &at, &response, &a);
-        assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_RESTART : FOLLOWER_REJECT);
+        assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_START_OVER : FOLLOWER_REJECT);
     }
 }
 

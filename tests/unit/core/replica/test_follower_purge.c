@@ -17,7 +17,7 @@ static bool starts_over(struct follower_source *source, log_offset log_end, lead
     struct follower_response r = {.log_start = 5, .purged_below = purged_below, .purge_count = purge_count};
     struct follower_action a = {.step = FOLLOWER_APPEND, .records = SLICE_LIT("batches")};
     follower_check_purged(source, &at, &r, &a);
-    assert_int_equal(a.step, a.start_over ? FOLLOWER_RESTART : FOLLOWER_APPEND);
+    assert_int_equal(a.step, a.start_over ? FOLLOWER_START_OVER : FOLLOWER_APPEND);
     assert_int_equal(a.start_over ? a.offset : a.purged_below, a.start_over ? r.log_start : purged_below);
     return a.start_over != NULL;
 }

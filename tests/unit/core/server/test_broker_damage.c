@@ -764,6 +764,54 @@ static void a_compacted_log_is_kept_if_the_leaders_is_damaged_too(void **state)
     assert_int_equal(fetch(CONSUMER, 2)->records.bytes.len, 4 * batch_bytes);
 }
 
+static void a_new_replica_syncs_a_first_response_that_restarts_its_log(void **state)
+{
+    fixture_change(&f, follow);
+    partition()->copying = true;
+    struct follower_position at = {.epoch = 1, .log_end = BATCHES};
+    struct follower_action restart = {.step = FOLLOWER_RESTART, .records = good, .high_watermark = BATCHES};
+    struct wake_list wl = {.count = 0};
+    assert_int_equal(partition_follow_blocking(partition(), &at, &restart, 0, &wl, NULL), FOLLOW_UNFLUSHED);
+    wake_list_send(&wl);
+}
+
+// Its own log is intact, and may be the leader's only source.
+static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact(void **state)
+{
+    fixture_change(&f, follow);
+    struct follower_action request = follower_start_over(0, "purged");
+    partition_request_start_over(partition(), 1, &request);
+    assert_int_equal(begin_attempt().offset, 0);
+    assert_int_equal(answer(batches(0, 1)).kind, REPAIR_FETCH);
+    assert_int_equal(answer((struct repair_response){.error = KE_KAFKA_STORAGE_ERROR}).kind, REPAIR_WAIT);
+
+    history.survey_after = 0;
+    (void)begin_attempt();
+    struct repair_response longer = batches(0, BATCHES);
+    longer.high_watermark = 100;
+    assert_int_equal(answer(longer).kind, REPAIR_FETCH);
+    struct repair_command c = answer(longer);
+    assert_true(c.kind == REPAIR_CUT && c.cut.step == FOLLOWER_RESTART &&
+                c.cut.start_over == request.start_over);
+
+    history.survey_after = 0;
+    (void)begin_attempt();
+    assert_int_equal(answer((struct repair_response){.error = KE_TOPIC_AUTHORIZATION_FAILED}).kind,
+                     REPAIR_CUT);
+}
+
+static void an_append_or_a_new_epoch_withdraws_the_request_to_start_over(void **state)
+{
+    fixture_change(&f, follow);
+    struct follower_action request = follower_start_over(0, "purged");
+    partition_request_start_over(partition(), 1, &request);
+    (void)copy_batch(BATCHES, 1);
+    assert_int_equal(begin_attempt().kind, REPAIR_DONE);
+    partition_request_start_over(partition(), 1, &request);
+    fixture_change(&f, follow);
+    assert_int_equal(begin_attempt().kind, REPAIR_DONE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -809,6 +857,12 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_compacted_log_starts_over_after_reading_the_leaders_whole_log,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_append_or_a_new_epoch_withdraws_the_request_to_start_over, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_new_replica_syncs_a_first_response_that_restarts_its_log, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(a_compacted_log_is_kept_if_the_leaders_is_damaged_too, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
