@@ -665,6 +665,24 @@ static void a_leader_hands_over_damage_that_stays_uncommitted(void **state)
     assert_int_equal(proposals, 1);
 }
 
+// Nothing shows that a source which lacks the range's last epoch has the same uncommitted records.
+static void a_leader_mends_uncommitted_records_only_from_a_source_with_their_last_epoch(void **state)
+{
+    produce();
+    struct repair_response remains = {.high_watermark = BATCHES,
+                                      .records = fetch_tagged(CONSUMER, BATCHES, true)->records.bytes};
+    fixture_change(&f, lead_again);
+    produce();
+    flip(BATCHES + 1, IN_RECORDS, 0);
+    damage(BATCHES);
+    history.failures = 3;
+    assert_int_equal(begin_attempt().last_epoch, 1);
+    struct repair_command c = answer((struct repair_response){.diverged = true, .state.damaged = true});
+    assert_true(c.kind == REPAIR_FETCH && c.unverified && c.last_epoch == 0);
+    assert_int_equal(answer(remains).kind, REPAIR_WAIT);
+    assert_int_equal(stats().repairs, 0);
+}
+
 static int16_t delete_records(log_offset before)
 {
     struct kp_delete_records_request_delete_records_partition p = {.offset = before};
@@ -875,6 +893,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_source_that_is_restarting_is_an_error_only_after_half_a_minute,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_source_without_a_good_copy_is_an_error_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_leader_mends_uncommitted_records_only_from_a_source_with_their_last_epoch, setup, teardown),
         cmocka_unit_test_setup_teardown(offsets_below_the_log_start_do_not_count_as_damaged, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
