@@ -239,6 +239,9 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
             s->first_timestamp = batch_max_timestamp(b);
         sparse_index_note(s->index, s->base, log->config->index_interval_bytes, s->size, size,
                           batch_last_offset(b), batch_max_timestamp(b));
+        if (s->size % SEGMENT_BLOCK_BYTES == 0 && s->size > 0)
+            plog__gaps_block_begins(log, i ? batch_next_offset(batches[i - 1].data) : plog_end_offset(log),
+                                    b);
         plog__note_epoch(log, b);
         plog__note_producer(log, b, size, &l->aborted);
         s->size += size;
@@ -313,7 +316,9 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
 
 bool plog_flush_due(const struct partition_log *log)
 {
-    return plog__load(&log->end) - plog__load(&log->recovery) >= log->config->flush_messages;
+    log_offset synced = plog__load(&log->recovery);
+    return plog__load(&log->end) - synced >= log->config->flush_messages ||
+           (log->loaded && synced < log->loaded->block_gap_end);
 }
 
 int plog_append(struct partition_log *log, const struct slice *batches, unsigned count, int flags,

@@ -164,15 +164,15 @@ static bool may_be_unwritten(struct segment_reader *r, uint64_t from, uint64_t t
 }
 
 // Whether a run that begins a block after a gap in the offsets may be another file's. Where the segment's
-// end offset is not known, ending with the file proves nothing. A gap can then only be a compacted leader's
-// unless it was synced, so those batches can be fetched again.
+// end offset is not known, ending with the file proves nothing. A true gap has been vouched for before
+// its batches counted as replicated (log_gaps.c).
 static bool follows_doubtful_gap(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
 {
     if (run->first <= r->next || run->end > run->pos + SEGMENT_BLOCK_BYTES)
         return false;
     if (run->pos == 0 || r->end >= 0)
         return !may_have_gaps(r) && !leaves_its_block(r, run, limit);
-    return !may_have_gaps(r) || run->next > (r->closed ? r->vouched : r->synced);
+    return !may_have_gaps(r) || (r->closed ? run->next > r->vouched : run->first >= r->vouched);
 }
 
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage

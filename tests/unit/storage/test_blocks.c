@@ -376,6 +376,31 @@ static void a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_i
     }
 }
 
+// The checkpoint of the recovery point comes up to a minute later.
+static void a_copied_gap_at_the_last_block_stays_after_the_flush_that_it_makes_due(void **state)
+{
+    struct replica r;
+    init_two_blocks(&r, true, 1, VALUE_BYTES);
+    assert_false(plog_flush_due(r.locks.log));
+    replica_fini(&r);
+
+    r = (struct replica){0};
+    store_init(&r.store, 1);
+    r.store.config.cleanup_compact = true;
+    owner_init(&r.locks, store_create(&r.store, "t"));
+    append_copied(&r, 5, 1, FILLS_A_BLOCK);
+    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+    append_copied(&r, 100, 2, VALUE_BYTES);
+    assert_true(plog_flush_due(r.locks.log));
+    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
+    append_copied(&r, 102, 2, VALUE_BYTES);
+    assert_false(plog_flush_due(r.locks.log));
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    assert_int_equal(plog_end_offset(r.locks.log), 104);
+    replica_fini(&r);
+}
+
 // Gaps are valid there, but not one that passes the next segment's base.
 static void a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch(void **state)
 {
@@ -636,6 +661,7 @@ int main(void)
         cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
         cmocka_unit_test(an_unsynced_last_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_is_closed),
+        cmocka_unit_test(a_copied_gap_at_the_last_block_stays_after_the_flush_that_it_makes_due),
         cmocka_unit_test(a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch),
         cmocka_unit_test(no_read_brings_an_evicted_page_back_behind_the_trust),
         cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
