@@ -122,20 +122,9 @@ static void check_side(struct disks *d, const struct sim_note *n, const struct s
                  n->topic, n->partition, node->id, name);
 }
 
-static void check_answer(struct disks *d, const struct sim_note *n)
+static void check_replica(struct disks *d, const struct sim_note *n, const struct sim_node *node)
 {
-    const struct ledger_partition *p =
-        sim_ledger_find(sim_checks_ledger(d->sim->checks), n->topic_id, n->partition);
-    const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
-    const struct image_partition *ip = image_partition(img, n->topic_id, n->partition);
-    if (!p || !ip || p->rotted || plan_is_replicated(d->sim->plan) ||
-        (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)))
-        return;
-    const struct sim_node *node = NULL;
-    for (unsigned i = 0; i < sim_cluster_count(d->sim->cluster) && !node; i++)
-        if (sim_cluster_node(d->sim->cluster, i)->id == partition_preferred(ip))
-            node = sim_cluster_node(d->sim->cluster, i);
-    for (unsigned i = 0; node && i < node->dirs_count; i++) {
+    for (unsigned i = 0; i < node->dirs_count; i++) {
         const struct vfs_faulty *disk = world_host_disk(node->host);
         char dir[300];
         struct disk_log_cursor now = d->partition, durable = d->partition;
@@ -153,6 +142,23 @@ static void check_answer(struct disks *d, const struct sim_note *n)
         d->partition = durable;
         check_side(d, n, node, dir, "partition.metadata");
         return;
+    }
+}
+
+// The autopilot may be moving even a single replica, and the new one is not waited for until it is in sync.
+static void check_answer(struct disks *d, const struct sim_note *n)
+{
+    const struct ledger_partition *p =
+        sim_ledger_find(sim_checks_ledger(d->sim->checks), n->topic_id, n->partition);
+    const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
+    const struct image_partition *ip = image_partition(img, n->topic_id, n->partition);
+    if (!p || !ip || p->rotted || plan_is_replicated(d->sim->plan) ||
+        (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)))
+        return;
+    for (unsigned i = 0; i < sim_cluster_count(d->sim->cluster); i++) {
+        const struct sim_node *node = sim_cluster_node(d->sim->cluster, i);
+        if (ip->replicas_count == 1 ? node->id == partition_preferred(ip) : partition_in_isr(ip, node->id))
+            check_replica(d, n, node);
     }
 }
 
