@@ -123,7 +123,10 @@ static bool bound_survey(struct repair_survey *s, const struct repair_response *
         return fail(why, "the leader does not have all committed records of this replica");
     s->leader_start = r->log_start;
     s->next = r->state.first_stored > r->log_start ? r->state.first_stored : r->log_start;
-    s->to = r->high_watermark < s->to ? r->high_watermark : s->to;
+    s->next = s->read_below > s->next ? s->read_below : s->next;
+    if (r->state.rest == REPAIR_REST_UNTOLD &&
+        r->high_watermark < s->to) // it may send only committed records
+        s->to = r->high_watermark;
     return true;
 }
 
@@ -138,14 +141,23 @@ bool repair_survey_take(struct repair_survey *s, const struct repair_response *r
         return fail(why, "the whole log must be copied, and the leader's is not readable");
     if (s->leader_start < 0)
         return bound_survey(s, r, why);
+    // A leader that does not tell is taken at its word, if the follower would otherwise wait for ever.
+    bool is_told = r->state.rest != REPAIR_REST_UNTOLD;
+    if (is_told ? r->state.rest == REPAIR_REST_NONE : s->is_stuck && r->records.len == 0) {
+        s->to = s->next;
+        return true;
+    }
+    struct repair_response whole = *r;
+    whole.high_watermark = INT64_MAX; // nothing is copied, so a batch need not be committed
     struct repair_range rest = {.from = s->leader_start,
                                 .next = s->next,
                                 .to = s->to,
                                 .high_watermark = INT64_MAX,
                                 .last_epoch = -1,
                                 .compacted = true};
-    struct repair_decision d = repair_judge(&rest, r, why);
-    s->next = d.next;
+    struct repair_decision d = repair_judge(&rest, &whole, why);
+    if (d.verdict == REPAIR_TAKE)
+        s->next = d.next;
     return d.verdict == REPAIR_TAKE;
 }
 
@@ -169,13 +181,15 @@ void repair_source_state_encode(const struct repair_source_state *s, uint8_t out
     bytes_store_be64(out, (uint64_t)s->purged_below);
     bytes_store_be64(out + 8, (uint64_t)s->first_stored);
     out[16] = s->damaged;
+    out[17] = (uint8_t)s->rest;
 }
 
 struct repair_source_state repair_source_state_decode(struct slice tag)
 {
-    if (tag.len < REPAIR_SOURCE_STATE_BYTES)
+    if (tag.len < 17)
         return (struct repair_source_state){.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
     return (struct repair_source_state){.purged_below = (log_offset)bytes_load_be64(tag.data),
                                         .first_stored = (log_offset)bytes_load_be64(tag.data + 8),
-                                        .damaged = tag.data[16] != 0};
+                                        .damaged = tag.data[16] != 0,
+                                        .rest = tag.len > 17 ? tag.data[17] : REPAIR_REST_UNTOLD};
 }

@@ -23,11 +23,15 @@ struct repair_range {
     log_offset purged_below;   // compaction may have removed tombstones or markers below this offset
 };
 
+// Whether a source has a batch at or above the fetch offset. An empty response alone does not show that.
+enum repair_rest { REPAIR_REST_UNTOLD, REPAIR_REST_POSSIBLE, REPAIR_REST_NONE };
+
 // What a replica says about its log in a response to a repair fetch.
 struct repair_source_state {
     log_offset purged_below; // as in repair_range; or REPAIR_PURGED_UNKNOWN
     log_offset first_stored; // the log start, or the end of the segments missing there; -1 unknown
     bool damaged;            // it knows of damage in its own log
+    enum repair_rest rest;   // REPAIR_REST_UNTOLD from Apache Kafka and Kraft 0.2
 };
 
 // One partition of a Fetch response. Nothing in it is trusted.
@@ -61,6 +65,7 @@ struct repair_decision repair_judge(const struct repair_range *range, const stru
 // Before a follower gives its log up, it reads the leader's up to its own end.
 struct repair_survey {
     log_offset leader_start; // -1 before the first response
+    log_offset read_below;   // by earlier attempts
     log_offset next, to;     // what is left to read; the survey has passed once that is nothing
     log_offset committed;    // the follower's high watermark, which the leader's must reach
     bool is_stuck;           // the follower cannot go on with its log, so it accepts a leader that has less
@@ -79,8 +84,9 @@ uint32_t repair_backoff_ms(unsigned failures);
 //   0  int64  purged_below
 //   8  int64  first_stored
 //   16 int8   1 if damaged, else 0
+//   17 int8   enum repair_rest; absent in Kraft 0.2
 // Later releases may append fields.
-#define REPAIR_SOURCE_STATE_BYTES 17
+#define REPAIR_SOURCE_STATE_BYTES 18
 void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES]);
 struct repair_source_state repair_source_state_decode(struct slice tag); // all unknown if it is absent
 

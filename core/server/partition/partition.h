@@ -145,6 +145,7 @@ struct partition_read {
                                // `throttled_ms`, ask again after that time. An `error` of the store may pass
     bool charged;              // `range` was charged to the leader's throttle
     bool older_segment;        // `range` ends with its segment, and there is more after it
+    bool at_end;               // there is no batch between the offset and `bound`
     log_offset high_watermark; // -1 on error
     log_offset last_stable;    // -1 on error
     log_offset log_start;      // -1 on error

@@ -184,8 +184,8 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         out->cold = true;
         return;
     }
-    if (err == 0 && out->range.len == 0 && args->replica >= 0 && args->min_one && !args->repair &&
-        !plog_is_damaged(p->log)) {
+    out->at_end = err == 0 && out->range.len == 0 && args->min_one && !plog_is_damaged(p->log);
+    if (out->at_end && args->replica >= 0 && !args->repair) {
         plog_range_release(&out->range);
         read_log_end(p, now, out);
         return;
@@ -294,11 +294,13 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     } else {
         out->high_watermark = p->state.high_watermark;
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
-        if (args->offset < out->bound && is_throttled(p, args->replica, now)) {
+        if (args->offset >= out->bound) {
+            out->at_end = true;
+        } else if (is_throttled(p, args->replica, now)) {
             read_throttled(p, *args, now, out);
-        } else if (args->offset < out->bound && !follower && args->offset < partition_local_start_locked(p)) {
+        } else if (!follower && args->offset < partition_local_start_locked(p)) {
             read_from_store(p, *args, now, out);
-        } else if (args->offset < out->bound) {
+        } else {
             read_bytes(p, args, now, out);
         }
     }

@@ -23,11 +23,10 @@
 #include "storage/log/log_visit.h"
 #include "storage/layout.h"
 
-#define UNCOMMITTED_FAILURES 2           // about 1.5 s for the high watermark to pass a range
-#define HAND_OVER_PAUSE_US 10000000      // after a handover that the controller refused or reversed
-#define SURVEY_PAUSE_US_PER_FETCH 250000 // after a survey: about 4 MiB/s on average if they keep failing
-#define RECHECK_BYTES (4U << 20)         // of a range that is read again, in case the error was transient
-#define SOURCE_WAIT_US 30000000          // for a source to restart or catch up, before that is an error
+#define UNCOMMITTED_FAILURES 2      // about 1.5 s for the high watermark to pass a range
+#define HAND_OVER_PAUSE_US 10000000 // after a handover that the controller refused or reversed
+#define RECHECK_BYTES (4U << 20)    // of a range that is read again, in case the error was transient
+#define SOURCE_WAIT_US 30000000     // for a source to restart or catch up, before that is an error
 #define ERROR_PERIOD_US 600000000
 
 struct other_replica {
@@ -194,8 +193,6 @@ static const char *start_over_reason_locked(const struct repair_attempt *a)
 
 static struct repair_command fetch_survey(struct repair_attempt *a, int32_t max_bytes)
 {
-    mono_us now = now_of(a), *after = &a->history->survey_after;
-    *after = (*after > now ? *after : now) + SURVEY_PAUSE_US_PER_FETCH;
     return (struct repair_command){.kind = REPAIR_FETCH,
                                    .source = a->leader,
                                    .epoch = a->epoch,
@@ -208,13 +205,16 @@ static struct repair_command begin_survey(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     mutex_lock(&p->lock);
-    a->surveying = start_over_reason_locked(a) != NULL && now_of(a) >= a->history->survey_after;
+    a->surveying = start_over_reason_locked(a) != NULL;
     bool is_stuck = partition_start_over_reason_locked(p) != NULL;
-    a->survey = (struct repair_survey){.leader_start = -1,
-                                       .next = is_stuck ? p->damage.leader_start : p->state.log_start,
-                                       .to = p->state.log_end,
-                                       .committed = p->state.high_watermark,
-                                       .is_stuck = is_stuck};
+    // A replica that a move is adding has never counted as a copy, and must keep to the move's throttle.
+    a->survey =
+        (struct repair_survey){.leader_start = -1,
+                               .read_below = a->history->surveyed_in == a->epoch ? a->history->surveyed : 0,
+                               .next = is_stuck ? p->damage.leader_start : p->state.log_start,
+                               .to = p->copying ? 0 : p->state.log_end,
+                               .committed = p->state.high_watermark,
+                               .is_stuck = is_stuck};
     mutex_unlock(&p->lock);
     return a->surveying ? fetch_survey(a, 1) : finish(a);
 }
@@ -228,10 +228,29 @@ static struct repair_command start_over(struct repair_attempt *a)
     return action.start_over != NULL ? cut(a, action) : finish(a);
 }
 
+// The first failures are usually the leader's own damage, which it is about to repair.
+static void log_survey_failure(struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    mutex_lock(&p->lock);
+    if (p->log != NULL && a->history->failures > UNCOMMITTED_FAILURES &&
+        log_limit_allow(&a->history->errors, now_of(a), ERROR_PERIOD_US, 1, NULL) && damage_may_log(p->env))
+        log_warn(p->env->log, "repair", "keeping the log until the leader's can be read, retrying",
+                 "log=%s-%d leader=%d offset=%lld reason=%s", plog_topic(p->log), p->index, a->leader,
+                 (long long)a->survey.next, a->why.text);
+    mutex_unlock(&p->lock);
+}
+
 static struct repair_command survey(struct repair_attempt *a, const struct repair_response *r)
 {
-    if (!repair_survey_take(&a->survey, r, &a->why))
+    struct repair_history *h = a->history;
+    if (!repair_survey_take(&a->survey, r, &a->why)) {
+        if (a->survey.is_stuck)
+            log_survey_failure(a);
         return finish(a);
+    }
+    h->surveyed = a->survey.next;
+    h->surveyed_in = a->epoch;
     return a->survey.next < a->survey.to ? fetch_survey(a, REPAIR_FETCH_BYTES_MAX) : start_over(a);
 }
 

@@ -13,11 +13,12 @@
 
 // What one attempt leaves for the next. Zero at first.
 struct repair_history {
-    unsigned failures;       // attempts in a row that left damage behind
-    mono_us hand_over_after; // the leadership is not handed over again before this
-    mono_us survey_after;    // the leader's whole log is not read again before this
-    mono_us wait_until;      // a source that is not ready is no error before this; 0 if none is awaited
-    struct log_limit errors; // of the line that says that there is no good copy
+    unsigned failures;        // attempts in a row that left damage behind
+    mono_us hand_over_after;  // the leadership is not handed over again before this
+    log_offset surveyed;      // the leader's log has been read and found intact below this
+    leader_epoch surveyed_in; // the epoch of that leader
+    mono_us wait_until;       // a source that is not ready is no error before this; 0 if none is awaited
+    struct log_limit errors;  // of the line that says that there is no good copy
 };
 
 enum repair_command_kind {

@@ -68,10 +68,11 @@ static void list_aborted(struct request *rq, const struct partition_read *r, par
 }
 
 // It is read after the records, and compaction only raises what it says about purges.
-static void tell_source_state(struct request *rq, struct partition *p, partition_answer *a)
+static void tell_source_state(struct request *rq, const struct fetch_slot *s, partition_answer *a)
 {
     uint8_t value[REPAIR_SOURCE_STATE_BYTES];
-    struct repair_source_state state = partition_source_state(p);
+    struct repair_source_state state = partition_source_state(s->item->partition);
+    state.rest = s->read.at_end ? REPAIR_REST_NONE : REPAIR_REST_POSSIBLE;
     repair_source_state_encode(&state, value);
     kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
 }
@@ -108,7 +109,7 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         leader_hints_add(rq, hints, r->leader);
     }
     if (op->repair && s->item->partition != NULL) {
-        tell_source_state(rq, s->item->partition, a);
+        tell_source_state(rq, s, a);
     }
     if (op->committed && r->error == KE_NONE) {
         list_aborted(rq, r, a);

@@ -213,6 +213,44 @@ static void the_source_state_survives_appended_fields(void **state)
     struct repair_source_state s = repair_source_state_decode(slice_of(tag, sizeof tag));
     assert_true(s.purged_below == 5 && s.first_stored == 7 && s.damaged);
     assert_int_equal(repair_source_state_decode(slice_of(tag, 16)).first_stored, -1);
+    s = repair_source_state_decode(slice_of(tag, 17));
+    assert_true(s.first_stored == 7 && s.rest == REPAIR_REST_UNTOLD);
+}
+
+// The follower cannot go on, and has offsets 10 to 29. The leader has only committed 10 to 12.
+static struct repair_survey begin_survey(struct scene *s, enum repair_rest rest)
+{
+    struct repair_survey survey = {.leader_start = -1, .next = 10, .to = 30, .is_stuck = true};
+    init_whole(s, true);
+    s->response.log_start = 10;
+    s->response.high_watermark = 13;
+    s->response.state.rest = rest;
+    assert_true(repair_survey_take(&survey, &s->response, NULL));
+    return survey;
+}
+
+static void a_survey_reads_past_the_leaders_high_watermark_until_it_is_told_the_end(void **state)
+{
+    struct scene s;
+    struct repair_survey survey = begin_survey(&s, REPAIR_REST_POSSIBLE);
+    assert_true(repair_survey_take(&survey, &s.response, NULL));
+    assert_true(survey.next == 19 && survey.to == 30);
+    s.response.records.len = 0;
+    assert_false(repair_survey_take(&survey, &s.response, NULL));
+    s.response.state.rest = REPAIR_REST_NONE;
+    assert_true(repair_survey_take(&survey, &s.response, NULL) && survey.next == survey.to);
+}
+
+static void a_survey_of_an_older_leader_ends_at_its_high_watermark_or_in_a_gap(void **state)
+{
+    struct scene s;
+    struct repair_survey survey = begin_survey(&s, REPAIR_REST_UNTOLD);
+    assert_int_equal(survey.to, 13);
+    s.response.records.len = 0;
+    survey.is_stuck = false;
+    assert_false(repair_survey_take(&survey, &s.response, NULL));
+    survey.is_stuck = true;
+    assert_true(repair_survey_take(&survey, &s.response, NULL) && survey.next == survey.to);
 }
 
 int main(void)
@@ -231,6 +269,8 @@ int main(void)
         cmocka_unit_test(errors_and_empty_responses_give_nothing),
         cmocka_unit_test(a_fetch_asks_for_no_more_than_the_range_probably_has),
         cmocka_unit_test(attempts_slow_down_to_a_limit),
+        cmocka_unit_test(a_survey_reads_past_the_leaders_high_watermark_until_it_is_told_the_end),
+        cmocka_unit_test(a_survey_of_an_older_leader_ends_at_its_high_watermark_or_in_a_gap),
         cmocka_unit_test(the_source_state_survives_appended_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

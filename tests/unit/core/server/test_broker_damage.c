@@ -516,7 +516,6 @@ static void a_source_that_lacks_the_epoch_of_the_range_is_asked_for_the_one_behi
     assert_int_equal(answer(diverged).offset, 0); // the survey
     (void)begin_attempt();
     (void)answer(diverged);
-    history.survey_after = 0;
     assert_int_equal(answer(batches(BATCHES - 1, BATCHES)).kind, REPAIR_DONE);
 }
 
@@ -803,7 +802,6 @@ static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_i
     assert_int_equal(answer(batches(0, 1)).kind, REPAIR_FETCH);
     assert_int_equal(answer((struct repair_response){.error = KE_KAFKA_STORAGE_ERROR}).kind, REPAIR_WAIT);
 
-    history.survey_after = 0;
     (void)begin_attempt();
     struct repair_response longer = batches(0, BATCHES);
     longer.high_watermark = 100;
@@ -812,10 +810,34 @@ static void a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_i
     assert_true(c.kind == REPAIR_CUT && c.cut.step == FOLLOWER_RESTART &&
                 c.cut.start_over == request.start_over);
 
-    history.survey_after = 0;
     (void)begin_attempt();
     assert_int_equal(answer((struct repair_response){.error = KE_TOPIC_AUTHORIZATION_FAILED}).kind,
                      REPAIR_CUT);
+}
+
+static void a_failed_survey_resumes_where_it_stopped_under_the_same_leader(void **state)
+{
+    struct follower_action request = follower_start_over(0, "purged");
+    for (leader_epoch epoch = 1; epoch <= 2; epoch++) {
+        fixture_change(&f, follow);
+        partition_request_start_over(partition(), epoch, &request);
+        for (log_offset next = 0; next < 4; next += 2) {
+            (void)begin_attempt();
+            assert_int_equal(answer(batches(0, 1)).offset, next);
+            assert_int_equal(answer(batches(next, next + 2)).offset, next + 2);
+            assert_int_equal(answer((struct repair_response){.error = KE_REQUEST_TIMED_OUT}).kind,
+                             REPAIR_WAIT);
+        }
+    }
+}
+
+static void a_repair_fetch_is_told_whether_the_log_has_more(void **state)
+{
+    for (log_offset offset = BATCHES - 1; offset <= BATCHES; offset++) {
+        struct slice tag = kp_tag_get(&fetch_tagged(CONSUMER, offset, true)->unknown_tags, KP_TAG_REPAIR);
+        assert_int_equal(repair_source_state_decode(tag).rest,
+                         offset < BATCHES ? REPAIR_REST_POSSIBLE : REPAIR_REST_NONE);
+    }
 }
 
 static void an_append_or_a_new_epoch_withdraws_the_request_to_start_over(void **state)
@@ -877,6 +899,9 @@ int main(void)
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_failed_survey_resumes_where_it_stopped_under_the_same_leader, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_repair_fetch_is_told_whether_the_log_has_more, setup, teardown),
         cmocka_unit_test_setup_teardown(an_append_or_a_new_epoch_withdraws_the_request_to_start_over, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_new_replica_syncs_a_first_response_that_restarts_its_log, setup,
