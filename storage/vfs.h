@@ -15,7 +15,7 @@
 #include "core/base/types.h"
 #include "storage/file_trust.h"
 
-#define VFS_LABEL_BYTES 21
+#define VFS_LABEL_BYTES 25
 
 enum vfs_open_flags {
     VFS_READ = 1,        // open for reading

@@ -208,11 +208,15 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     check_last_page(log->loaded, f, s->size, now);
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
-    rc = segment_write(f, iov, gather(iov, batches, count), s->size);
+    uint64_t end = s->size;
+    uint32_t last_gap = 0;
+    for (unsigned i = 0; i < count; end += batches[i++].len)
+        if (end % SEGMENT_BLOCK_BYTES == 0 &&
+            batch_base_offset(batches[i].data) !=
+                (i ? batch_next_offset(batches[i - 1].data) : plog_end_offset(log)))
+            last_gap = (uint32_t)end;
+    rc = segment_append(f, iov, gather(iov, batches, count), s->size, last_gap);
     if (rc == 0) {
-        uint64_t end = s->size;
-        for (unsigned i = 0; i < count; i++)
-            end += batches[i].len;
         file_trust_add(f, s->size, end, now);
     } else {
         (void)err_set(msg, rc, "cannot write to segment %lld: %s", (long long)s->base, err_text(rc));
@@ -239,9 +243,6 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
             s->first_timestamp = batch_max_timestamp(b);
         sparse_index_note(s->index, s->base, log->config->index_interval_bytes, s->size, size,
                           batch_last_offset(b), batch_max_timestamp(b));
-        if (s->size % SEGMENT_BLOCK_BYTES == 0 && s->size > 0)
-            plog__gaps_block_begins(log, i ? batch_next_offset(batches[i - 1].data) : plog_end_offset(log),
-                                    b);
         plog__note_epoch(log, b);
         plog__note_producer(log, b, size, &l->aborted);
         s->size += size;
@@ -316,9 +317,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
 
 bool plog_flush_due(const struct partition_log *log)
 {
-    log_offset synced = plog__load(&log->recovery);
-    return plog__load(&log->end) - synced >= log->config->flush_messages ||
-           (log->loaded && synced < log->loaded->block_gap_end);
+    return plog__load(&log->end) - plog__load(&log->recovery) >= log->config->flush_messages;
 }
 
 int plog_append(struct partition_log *log, const struct slice *batches, unsigned count, int flags,

@@ -5,9 +5,6 @@
 // gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME as a line with a decimal number:
 // a gap in front of a segment that starts above the limit is damage. A second line has the first one's
 // checksum.
-//
-// A gap at the start of a segment's last block looks like another file's block to recovery. So an append that
-// leaves one makes a flush due, which records the log end in `checksums` before the follower fetches again.
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/mem.h"
@@ -82,19 +79,9 @@ int plog__gaps_before_append(struct partition_log *log, const struct slice *batc
     return rc;
 }
 
-void plog__gaps_block_begins(struct partition_log *log, log_offset next, const uint8_t *batch)
-{
-    if (batch_base_offset(batch) == next)
-        return;
-    log->loaded->block_gap_end = batch_next_offset(batch);
-    log->loaded->names_changed++; // makes the flush write `checksums`
-}
-
 int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    if (l->block_gap_end > end)
-        l->block_gap_end = end;
     bool lower = l->gap_limit > end;
     if (lower)
         l->gap_limit = end;

@@ -68,7 +68,6 @@ struct log_loaded {
 
     log_offset history_below;                      // `epochs` can be relied on below this offset
     log_offset gap_limit;                          // see log_gaps.c; -1 none
-    log_offset block_gap_end;                      // see log_gaps.c; 0 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one
@@ -323,8 +322,6 @@ int plog__gap_limit_write(const struct partition_log *log, log_offset limit, boo
                           struct errmsg *msg);
 // Whether this is the first compacted batch that a follower receives. `next`: the log end in front of it.
 bool plog__needs_gap_limit(const struct partition_log *log, log_offset next, const uint8_t *batch);
-// `batch` has been appended behind offset `next`, at the start of a block.
-void plog__gaps_block_begins(struct partition_log *log, log_offset next, const uint8_t *batch);
 // Gives the log a gap limit if one of the batches needs it.
 int plog__gaps_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
                              struct mutex *lock, struct errmsg *msg);

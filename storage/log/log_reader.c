@@ -14,8 +14,6 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     r->synced = is_loading && !log->no_producers ? plog_recovery_point(log) : -1;
     const struct checksums_segment *line =
         r->synced >= 0 ? checksums_find(&l->checksums.recorded, l->segments[i]->base) : NULL;
-    if (line && line->end > r->vouched)
-        r->vouched = line->end;
     r->all_synced = line && line->size == l->segments[i]->size && line->end <= r->synced;
     segment_reader_use_history(r, &l->epochs, l->history_below);
 }

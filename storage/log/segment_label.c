@@ -2,14 +2,45 @@
 // Sets the labels of segments and compares them with their first batch.
 #include "storage/log/segment_label.h"
 
+#include <string.h>
+
 #include "core/record/batch.h"
 
-_Static_assert(VFS_LABEL_BYTES == BATCH_CRC_START, "a label ends with the batch's checksum");
+#define LAST_GAP_AT BATCH_CRC_START // in a label
+#define LAST_GAP_UNKNOWN UINT32_MAX
+
+_Static_assert(VFS_LABEL_BYTES == LAST_GAP_AT + sizeof(uint32_t), "a label ends with a position");
+
+static int set_label(struct vfs_file *file, const uint8_t *first, uint32_t last_gap)
+{
+    uint8_t label[VFS_LABEL_BYTES];
+    memcpy(label, first, LAST_GAP_AT);
+    bytes_store_be32(label + LAST_GAP_AT, last_gap);
+    return file->fs->ops->set_label(file, label);
+}
+
+int segment_append(struct vfs_file *file, const struct iovec *iov, int count, uint64_t pos, uint32_t last_gap)
+{
+    uint8_t label[VFS_LABEL_BYTES];
+    int rc = 0;
+    if (pos == 0)
+        rc = set_label(file, iov->iov_base, last_gap);
+    else if (last_gap > 0 && file->fs->ops->get_label(file, label))
+        rc = set_label(file, label, last_gap);
+    return rc ? rc : file->fs->ops->pwritev(file, iov, count, pos);
+}
 
 int segment_write(struct vfs_file *file, const struct iovec *iov, int count, uint64_t pos)
 {
-    int rc = pos == 0 && iov->iov_len >= VFS_LABEL_BYTES ? file->fs->ops->set_label(file, iov->iov_base) : 0;
+    bool is_first = pos == 0 && iov->iov_len >= LAST_GAP_AT;
+    int rc = is_first ? set_label(file, iov->iov_base, segment_last_gap(file)) : 0;
     return rc ? rc : file->fs->ops->pwritev(file, iov, count, pos);
+}
+
+uint32_t segment_last_gap(struct vfs_file *file)
+{
+    uint8_t label[VFS_LABEL_BYTES];
+    return file->fs->ops->get_label(file, label) ? bytes_load_be32(label + LAST_GAP_AT) : LAST_GAP_UNKNOWN;
 }
 
 bool segment_has_label(struct vfs_file *file)
@@ -21,13 +52,13 @@ bool segment_has_label(struct vfs_file *file)
 int segment_label_copy(struct vfs_file *from, struct vfs_file *to)
 {
     uint8_t label[VFS_LABEL_BYTES];
-    return from->fs->ops->get_label(from, label) ? to->fs->ops->set_label(to, label) : 0;
+    return from->fs->ops->get_label(from, label) ? set_label(to, label, LAST_GAP_UNKNOWN) : 0;
 }
 
 // Any other damage is left to the batch checksums, which cost fewer records.
 static bool begins_with_other_batch(struct vfs_file *file, const uint8_t *label)
 {
-    uint8_t first[VFS_LABEL_BYTES];
+    uint8_t first[BATCH_CRC_START];
     size_t got = 0;
     file_trust_before_read(file, 0, sizeof first);
     return file->fs->ops->pread(file, first, sizeof first, 0, &got) == 0 && got == sizeof first &&

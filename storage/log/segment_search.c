@@ -164,15 +164,17 @@ static bool may_be_unwritten(struct segment_reader *r, uint64_t from, uint64_t t
 }
 
 // Whether a run that begins a block after a gap in the offsets may be another file's. Where the segment's
-// end offset is not known, ending with the file proves nothing. A true gap has been vouched for before
-// its batches counted as replicated (log_gaps.c).
+// end offset is not known, ending with the file proves nothing. The label lists a true gap.
 static bool follows_doubtful_gap(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
 {
     if (run->first <= r->next || run->end > run->pos + SEGMENT_BLOCK_BYTES)
         return false;
     if (run->pos == 0 || r->end >= 0)
         return !may_have_gaps(r) && !leaves_its_block(r, run, limit);
-    return !may_have_gaps(r) || (r->closed ? run->next > r->vouched : run->first >= r->vouched);
+    if (!may_have_gaps(r))
+        return true;
+    return r->closed ? run->next > r->vouched
+                     : run->first >= r->vouched && run->pos > segment_last_gap(r->scan.file);
 }
 
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage

@@ -87,7 +87,9 @@ void relabel(struct replica *r, log_offset base, const uint8_t *batch)
     struct vfs *fs = vfs_faulty_fs(r->store.disk);
     struct vfs_file *file;
     assert_int_equal(fs->ops->open(fs, segment_path(base, ".log"), VFS_WRITE, &file, NULL), 0);
-    assert_int_equal(fs->ops->set_label(file, batch), 0);
+    uint8_t label[VFS_LABEL_BYTES] = {0};
+    memcpy(label, batch, BATCH_CRC_START);
+    assert_int_equal(fs->ops->set_label(file, label), 0);
     vfs_file_unref(file);
 }
 

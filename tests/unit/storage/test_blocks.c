@@ -12,6 +12,7 @@
 #include "storage/format/batch_scan.h"
 #include "storage/log/log_verify.h"
 #include "storage/log/segment_label.h"
+#include "storage/small_file.h"
 #include "tests/unit/storage/damage_fixture.h"
 
 #define BLOCK 4096U
@@ -358,17 +359,22 @@ static void an_unsynced_last_block_with_later_offsets_is_cut_off(void **state)
     }
 }
 
-static void a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_is_closed(void **state)
+static void a_true_gap_at_the_last_block_stays(void **state)
 {
-    for (int closed = 0; closed < 2; closed++) {
+    enum { UNSYNCED, SYNCED, CLOSED, CUT_BEHIND, SHAPES };
+    for (int shape = 0; shape < SHAPES; shape++) {
         struct replica r;
         init_two_blocks(&r, true, 100, VALUE_BYTES);
-        if (closed) {
+        if (shape == CLOSED)
             assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
-            go_down(&r, KILLED);
-        } else {
-            stop(&r, AFTER_FLUSH);
+        if (shape == CUT_BEHIND) {
+            append_copied(&r, 200, 1, FILLS_A_BLOCK);
+            assert_int_equal(plog_truncate_to(r.locks.log, 106, NULL), 0);
         }
+        if (shape == SYNCED)
+            stop(&r, AFTER_FLUSH);
+        else
+            go_down(&r, KILLED);
         come_up(&r, KILLED);
         assert_int_equal(plog_end_offset(r.locks.log), 106);
         assert_false(plog_is_damaged(r.locks.log));
@@ -376,28 +382,17 @@ static void a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_i
     }
 }
 
-// The checkpoint of the recovery point comes up to a minute later.
-static void a_copied_gap_at_the_last_block_stays_after_the_flush_that_it_makes_due(void **state)
+// As an older release leaves it.
+static void a_gap_at_the_last_block_stays_in_a_compacted_segment_without_a_label(void **state)
 {
     struct replica r;
-    init_two_blocks(&r, true, 1, VALUE_BYTES);
-    assert_false(plog_flush_due(r.locks.log));
-    replica_fini(&r);
-
-    r = (struct replica){0};
-    store_init(&r.store, 1);
-    r.store.config.cleanup_compact = true;
-    owner_init(&r.locks, store_create(&r.store, "t"));
-    append_copied(&r, 5, 1, FILLS_A_BLOCK);
-    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
-    append_copied(&r, 100, 2, VALUE_BYTES);
-    assert_true(plog_flush_due(r.locks.log));
-    assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
-    append_copied(&r, 102, 2, VALUE_BYTES);
-    assert_false(plog_flush_due(r.locks.log));
+    init_two_blocks(&r, true, 100, VALUE_BYTES);
     go_down(&r, KILLED);
+    struct vfs *fs = vfs_faulty_fs(r.store.disk);
+    struct slice bytes = vfs_faulty_peek(r.store.disk, segment_path(0, ".log"), false);
+    assert_int_equal(small_file_replace(fs, segment_path(0, ".log"), bytes, true, NULL), 0);
     come_up(&r, KILLED);
-    assert_int_equal(plog_end_offset(r.locks.log), 104);
+    assert_int_equal(plog_end_offset(r.locks.log), 106);
     replica_fini(&r);
 }
 
@@ -660,8 +655,8 @@ int main(void)
         cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
         cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
         cmocka_unit_test(an_unsynced_last_block_with_later_offsets_is_cut_off),
-        cmocka_unit_test(a_true_gap_at_the_last_block_stays_if_it_was_synced_or_its_segment_is_closed),
-        cmocka_unit_test(a_copied_gap_at_the_last_block_stays_after_the_flush_that_it_makes_due),
+        cmocka_unit_test(a_true_gap_at_the_last_block_stays),
+        cmocka_unit_test(a_gap_at_the_last_block_stays_in_a_compacted_segment_without_a_label),
         cmocka_unit_test(a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch),
         cmocka_unit_test(no_read_brings_an_evicted_page_back_behind_the_trust),
         cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
