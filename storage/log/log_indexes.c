@@ -285,7 +285,7 @@ static bool try_reading(const struct plog_owner *owner, struct plog_lack lack)
         return true;
     }
     load_init(&w, log, i);
-    struct segment before = w.copy;
+    struct segment before = segment_describe(s);
     uint64_t generation = log->loaded->generation;
     mutex_unlock(owner->lock);
 

@@ -23,13 +23,17 @@ void segment_free(struct segment *s, struct file_cache *files)
     mem_free(s);
 }
 
+struct segment segment_describe(const struct segment *s)
+{
+    struct segment out = {.base = s->base, .size = s->size, .checksums_known = s->checksums_known};
+    memcpy(out.checksums, s->checksums, sizeof s->checksums);
+    return out;
+}
+
 void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files)
 {
-    *copy = (struct segment){.base = s->base,
-                             .size = s->size,
-                             .checksums_known = s->checksums_known,
-                             .holes_count = s->holes_count};
-    memcpy(copy->checksums, s->checksums, sizeof s->checksums);
+    *copy = segment_describe(s);
+    copy->holes_count = s->holes_count;
     if (s->holes_count) {
         copy->holes = mem_calloc(s->holes_count, sizeof *s->holes);
         memcpy(copy->holes, s->holes, s->holes_count * sizeof *s->holes);

@@ -78,6 +78,8 @@ void segment_free(struct segment *s, struct file_cache *files); // closes its fi
 struct sparse_index *segment_index_make(struct segment *s);     // an empty one in memory, marked as loaded
 void segment_index_drop(struct segment *s);                     // frees the memory
 void segment_aborted_drop(struct segment *s);
+// Only its base, size and checksums. Never assign a whole segment: other threads change its file slot.
+struct segment segment_describe(const struct segment *s);
 // A copy for use without the log's lock: sizes, checksums and holes, but no index. It shares the open file,
 // because a second handle would refill the page cache behind that one's trust (file_trust.h).
 void segment_copy_init(struct segment *copy, struct segment *s, struct file_cache *files);

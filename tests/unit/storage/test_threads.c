@@ -26,10 +26,10 @@
 #define NOW 1700000000000
 
 struct shared {
-    struct mutex lock;         // the partition's
-    struct partition_log *log; // under test
-    atomic_bool done;          // all is appended
-    atomic_int rounds;         // of the flusher and the trimmer, so that both have had their turns
+    struct mutex io_lock, lock; // the partition's
+    struct partition_log *log;  // under test
+    atomic_bool done;           // all is appended
+    atomic_int rounds;          // of the flusher and the trimmer, so that both have had their turns
 };
 
 #define CHECK(cond)                                                                                          \
@@ -168,6 +168,43 @@ static void two_threads_load_the_idle_log(struct shared *s)
     }
 }
 
+static void *cache_another_file(void *data)
+{
+    struct shared *s = data;
+    struct file_cache *files = log_dir__files(s->log->dir);
+    struct file_slot slot = {0};
+    while (!atomic_load(&s->done)) {
+        struct vfs_file *file;
+        CHECK(file_cache_get(files, &slot, vfs_posix(), log_dir_path(s->log->dir), VFS_READ, &file, NULL) ==
+              0);
+        vfs_file_unref(file);
+        file_cache_close(files, &slot);
+    }
+    return NULL;
+}
+
+// The load puts the segment's open file into the cache's list once more, where other threads link to it.
+static void an_index_is_loaded_while_the_file_cache_changes(struct shared *s)
+{
+    struct plog_owner owner = {.io_lock = &s->io_lock, .lock = &s->lock, .log = &s->log};
+    assert_int_equal(plog_roll(s->log, NOW, NULL), 0);
+    assert_int_equal(plog_flush_all(s->log, NULL), 0);
+    struct segment *first = s->log->loaded->segments[0];
+    pthread_t other;
+    atomic_store(&s->done, false);
+    assert_int_equal(pthread_create(&other, NULL, cache_another_file, s), 0);
+    for (int i = 0; i < 2000; i++) {
+        struct vfs_file *file;
+        assert_int_equal(plog__open(s->log, first, &file, NULL), 0);
+        vfs_file_unref(file);
+        segment_index_drop(first);
+        assert_true(plog_load_index(&owner, (struct plog_lack){PLOG_LACKS_OFFSETS, first->base}));
+        assert_true(first->offsets_loaded);
+    }
+    atomic_store(&s->done, true);
+    assert_int_equal(pthread_join(other, NULL), 0);
+}
+
 static void four_threads_share_a_log(void **state)
 {
     (void)state;
@@ -188,6 +225,7 @@ static void four_threads_share_a_log(void **state)
     memset(args.topic_id.b, 7, sizeof args.topic_id.b);
     assert_int_equal(plog_open(dir, &args, &s.log, NULL), 0);
     log_config_unref(config);
+    mutex_init(&s.io_lock, LOCK_PARTITION_IO);
     mutex_init(&s.lock, LOCK_PARTITION);
 
     void *(*const work[4])(void *) = {append, read_on, flush, trim};
@@ -201,12 +239,14 @@ static void four_threads_share_a_log(void **state)
     assert_int_equal(plog_end_offset(s.log), (log_offset)APPENDS * RECORDS);
     assert_true(atomic_load(&s.rounds) > 2);
     two_threads_load_the_idle_log(&s);
+    an_index_is_loaded_while_the_file_cache_changes(&s);
 
     assert_int_equal(plog_close(s.log, NULL), 0);
     log_dir_loaded(dir);
     assert_int_equal(log_dir_close(dir, 1, NULL), 0);
     file_cache_free(files);
     mutex_fini(&s.lock);
+    mutex_fini(&s.io_lock);
     char command[100];
     (void)snprintf(command, sizeof command, "rm -rf '%s'", path);
     assert_int_equal(system(command), 0);
