@@ -19,6 +19,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/record/batch.h"
 
+#define SOURCE_STATE_REST_AT 17 // the state of release 0.2 ends here
 #define BACKOFF_MS_MIN 500U
 #define BACKOFF_MS_MAX 30000U
 
@@ -124,8 +125,8 @@ static bool bound_survey(struct repair_survey *s, const struct repair_response *
     s->leader_start = r->log_start;
     s->next = r->state.first_stored > r->log_start ? r->state.first_stored : r->log_start;
     s->next = s->read_below > s->next ? s->read_below : s->next;
-    if (r->state.rest == REPAIR_REST_UNTOLD &&
-        r->high_watermark < s->to) // it may send only committed records
+    bool sends_only_committed = r->state.rest == REPAIR_REST_UNTOLD;
+    if (sends_only_committed && r->high_watermark < s->to)
         s->to = r->high_watermark;
     return true;
 }
@@ -141,9 +142,11 @@ bool repair_survey_take(struct repair_survey *s, const struct repair_response *r
         return fail(why, "the whole log must be copied, and the leader's is not readable");
     if (s->leader_start < 0)
         return bound_survey(s, r, why);
-    // A leader that does not tell is taken at its word, if the follower would otherwise wait for ever.
+    // A leader that does not tell also sends nothing while it checks a batch. So a follower that would
+    // otherwise wait for ever believes it only where an earlier attempt has stopped too.
     bool is_told = r->state.rest != REPAIR_REST_UNTOLD;
-    if (is_told ? r->state.rest == REPAIR_REST_NONE : s->is_stuck && r->records.len == 0) {
+    bool seems_end = s->is_stuck && r->records.len == 0 && s->next == s->read_below;
+    if (is_told ? r->state.rest == REPAIR_REST_NONE : seems_end) {
         s->to = s->next;
         return true;
     }
@@ -181,15 +184,16 @@ void repair_source_state_encode(const struct repair_source_state *s, uint8_t out
     bytes_store_be64(out, (uint64_t)s->purged_below);
     bytes_store_be64(out + 8, (uint64_t)s->first_stored);
     out[16] = s->damaged;
-    out[17] = (uint8_t)s->rest;
+    out[SOURCE_STATE_REST_AT] = (uint8_t)s->rest;
 }
 
 struct repair_source_state repair_source_state_decode(struct slice tag)
 {
-    if (tag.len < 17)
+    if (tag.len < SOURCE_STATE_REST_AT)
         return (struct repair_source_state){.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
-    return (struct repair_source_state){.purged_below = (log_offset)bytes_load_be64(tag.data),
-                                        .first_stored = (log_offset)bytes_load_be64(tag.data + 8),
-                                        .damaged = tag.data[16] != 0,
-                                        .rest = tag.len > 17 ? tag.data[17] : REPAIR_REST_UNTOLD};
+    return (struct repair_source_state){
+        .purged_below = (log_offset)bytes_load_be64(tag.data),
+        .first_stored = (log_offset)bytes_load_be64(tag.data + 8),
+        .damaged = tag.data[16] != 0,
+        .rest = tag.len > SOURCE_STATE_REST_AT ? tag.data[SOURCE_STATE_REST_AT] : REPAIR_REST_UNTOLD};
 }

@@ -65,7 +65,7 @@ struct repair_decision repair_judge(const struct repair_range *range, const stru
 // Before a follower gives its log up, it reads the leader's up to its own end.
 struct repair_survey {
     log_offset leader_start; // -1 before the first response
-    log_offset read_below;   // by earlier attempts
+    log_offset read_below;   // by earlier attempts; -1 if there was none
     log_offset next, to;     // what is left to read; the survey has passed once that is nothing
     log_offset committed;    // the follower's high watermark, which the leader's must reach
     bool is_stuck;           // the follower cannot go on with its log, so it accepts a leader that has less

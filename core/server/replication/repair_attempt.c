@@ -207,14 +207,15 @@ static struct repair_command begin_survey(struct repair_attempt *a)
     mutex_lock(&p->lock);
     a->surveying = start_over_reason_locked(a) != NULL;
     bool is_stuck = partition_start_over_reason_locked(p) != NULL;
-    // A replica that a move is adding has never counted as a copy, and must keep to the move's throttle.
-    a->survey =
-        (struct repair_survey){.leader_start = -1,
-                               .read_below = a->history->surveyed_in == a->epoch ? a->history->surveyed : 0,
-                               .next = is_stuck ? p->damage.leader_start : p->state.log_start,
-                               .to = p->copying ? 0 : p->state.log_end,
-                               .committed = p->state.high_watermark,
-                               .is_stuck = is_stuck};
+    // A replica that a move is adding keeps to the move's throttle, unless it may be the only other copy.
+    bool is_spare = p->copying && p->state.isr_count > 1;
+    bool resumes = a->history->failures > 0 && a->history->surveyed_in == a->epoch;
+    a->survey = (struct repair_survey){.leader_start = -1,
+                                       .read_below = resumes ? a->history->surveyed : -1,
+                                       .next = is_stuck ? p->damage.leader_start : p->state.log_start,
+                                       .to = is_spare ? 0 : p->state.log_end,
+                                       .committed = p->state.high_watermark,
+                                       .is_stuck = is_stuck};
     mutex_unlock(&p->lock);
     return a->surveying ? fetch_survey(a, 1) : finish(a);
 }

@@ -247,6 +247,8 @@ static void a_survey_of_an_older_leader_ends_at_its_high_watermark_or_in_a_gap(v
     struct repair_survey survey = begin_survey(&s, REPAIR_REST_UNTOLD);
     assert_int_equal(survey.to, 13);
     s.response.records.len = 0;
+    assert_false(repair_survey_take(&survey, &s.response, NULL)); // it may be checking a batch
+    survey.read_below = survey.next;
     survey.is_stuck = false;
     assert_false(repair_survey_take(&survey, &s.response, NULL));
     survey.is_stuck = true;

@@ -831,6 +831,19 @@ static void a_failed_survey_resumes_where_it_stopped_under_the_same_leader(void 
     }
 }
 
+static void a_new_replica_skips_the_survey_only_while_the_leader_has_another_copy(void **state)
+{
+    struct follower_action request = follower_start_over(0, "purged");
+    fixture_change(&f, follow);
+    partition()->copying = true;
+    partition_request_start_over(partition(), 1, &request);
+    for (int32_t in_sync = 1; in_sync <= 2; in_sync++) {
+        partition()->state.isr_count = in_sync;
+        (void)begin_attempt();
+        assert_int_equal(answer(batches(0, 1)).kind, in_sync == 1 ? REPAIR_FETCH : REPAIR_CUT);
+    }
+}
+
 static void a_repair_fetch_is_told_whether_the_log_has_more(void **state)
 {
     for (log_offset offset = BATCHES - 1; offset <= BATCHES; offset++) {
@@ -901,6 +914,8 @@ int main(void)
             a_follower_that_cannot_go_on_starts_over_only_once_the_leaders_log_is_intact, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failed_survey_resumes_where_it_stopped_under_the_same_leader, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(a_new_replica_skips_the_survey_only_while_the_leader_has_another_copy,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(a_repair_fetch_is_told_whether_the_log_has_more, setup, teardown),
         cmocka_unit_test_setup_teardown(an_append_or_a_new_epoch_withdraws_the_request_to_start_over, setup,
                                         teardown),
