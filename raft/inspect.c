@@ -398,7 +398,7 @@ static int read_state(struct inspection *in, struct errmsg *msg)
     struct raft_copy *c = in->copy;
     struct quorum_state state;
     struct errmsg why = {{0}};
-    int err = quorum_state_read(in->fs, in->dir, &state, &why);
+    int err = quorum_state_read(in->fs, in->dir, &state, c->voters || c->dynamic ? NULL : &c->voters, &why);
     if (err != ERR_NOTFOUND)
         c->writer = quorum_state_is_kafkas(in->fs, in->dir) ? RAFT_WRITER_KAFKA : RAFT_WRITER_KRAFT;
     if (!err)
@@ -408,8 +408,6 @@ static int read_state(struct inspection *in, struct errmsg *msg)
                       in->dir);
         note_damage(in, &why);
     }
-    if (!err && !c->voters && !c->dynamic)
-        err = quorum_state_read_voters(in->fs, in->dir, &c->voters, &why);
     if (err == ERR_CORRUPT)
         note_damage(in, &why);
     if (!err || err == ERR_NOTFOUND || err == ERR_CORRUPT)

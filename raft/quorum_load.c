@@ -30,6 +30,7 @@ struct found {
     uint32_t damaged; // how many of `names` could not be read; they are moved to its front
     char **stale;     // names to remove
     uint32_t stale_count, stale_cap;
+    struct voter_set *state_voters; // listed in quorum-state; NULL none
 };
 
 static int damaged(struct quorum *q, enum quorum_damage kind, int err)
@@ -175,19 +176,6 @@ static int keep_bootstrap(void *data, struct slice value, struct errmsg *msg)
     return 0;
 }
 
-static int check_state_is_dynamic(struct quorum *q, struct errmsg *msg)
-{
-    struct voter_set *listed;
-    int err = quorum_state_read_voters(q->opts.fs, q->dir, &listed, msg);
-    if (listed)
-        err = err_set(
-            msg, ERR_INVALID,
-            "%s/quorum-state belongs to a static quorum, but the directory was formatted for a dynamic one",
-            q->dir);
-    voter_set_unref(listed);
-    return err;
-}
-
 // The snapshot that formatting wrote. A damaged one counts as absent if the controller can start without it.
 static int read_bootstrap(struct quorum *q, struct found *f, struct checkpoint_info *info, struct errmsg *msg)
 {
@@ -248,7 +236,12 @@ static int load_bootstrap(struct quorum *q, struct found *f, struct errmsg *msg)
                        "%s was formatted for a static quorum, but controller.quorum.voters is not set: keep "
                        "that key until this controller has run with kraft.version 1",
                        q->dir);
-    return formatted_dynamic ? check_state_is_dynamic(q, msg) : 0;
+    if (formatted_dynamic && f->state_voters)
+        return err_set(
+            msg, ERR_INVALID,
+            "%s/quorum-state belongs to a static quorum, but the directory was formatted for a dynamic one",
+            q->dir);
+    return 0;
 }
 
 static void add_node_ids(struct strbuf *b, const char *before, const struct voter_set *set)
@@ -258,9 +251,9 @@ static void add_node_ids(struct strbuf *b, const char *before, const struct vote
 }
 
 // New voters could form a majority of their own and overwrite the log, so the list must stay as it is stored.
-// Takes `stored`, which may be NULL.
-static int check_same_nodes(struct quorum *q, const struct voter_set *configured, struct voter_set *stored,
-                            struct errmsg *msg)
+// `stored` may be NULL.
+static int check_same_nodes(struct quorum *q, const struct voter_set *configured,
+                            const struct voter_set *stored, struct errmsg *msg)
 {
     int err = 0;
     bool same = !stored || stored->count == configured->count;
@@ -277,20 +270,11 @@ static int check_same_nodes(struct quorum *q, const struct voter_set *configured
                       strbuf_text(&lists), q->dir);
         strbuf_fini(&lists);
     }
-    voter_set_unref(stored);
     return err;
 }
 
-// The snapshot records the voters or, before the first snapshot, quorum-state.
-static int check_unchanged(struct quorum *q, const struct voter_set *configured, struct errmsg *msg)
-{
-    struct voter_set *stored = q->current_set ? voter_set_ref(q->current_set) : NULL;
-    int err = stored ? 0 : quorum_state_read_voters(q->opts.fs, q->dir, &stored, msg);
-    return err ? err : check_same_nodes(q, configured, stored, msg);
-}
-
 // Static quorum: the configuration comes from the options, and never changes.
-static int static_base(struct quorum *q, struct errmsg *msg)
+static int static_base(struct quorum *q, const struct found *f, struct errmsg *msg)
 {
     struct voter_set *set = voter_set_new(q->opts.static_voters_count);
     bool self = false;
@@ -311,7 +295,8 @@ static int static_base(struct quorum *q, struct errmsg *msg)
         voter_set_unref(set);
         return err_set(msg, ERR_INVALID, "node %d is not in controller.quorum.voters", (int)q->opts.id);
     }
-    int err = check_unchanged(q, set, msg);
+    // The snapshot records the voters or, before the first snapshot, quorum-state.
+    int err = check_same_nodes(q, set, q->current_set ? q->current_set : f->state_voters, msg);
     if (err) {
         voter_set_unref(set);
         return err;
@@ -387,10 +372,9 @@ static int load_log(struct quorum *q, struct errmsg *msg)
         q->damage = DAMAGED_LOG;
     if (!err && q->log_store->count == 0 && q->load_count > 0)
         forget_entries(q); // the log begins anew at the snapshot
-    if (err)
-        voter_set_unref(q->upgraded_from);
-    else if (q->upgraded_from) // quorum-state no longer lists the voters then
+    if (!err && q->upgraded_from) // quorum-state no longer lists the voters then
         err = check_same_nodes(q, q->current_set, q->upgraded_from, msg);
+    voter_set_unref(q->upgraded_from);
     q->upgraded_from = NULL;
     return err;
 }
@@ -469,7 +453,7 @@ static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
     return store_state(q, msg);
 }
 
-static int load_state(struct quorum *q, bool *had_file, struct errmsg *msg)
+static int load_state(struct quorum *q, struct found *f, bool *had_file, struct errmsg *msg)
 {
     struct vfs *fs = q->opts.fs;
     int err = raft_make_directory(fs, q->dir, msg);
@@ -483,7 +467,7 @@ static int load_state(struct quorum *q, bool *had_file, struct errmsg *msg)
     if (err)
         return damaged(q, err == ERR_CORRUPT && q->known.generation ? DAMAGED_GENERATION : DAMAGED_NOTHING,
                        err);
-    err = quorum_state_read(fs, q->dir, &q->state, msg);
+    err = quorum_state_read(fs, q->dir, &q->state, &f->state_voters, msg);
     if (err == ERR_CORRUPT || err == ERR_IO || err == ERR_TOO_LARGE) {
         q->state = (struct quorum_state){.voted = -1};
         return damaged(q, DAMAGED_STATE, err);
@@ -502,7 +486,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     struct found f = {.q = q};
     bool had_state = false;
     q->damage_at.segment = -1;
-    int err = load_state(q, &had_state, msg);
+    int err = load_state(q, &f, &had_state, msg);
     if (!err)
         err = q->opts.fs->ops->list(q->opts.fs, q->dir, found_name, &f);
     if (!err) {
@@ -514,7 +498,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     if (!err)
         err = load_bootstrap(q, &f, msg);
     if (!err && !q->dynamic)
-        err = static_base(q, msg);
+        err = static_base(q, &f, msg);
     if (!err)
         err = load_log(q, msg);
     if (!err && f.damaged && f.names[0].end_offset > q->log_store->end && !q->state.lost) {
@@ -529,6 +513,7 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
     for (uint32_t i = 0; !err && i < f.damaged; i++)
         set_aside(q, &f.names[i]);
     mem_free(f.names);
+    voter_set_unref(f.state_voters);
     // A majority of voters like this one begins a new log, whatever there was before.
     if (!err && q->log_store->end == 0 && !q->state.lost)
         log_info(q->log, "raft",

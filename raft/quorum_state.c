@@ -250,7 +250,20 @@ static int parse(const char *text, struct quorum_state *out, struct errmsg *msg)
     return 0;
 }
 
-int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct errmsg *msg)
+static struct voter_set *parse_voters(const char *text)
+{
+    uint32_t count = 0;
+    for (const char *at = text; (at = find_value(at, "voterId"));)
+        count++;
+    struct voter_set *set = count > 0 ? voter_set_new(count) : NULL;
+    const char *at = text;
+    for (uint32_t i = 0; i < count; i++, at = find_value(at, "voterId"))
+        (void)find_int(at, "voterId", &set->servers[i].voter.id);
+    return set;
+}
+
+int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct voter_set **voters,
+                      struct errmsg *msg)
 {
     char *text = NULL;
     *out = (struct quorum_state){.voted = -1};
@@ -260,6 +273,8 @@ int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out,
     err = parse(text, out, msg);
     if (err)
         err_prefix(msg, "%s/" STATE_NAME, dir);
+    else if (voters)
+        *voters = parse_voters(text);
     mem_free(text);
     return err;
 }
@@ -274,25 +289,6 @@ bool quorum_state_is_kafkas(struct vfs *fs, const char *dir)
     mem_free(mark);
     mem_free(text);
     return kafkas;
-}
-
-int quorum_state_read_voters(struct vfs *fs, const char *dir, struct voter_set **out, struct errmsg *msg)
-{
-    char *text = NULL;
-    uint32_t count = 0;
-    *out = NULL;
-    int err = quorum_file_read(fs, dir, STATE_NAME, STATE_BYTES_MAX, &text, msg);
-    if (err)
-        return err == ERR_NOTFOUND ? 0 : err;
-    for (const char *at = text; (at = find_value(at, "voterId"));)
-        count++;
-    if (count > 0)
-        *out = voter_set_new(count);
-    const char *at = text;
-    for (uint32_t i = 0; i < count; i++, at = find_value(at, "voterId"))
-        (void)find_int(at, "voterId", &(*out)->servers[i].voter.id);
-    mem_free(text);
-    return 0;
 }
 
 int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,

@@ -27,13 +27,12 @@ struct quorum_state {
 
 // ERR_NOTFOUND: no file (term 0, no vote). ERR_CORRUPT (also where the checksum does not fit),
 // ERR_UNSUPPORTED (a version we do not know): never taken for a fresh node. Version 0 gives a zero directory
-// id.
-int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct errmsg *msg);
+// id. On success, *voters (optional) has the node ids that a version 0 file lists, or is NULL.
+int quorum_state_read(struct vfs *fs, const char *dir, struct quorum_state *out, struct voter_set **voters,
+                      struct errmsg *msg);
 // Whether Kraft did not write the directory last: the file is Kafka's, or neither it nor raft-mark
 // exists.
 bool quorum_state_is_kafkas(struct vfs *fs, const char *dir);
-// The voters that a version 0 file lists, with only their node ids set. *out is NULL if there are none.
-int quorum_state_read_voters(struct vfs *fs, const char *dir, struct voter_set **out, struct errmsg *msg);
 // `cluster_id` and `voters` go into version 0 only. On a full disk the text goes into the spare file, which
 // takes the old one's place: a voter without space still votes.
 int quorum_state_write(struct vfs *fs, const char *dir, bool dynamic, const char *cluster_id,

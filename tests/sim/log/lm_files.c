@@ -205,7 +205,7 @@ static int read_slot(struct files *f, unsigned k, uint64_t *v, struct errmsg *ms
     *v = 0;
     switch (k) {
     case QUORUM_STATE:
-        rc = quorum_state_read(f->fs, DIR, &state, msg);
+        rc = quorum_state_read(f->fs, DIR, &state, NULL, msg);
         *v = rc || value_of(state.voted_directory) != (uint64_t)state.term ? 0 : (uint64_t)state.term;
         return rc;
     case META_PROPERTIES:

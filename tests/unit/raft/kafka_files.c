@@ -320,7 +320,7 @@ void kafka_files_imitate(struct server *s)
     struct mark mark;
     bool found;
     char newest[CHECKPOINT_NAME_BYTES] = "";
-    if (quorum_state_read(disk_of(s), CLUSTER_DIR, &state, NULL) != 0)
+    if (quorum_state_read(disk_of(s), CLUSTER_DIR, &state, NULL, NULL) != 0)
         return;
     put_state(s, &state, state.elected ? state.voted : -1);
     vfs_faulty_peek_names(world_host_disk(s->host), CLUSTER_DIR, false, newest_cb, newest);

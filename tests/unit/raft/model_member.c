@@ -109,7 +109,7 @@ static void forget_state(struct cluster *c)
     struct vfs *fs = vfs_faulty_fs(disk_of(c, 0));
     struct quorum_state s;
     struct errmsg msg = {{0}};
-    if (quorum_state_read(fs, CLUSTER_DIR, &s, &msg) != 0)
+    if (quorum_state_read(fs, CLUSTER_DIR, &s, NULL, &msg) != 0)
         cluster_fail("terms-and-votes-are-durable", "%s", msg.text);
     if (!c->opts.dynamic || s.term < 2 || lm_one_in(run, 2)) {
         lm_note(run, "quorum-state is lost");

@@ -410,7 +410,7 @@ static void term_and_vote_are_there_after_a_power_cut(void **state)
         s.voted_directory.b[3] = (uint8_t)term;
         assert_int_equal(quorum_state_write(fs, DIR, true, "cluster", NULL, &s, &msg), 0);
         lose_power(b);
-        assert_int_equal(quorum_state_read(fs, DIR, &got, &msg), 0);
+        assert_int_equal(quorum_state_read(fs, DIR, &got, NULL, &msg), 0);
         assert_int_equal(got.term, term);
         assert_int_equal(got.voted, 7);
         assert_true(uuid_equal(got.voted_directory, s.voted_directory));
@@ -439,7 +439,7 @@ static void a_rotten_quorum_state_gives_no_other_vote(void **state)
             struct slice wrong = slice_of((uint8_t *)text, len);
             assert_int_equal(quorum_file_replace(fs, DIR, "quorum-state", wrong, &msg), 0);
             text[bit / 8] ^= (char)(1 << bit % 8);
-            if (quorum_state_read(fs, DIR, &got, &msg) != 0) {
+            if (quorum_state_read(fs, DIR, &got, NULL, &msg) != 0) {
                 told++;
                 continue;
             }

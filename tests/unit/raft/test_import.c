@@ -290,7 +290,8 @@ static struct quorum_state stored(const struct cluster *c, unsigned i)
 {
     struct quorum_state s;
     assert_int_equal(
-        quorum_state_read(vfs_faulty_fs(world_host_disk(c->servers[i].host)), CLUSTER_DIR, &s, NULL), 0);
+        quorum_state_read(vfs_faulty_fs(world_host_disk(c->servers[i].host)), CLUSTER_DIR, &s, NULL, NULL),
+        0);
     return s;
 }
 
@@ -342,7 +343,8 @@ static void no_flipped_bit_or_cut_makes_a_quorum_state_kafkas(void **state)
             struct quorum_state s;
             text[bit / 8] ^= (uint8_t)(1U << bit % 8);
             vfs_faulty_replace(disk, CLUSTER_DIR "/quorum-state", slice_of(text, good.len));
-            assert_int_equal(quorum_state_read(vfs_faulty_fs(disk), CLUSTER_DIR, &s, NULL), ERR_CORRUPT);
+            assert_int_equal(quorum_state_read(vfs_faulty_fs(disk), CLUSTER_DIR, &s, NULL, NULL),
+                             ERR_CORRUPT);
             assert_false(quorum_state_is_kafkas(vfs_faulty_fs(disk), CLUSTER_DIR));
             text[bit / 8] ^= (uint8_t)(1U << bit % 8);
         }

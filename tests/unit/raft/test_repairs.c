@@ -178,7 +178,7 @@ static void rule_11_the_longer_log_is_elected_from_a_lower_term(void **state)
     cluster_crash(c, gone, false);
     struct quorum_state s;
     struct vfs *fs = vfs_faulty_fs(world_host_disk(c->servers[higher].host));
-    assert_int_equal(quorum_state_read(fs, CLUSTER_DIR, &s, &msg), 0);
+    assert_int_equal(quorum_state_read(fs, CLUSTER_DIR, &s, NULL, &msg), 0);
     s.term += 5;
     s.voted = -1;
     s.voted_directory = UUID_ZERO;
