@@ -148,14 +148,21 @@ static void add_unfinished(struct bench *b, int32_t partition, int64_t first, in
         schedule_add_waits(&b->phase.schedule, partition, first, count, b->ended_ns, &b->total[role].latency);
 }
 
-// Records that were due but never acknowledged count with the time that they had waited. Leaving them out
-// would hide the worst of a stall.
+// Records that were due but never acknowledged, or never read, count with the time that they had waited.
+// Leaving them out would hide the worst of a stall.
 static void count_unfinished(struct bench *b)
 {
     for (int32_t i = 0; i < b->partitions_count; i++) {
         const struct bench_partition *p = &b->partitions[i];
-        for (int32_t k = 0; k < p->retries_count; k++)
+        int64_t acked = p->taken, unread = b->phase.active[BENCH_CONSUMER] ? p->acked_end - p->position : 0;
+        for (int32_t k = 0; k < p->retries_count; k++) {
             add_unfinished(b, i, p->retries[k].first, p->retries[k].count);
+            acked -= p->retries[k].count;
+        }
+        unread = unread < acked ? unread : acked; // others may write to the topic too
+        if (unread > 0)
+            schedule_add_waits(&b->phase.schedule, i, acked - unread, unread, b->ended_ns,
+                               &b->total[BENCH_CONSUMER].latency);
         add_unfinished(b, i, p->taken, schedule_count_due(&b->phase.schedule, i, b->ended_ns) - p->taken);
     }
 }
