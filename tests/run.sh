@@ -5,7 +5,7 @@
 #   tests/run.sh                  unit, simulator, cluster and client tests with fixed seeds
 #   tests/run.sh --quick          quick unit tests and one node with kcat
 #   tests/run.sh --all            what CI runs: also long tests, Java clients, lints, sanitizers and fuzzing
-#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, all planted bugs, ASan corpus
+#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, more seeds, all planted bugs, ASan corpus
 #   tests/run.sh --fresh MINUTES  only the simulator, with random seeds (KRAFT_SEED sets the first one)
 #
 # Each stage prints its result and its seconds. The full output is in build/test-logs/STAGE.log.
@@ -65,7 +65,12 @@ finish() {
 # ---- builds
 
 configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
-configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1; }
+
+configure_sanitized() { # gold links their many programs in about half the time
+    local linker=bfd
+    ! command -v ld.gold >/dev/null || linker=gold
+    CC_LD=$linker configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1
+}
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
 build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan; }
@@ -162,6 +167,7 @@ default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not s
     ;;
 --extended)
     stage build-tests ninja -C build || finish
+    MALLOC_PERTURB_=0 stage unit-extended unit build extended
     stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
     stage planted-bugs "$python" tests/planted/run.py

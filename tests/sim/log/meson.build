@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The storage code against simple models: fixed seeds in every run, many more in the long suite.
+# The storage code against simple models: fixed seeds in every run, many more in the extended suite.
 model_runner = files('lm_run.c', 'log_model.c') # for tests/unit/raft and tests/unit/core/model, too
 model_caught = files('lm_caught.c') # for those of them that need cmocka
 log_model = executable('log_model', model_runner,
@@ -9,5 +9,5 @@ foreach m : [['log', '120', '2000'], ['log-turns', '8', '80'], ['log-rot', '300'
     ['files-reads', '20', '200'], ['log-lost', '60', '1000'], ['log-markers', '60', '1000'], ['log-flushes', '60', '1000']]
   test('log_model ' + m[0], log_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
   test('log_model ' + m[0] + ' long', log_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
-    suite: 'long', timeout: 600)
+    suite: 'extended', timeout: 600)
 endforeach

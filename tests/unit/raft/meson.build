@@ -35,7 +35,7 @@ test('raft voter search', executable('test_raft_voter_search', 'test_voter_searc
   dependencies: raft_cluster_dep), suite: 'quick')
 test('raft random alone', raft_random, args: ['alone', '2', '8'], suite: 'quick')
 foreach first : ['1000', '1010'] # two halves, side by side
-  test('raft random long ' + first, raft_random, args: ['all', first, '4'], suite: 'long', timeout: 600)
+  test('raft random long ' + first, raft_random, args: ['all', first, '4'], suite: 'extended', timeout: 600)
 endforeach
 test('raft durable', executable('test_raft_durable', 'test_durable.c', include_directories: root_inc, dependencies: raft_cluster_dep),
   suite: 'quick')
@@ -43,11 +43,11 @@ test('raft identity', executable('test_raft_identity', 'test_identity.c', includ
   suite: 'quick')
 test('raft repairs', executable('test_raft_repairs', 'test_repairs.c', include_directories: root_inc, dependencies: raft_cluster_dep),
   suite: 'long', timeout: 120)
-# What a controller keeps on its disk against simple models: fixed seeds in every run, many more in the long suite.
+# What a controller keeps on its disk against simple models: fixed seeds in every run, many more in the extended suite.
 raft_model = executable('raft_model', model_runner, model_caught, files('model_list.c', 'model_log.c', 'model_member.c'), include_directories: root_inc,
   implicit_include_directories: false, dependencies: raft_cluster_dep)
 foreach m : [['log', '150', '2500'], ['member', '40', '700']]
   test('raft_model ' + m[0], raft_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
   test('raft_model ' + m[0] + ' long', raft_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
-    suite: 'long', timeout: 600)
+    suite: 'extended', timeout: 600)
 endforeach

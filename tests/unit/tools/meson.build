@@ -11,7 +11,7 @@ format_model = executable('format_model', model_runner, files('format_model.c', 
   include_directories: root_inc, implicit_include_directories: false,
   dependencies: [raft_room_dep, faulty_disk_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep])
 test('format_model', format_model, args: ['--seeds', '500'], suite: 'quick')
-test('format_model long', format_model, args: ['--seeds', '10000', '--first', '1000'], suite: 'long', timeout: 600)
+test('format_model long', format_model, args: ['--seeds', '10000', '--first', '1000'], suite: 'extended', timeout: 600)
 test('tools/adopt', executable('test_adopt', 'test_adopt.c', '../../../tools/kraft-format/adopt_directories.c',
     link_with: storage_fixture_lib, include_directories: root_inc,
     dependencies: [migration_dep, raft_room_dep, storage_dep, config_dep, record_dep, base_dep, cmocka_dep]), suite: 'quick')

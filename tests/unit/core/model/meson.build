@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What brokers and controllers decide and answer against simple models: fixed seeds in every run, many more in the long suite.
+# What brokers and controllers decide and answer against simple models: fixed seeds in every run, many more in the extended suite.
 core_model = executable('core_model', model_runner, model_caught,
   files('model_answers.c', 'model_brokers.c', 'model_list.c', 'model_observers.c', 'model_produce.c', 'model_replicas.c',
   'model_stops.c', 'replicas.c', '../server/broker_fixture.c', '../server/node_fixture.c'),
@@ -9,5 +9,5 @@ foreach m : [['brokers', '200', '5000'], ['produce', '100', '1500'], ['answers',
     ['observers', '30', '400'], ['replicas', '200', '5000']]
   test('core_model ' + m[0], core_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
   test('core_model ' + m[0] + ' long', core_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
-    suite: 'long', timeout: 600)
+    suite: 'extended', timeout: 600)
 endforeach
