@@ -214,7 +214,12 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     if (l->count == 0 || !plog__survives_cut(log, offset))
         return plog__truncate_fully(log, offset, keep, msg);
     l->compaction_canceled = true;
+    uint64_t old_size = log->size;
+    unsigned old_count = l->count;
+    log_offset old_end = plog__load(&log->end);
     rc = cut_back(log, offset, false, keep, msg);
+    if (rc == ERR_BUSY && log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end)
+        return plog__failed(log, rc, msg, "cannot truncate"); // nothing is cut yet, so it can be repeated
     if (rc == 0)
         rc = plog__gaps_end_at(log, plog__load(&log->end), msg);
     if (rc == ERR_RANGE)
