@@ -371,7 +371,7 @@ static int load_log(struct quorum *q, struct errmsg *msg)
     if (err && q->damage_at.segment >= 0)
         q->damage = DAMAGED_LOG;
     if (!err && q->log_store->count == 0 && q->load_count > 0)
-        forget_entries(q); // the log begins anew at the snapshot
+        forget_entries(q);        // the log begins anew at the snapshot
     if (!err && q->upgraded_from) // quorum-state no longer lists the voters then
         err = check_same_nodes(q, q->current_set, q->upgraded_from, msg);
     voter_set_unref(q->upgraded_from);
