@@ -65,12 +65,7 @@ finish() {
 # ---- builds
 
 configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
-
-configure_sanitized() { # gold links their many programs in about half the time
-    local linker=bfd
-    ! command -v ld.gold >/dev/null || linker=gold
-    CC_LD=$linker configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1
-}
+configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1; }
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
 build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan; }
