@@ -2,18 +2,12 @@
 # The controller's decider: requests to records, one file for each kind of state.
 controller_lib = static_library('controller',
   files(
-    'autopilot_decide.c',
-    'autopilot_model.c',
-    'autopilot_reports.c',
-    'autopilot_review.c',
     'autopilot_state.c',
-    'autopilot_watch.c',
     'best_log.c',
     'broker_load.c',
     'controller.c',
     'controller_acls.c',
     'controller_alter_partition.c',
-    'controller_autopilot.c',
     'controller_brokers.c',
     'controller_configs.c',
     'controller_describe_moves.c',

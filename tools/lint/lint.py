@@ -14,7 +14,8 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'replica', 'shard', 'share', 'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'autopilot', 'replica', 'shard', 'share',
+            'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
@@ -33,6 +34,7 @@ ROOMS = {
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
     'core/planner': (core('base'), []),
     'core/controller': (core('planner', *DECIDERS), []),
+    'core/autopilot': (core('controller', 'planner', *DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
     'core/share': (core('shard', *DECIDERS), []),

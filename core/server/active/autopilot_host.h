@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the autopilot (core/controller/autopilot.h) on the active controller. All on the controller loop.
+// Runs the autopilot (core/autopilot/autopilot.h) on the active controller. All on the controller loop.
 #ifndef KRAFT_SERVER_AUTOPILOT_HOST_H
 #define KRAFT_SERVER_AUTOPILOT_HOST_H
 
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/server/active/controller_node.h"
 
 // A voter that is silent beside an observer with its id.

@@ -2,7 +2,7 @@
 // AlterAutopilot (Kraft only): the operator's settings of the autopilot.
 #include "core/server/api/controller_api.h"
 
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
 

@@ -3,7 +3,7 @@
 #ifndef KRAFT_TEST_CONTROLLER_FLIGHT_H
 #define KRAFT_TEST_CONTROLLER_FLIGHT_H
 
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/report_load_response.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "core/controller/autopilot_model.h"
+#include "core/autopilot/autopilot_model.h"
 #include "core/controller/controller_priv.h"
 
 #define ROUND_MOVES_MAX 2000

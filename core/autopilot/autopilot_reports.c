@@ -4,7 +4,7 @@
 // Such a copy may be the last one with records that an unclean election has dropped. It goes only if its
 // partition is whole and undamaged without it, and it has records from the partition's unclean epoch or a
 // later one. That epoch says nothing about the time before `since` (autopilot_state.h).
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/report_load_response.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Builds the autopilot's model of the cluster.
-#include "core/controller/autopilot_model.h"
+#include "core/autopilot/autopilot_model.h"
 
 #include "core/controller/drain.h"
 #include "core/controller/reassignment.h"

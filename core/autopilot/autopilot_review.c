@@ -3,7 +3,7 @@
 //
 // A move that has not started goes as soon as its reason does. One that is copying goes only if finishing it
 // would be useless or harmful.
-#include "core/controller/autopilot_model.h"
+#include "core/autopilot/autopilot_model.h"
 
 #define STALL_MS_MIN 60000 // whatever the interval: a slow start of a copy is no stall
 

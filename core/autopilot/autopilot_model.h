@@ -3,7 +3,7 @@
 #ifndef KRAFT_CONTROLLER_AUTOPILOT_MODEL_H
 #define KRAFT_CONTROLLER_AUTOPILOT_MODEL_H
 
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/planner/planner.h"
 
 // One file system of a broker, at the index of its first directory.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot's sense of time, and the snapshot that a decision works on.
 #include "core/base/mem.h"
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 
 #define STEP_MS_MAX 1000 // a longer gap is a pause of the controller, which counts against no broker
 

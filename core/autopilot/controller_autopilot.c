@@ -2,7 +2,7 @@
 // The controller's operations for the autopilot: its rounds, its leaders, AlterAutopilot and
 // DescribeAutopilot.
 #include "core/config/check.h"
-#include "core/controller/autopilot.h"
+#include "core/autopilot/autopilot.h"
 #include "core/controller/plan_runner.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
