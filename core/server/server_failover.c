@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Connects the failure detector to the parts of a broker that act on its verdicts.
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/server_priv.h"
 
 // A silent broker is about to be fenced, so Metadata responses treat it like one whose process has died.

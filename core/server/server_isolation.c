@@ -7,7 +7,7 @@
 #include "core/base/mem.h"
 #include "core/protocol/gen/apis.h"
 #include "core/replica/isolation.h"
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/server_priv.h"
 
 struct server_isolation {

@@ -49,8 +49,8 @@ ROOMS.update((room, (core('protocol', 'record', 'base') + STORAGE[:i], [])) for 
 ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
-SERVER = core('server/request') + REPLICA_LAYERS + core('server/link', 'server/controller_client', 'server/replication', 'server/active',
-                                                        'server/coordinator', 'server/share', 'server/tier', 'server/mirror', 'server/api')
+SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
+    'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'api')))
 APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'share', 'config', 'security', 'cluster')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)

@@ -6,8 +6,8 @@
 #include "core/base/mem.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_roll_call.h"
-#include "core/server/link/broker_presence.h"
-#include "core/server/link/reach.h"
+#include "core/server/liveness/broker_presence.h"
+#include "core/server/liveness/reach.h"
 
 #define OF(ptr, field)                                                                                       \
     ((struct controller_node *)(void *)((char *)(ptr)-offsetof(struct controller_node, field)))

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/roll_call_request.h"
 #include "core/protocol/gen/roll_call_response.h"
 #include "core/server/active/controller_node_priv.h"
-#include "core/server/link/reach.h"
+#include "core/server/liveness/reach.h"
 
 // In its request's arena. A connection has at most one.
 struct held_call {

@@ -10,7 +10,7 @@
 #include "core/server/active/controller_node_priv.h"
 
 #include "core/base/mem.h"
-#include "core/server/link/broker_presence.h"
+#include "core/server/liveness/broker_presence.h"
 
 #define RECONNECT_GRACE_US 20000 // for a node that knows this controller to connect again
 #define SEARCH_GRACE_US 300000   // for a broker to find a newly active controller

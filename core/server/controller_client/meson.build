@@ -16,7 +16,6 @@ server_sources += files(
   'metadata_follower_snapshot.c',
   'metadata_history.c',
   'producer_ids.c',
-  'roll_call_client.c',
   'term_probe.c',
   'voter_directory.c',
   'voter_survey.c',

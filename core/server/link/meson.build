@@ -2,12 +2,7 @@
 server_sources += files(
   'broker_calls.c',
   'broker_endpoint.c',
-  'broker_presence.c',
-  'failure_detector.c',
   'outbound.c',
   'peer_line.c',
   'peer_login.c',
-  'probe_line.c',
-  'reach.c',
-  'suspects.c',
 )

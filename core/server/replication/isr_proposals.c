@@ -16,7 +16,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/controller_client/controller_channel.h"
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/link/partition_key.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"

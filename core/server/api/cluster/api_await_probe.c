@@ -4,7 +4,7 @@
 #include "core/protocol/gen/await_probe_response.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/broker/broker.h"
 #include "core/server/request/quota_meter.h"
 

@@ -7,7 +7,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/active/controller_node.h"
-#include "core/server/link/reach.h"
+#include "core/server/liveness/reach.h"
 
 enum endpoint_type { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
 

@@ -11,7 +11,7 @@
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
-#include "core/server/link/suspects.h"
+#include "core/server/liveness/suspects.h"
 #include "core/server/api/cluster/loopback_warning.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/metadata_request.h"

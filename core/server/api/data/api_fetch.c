@@ -26,7 +26,7 @@
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/api/api.h"
 #include "core/server/api/data/fetch_metadata.h"
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 #include "core/server/broker/broker.h"
 #include "core/server/scheduler/fan_out.h"
 #include "core/server/remote/remote_cache.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The connections that answer the controllers' roll calls.
-#include "core/server/controller_client/roll_call_client.h"
+#include "core/server/liveness/roll_call_client.h"
 
 #include "core/base/arena.h"
 #include "core/base/backoff.h"
@@ -14,7 +14,7 @@
 #include "core/protocol/gen/roll_call_request.h"
 #include "core/protocol/gen/roll_call_response.h"
 #include "core/server/link/peer_line.h"
-#include "core/server/link/reach.h"
+#include "core/server/liveness/reach.h"
 
 #define CONTROLLERS_MAX 32             // more than any quorum has
 #define TIMEOUT_MS 2000                // for each step of a dial, and for a response that is due

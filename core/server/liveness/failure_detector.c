@@ -5,7 +5,7 @@
 // the data loop that holds each one's connection. The visit sends the probe, or counts the time since the
 // last visit against the peer. A stall of either loop shows as a gap between two visits. Changed verdicts go
 // back to the broker loop, which reports them.
-#include "core/server/link/failure_detector.h"
+#include "core/server/liveness/failure_detector.h"
 
 #include "core/base/hmap.h"
 #include "core/base/lock_rank.h"
@@ -14,7 +14,7 @@
 #include "core/metadata/release.h"
 #include "core/protocol/gen/await_probe_response.h"
 #include "core/protocol/gen/errors.h"
-#include "core/server/link/probe_line.h"
+#include "core/server/liveness/probe_line.h"
 #include "core/server/request/request.h"
 
 #define TICKS_PER_PERIOD 5

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table of brokers that may just have died.
-#include "core/server/link/suspects.h"
+#include "core/server/liveness/suspects.h"
 
 #include "core/base/lock_rank.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The probed broker's end of a probe connection.
-#include "core/server/link/probe_line.h"
+#include "core/server/liveness/probe_line.h"
 
 #include "core/base/backoff.h"
 #include "core/base/list.h"

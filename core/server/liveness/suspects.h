@@ -9,7 +9,7 @@
 #define KRAFT_SERVER_SUSPECTS_H
 
 #include "core/base/mutex.h"
-#include "core/server/link/broker_presence.h"
+#include "core/server/liveness/broker_presence.h"
 
 #define SUSPECTS_MAX 32 // failures at one time; beyond it the oldest is forgotten
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The table of the other nodes: their answers, their reports and the verdicts on their connections.
-#include "core/server/link/reach.h"
+#include "core/server/liveness/reach.h"
 
 #include "core/base/assert.h"
 #include "core/base/hmap.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The idle connections that detect dead brokers.
-#include "core/server/link/broker_presence.h"
+#include "core/server/liveness/broker_presence.h"
 
 #include "core/base/hmap.h"
 #include "core/base/list.h"
