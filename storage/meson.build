@@ -11,6 +11,8 @@ storage_sources = files(
 )
 subdir('format')
 subdir('log')
+subdir('repair')
+subdir('convert')
 subdir('compaction')
 subdir('remote')
 

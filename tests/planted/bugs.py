@@ -148,10 +148,10 @@ BUGS = [
     # Damage
     Bug('truncated-records-not-kept', 'core/server/partition/partition_follow.c',
         'return offset < s->log_end && (committed || !partition_state_in_isr(s, s->self));', 'return false;', LAST_COPY),
-    Bug('patch-never-completes', 'storage/log/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
+    Bug('patch-never-completes', 'storage/repair/log_patch.c', 'if (!is_usable(p))', 'if (true)', DAMAGE),
     Bug('one-clock-expires-records', 'core/replica/retention_clock.c', 'struct clock_reading own, int64_t wait_ms) {',
         'struct clock_reading own, int64_t wait_ms) { return own.wall;', WRONG_CLOCK),
-    Bug('patch-not-synced', 'storage/log/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', HOLES),
+    Bug('patch-not-synced', 'storage/repair/log_rewrite.c', 'rc = p->file->fs->ops->sync(p->file); return', 'return', HOLES),
     Bug('lost-marker-decides-nothing', 'storage/log/log_holes.c', 'h->undecided >= 0 && h->undecided < to', 'false', HOLES),
 
     # Tiered logs

@@ -4,7 +4,7 @@
 #define KRAFT_TOOLS_FORMAT_ADOPT_H
 
 #include "core/config/server_config.h"
-#include "storage/log/log_convert.h"
+#include "storage/convert/log_convert.h"
 #include "tools/migration/findings.h"
 
 struct adopt_options {

@@ -21,7 +21,7 @@ DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 def core(*names):
     return ['core/' + n for n in names]
 
-STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/compaction', 'storage/remote']
+STORAGE = ['storage', 'storage/format', 'storage/log', 'storage/repair', 'storage/convert', 'storage/compaction', 'storage/remote']
 
 # room -> (rooms of ours it may include, third-party headers it may include)
 ROOMS = {
@@ -88,7 +88,7 @@ RAW_READS = {
     r'\bbatch_scan_\w+\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/batch_scan.h', 'storage/log/segment_reader.c', 'storage/log/segment_search.c',
         'storage/log/log_read.c',  # locates a range by its headers, which is verified before it is used
-        'storage/log/log_foreign.c', 'storage/log/log_convert.c', 'storage/log/log_convert_survey.c',  # formats that are no log yet
+        'storage/log/log_foreign.c', 'storage/convert/log_convert.c', 'storage/convert/log_convert_survey.c',  # formats that are no log yet
         'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
@@ -97,7 +97,7 @@ RAW_READS = {
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
         'storage/log/segment_label.c',  # for the segment reader
-        'storage/log/log_salvage.c', 'storage/log/log_patch.c', 'storage/log/log_mend.c',  # copy bytes without taking them for batches
+        'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
         'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},

@@ -7,7 +7,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 
 #define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
 #define READS_MAX 16     // to get past cold pages and transaction markers

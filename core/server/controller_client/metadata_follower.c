@@ -22,7 +22,7 @@
 #include "core/replica/follower.h"
 #include "core/server/controller_client/kafka_probe.h"
 #include "raft/quorum_state.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 
 #define FETCH_WAIT_MS 500         // long poll, as Kafka's observers
 #define FETCH_BYTES (1024 * 1024) // of one answer (a larger batch comes whole)

@@ -9,7 +9,7 @@
 #include "core/replica/follower.h"
 #include "core/replica/repair_rules.h"
 #include "core/server/partition/partition.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 
 // Of one broker. The counters start at 0 with the process.
 struct damage_stats {

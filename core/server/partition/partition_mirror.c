@@ -16,7 +16,7 @@
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 
 struct partition_mirror {
     struct mirrored_partition role; // without its stop

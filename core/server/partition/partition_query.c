@@ -8,7 +8,7 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 #include "storage/log/log_visit.h"
 
 static struct partition_snapshot snapshot_locked(const struct partition *p, int16_t error)

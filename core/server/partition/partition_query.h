@@ -7,7 +7,7 @@
 
 #include "core/replica/repair_rules.h"
 #include "core/server/partition/partition.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 
 struct arena;
 

@@ -9,7 +9,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
-#include "storage/log/log_patch.h"
+#include "storage/repair/log_patch.h"
 
 #define STUCK_MS 750
 #define STUCK_CONSUMER_READS 3

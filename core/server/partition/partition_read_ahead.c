@@ -4,8 +4,8 @@
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
-#include "storage/log/log_patch.h"
-#include "storage/log/log_read_ahead.h"
+#include "storage/repair/log_patch.h"
+#include "storage/repair/log_read_ahead.h"
 
 #define STEPS_MAX 64 // of one job, each an index or the bytes; the next job goes on from there
 

@@ -23,7 +23,7 @@
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
 #include "storage/remote/footer.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 
 struct attempt {
     struct partition *p;         // whose

@@ -19,7 +19,7 @@
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "storage/log/log_patch.h"
+#include "storage/repair/log_patch.h"
 #include "storage/log/log_visit.h"
 #include "storage/layout.h"
 

@@ -6,7 +6,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_future.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 #include "storage/log/log_write_back.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_prepare.h"

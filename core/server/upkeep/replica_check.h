@@ -8,7 +8,7 @@
 #define KRAFT_SERVER_REPLICA_CHECK_H
 
 #include "core/server/partition/partition.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 #include "storage/log/log_visit.h"
 
 // What loading a log counts as in a budget of bytes, so that many small logs are not loaded all at once.

@@ -11,7 +11,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 
 static void append_all(struct replica *r, const struct batch_spec *specs)
 {

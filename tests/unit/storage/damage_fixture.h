@@ -3,7 +3,7 @@
 #ifndef KRAFT_TESTS_STORAGE_DAMAGE_FIXTURE_H
 #define KRAFT_TESTS_STORAGE_DAMAGE_FIXTURE_H
 
-#include "storage/log/log_patch.h"
+#include "storage/repair/log_patch.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/fixture.h"
 

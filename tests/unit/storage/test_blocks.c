@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 #include "storage/log/segment_label.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/damage_fixture.h"

@@ -10,7 +10,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/checkpoint.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_purge.h"

@@ -10,7 +10,7 @@
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"

@@ -9,7 +9,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 #include "tests/unit/storage/fixture.h"
 
 #define SEGMENT0 "/data/t-0/00000000000000000000"

@@ -13,7 +13,7 @@
 //
 // The result is split at 1 GiB and wherever an offset would not fit. The first piece keeps the segment's name
 // even if it is empty, and all get the old file's modification time.
-#include "storage/log/log_convert.h"
+#include "storage/convert/log_convert.h"
 
 #include "core/base/mem.h"
 #include "core/record/legacy_convert.h"

@@ -10,7 +10,7 @@
 // If state was derived from the log without the hole's batches, a patch in place takes these steps too,
 // except for the copy and the rename. A failure before step 4 leaves the log as it was; a later one takes the
 // directory offline. A full disk does not: indexes that cannot be written are rebuilt when they are needed.
-#include "storage/log/log_patch_impl.h"
+#include "storage/repair/log_patch_impl.h"
 
 #include <stdio.h>
 

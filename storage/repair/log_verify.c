@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares a located range with what the segment reader finds in its place.
-#include "storage/log/log_verify.h"
+#include "storage/repair/log_verify.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // One step of verifying a log: set up a reader under the lock, read without it, record the result under it.
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 
 #include "core/base/hash.h"
 #include "core/record/batch.h"

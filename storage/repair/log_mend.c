@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Puts a damaged range together from the good batches that several damaged replicas have of it.
-#include "storage/log/log_patch_impl.h"
+#include "storage/repair/log_patch_impl.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"

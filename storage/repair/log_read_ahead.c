@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Runs the segment reader over a client's next batches, without the log's lock.
-#include "storage/log/log_read_ahead.h"
+#include "storage/repair/log_read_ahead.h"
 
 #include "storage/log/log_holes.h"
 #include "storage/log/segment_reader.h"

@@ -5,7 +5,7 @@
 #include "core/record/legacy_message.h"
 #include "storage/format/batch_scan.h"
 #include "storage/layout.h"
-#include "storage/log/log_convert.h"
+#include "storage/convert/log_convert.h"
 #include "storage/log/segment_list.h"
 
 #define MESSAGE_GROWTH_BYTES 56 // a batch header and a record's lengths, less the fields of a v0 message

@@ -7,11 +7,11 @@
 //
 // Otherwise bytes are missing, or the source is compacted differently, and log_rewrite.c writes the segment
 // anew. Where no source has the whole range, log_mend.c puts it together.
-#include "storage/log/log_patch_impl.h"
+#include "storage/repair/log_patch_impl.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
-#include "storage/log/log_check.h"
+#include "storage/repair/log_check.h"
 
 struct segment *plog_patch__segment(const struct plog_patch *p)
 {

@@ -4,7 +4,7 @@
 #define KRAFT_STORAGE_LOG_PATCH_IMPL_H
 
 #include "storage/log/log_holes.h"
-#include "storage/log/log_patch.h"
+#include "storage/repair/log_patch.h"
 
 #define HELD_BYTES_MAX (16U << 20) // of batches in memory; more go to the new file
 
