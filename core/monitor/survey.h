@@ -16,7 +16,7 @@
 #include "core/monitor/quorum_query.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/api/cluster/broker_stats.h"
-#include "core/server/api/cluster/tier_report.h"
+#include "core/server/api/tier_report.h"
 #include "core/server/controller_client/voter_survey.h"
 
 #define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds

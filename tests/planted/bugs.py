@@ -88,7 +88,7 @@ BUGS = [
     Bug('raft-falling-epoch-loaded', 'raft/metadata_log_load.c', 'if (e->epoch < s->epoch)', 'if (false)', RAFT_MODEL),
     Bug('raft-older-state-accepted', 'raft/quorum_load.c', 'had_file && q->state.term < last', 'false', RAFT_MODEL),
     Bug('deposed-controller-answers', 'core/server/active/controller_node.c', 'op->rq && !op->type->unconfirmed', 'false', ANSWERS),
-    Bug('voter-update-of-other-term', 'core/server/api/cluster/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
+    Bug('voter-update-of-other-term', 'core/server/api/quorum/api_update_raft_voter.c', 'if (theirs == ours)', 'if (true)', OBSERVERS),
 
     # Voters that come from Kafka, and recovered quorums
     Bug('raft-commit-position-as-index', 'raft/positions.c', 'w->leader_commit = commit_index(q, w, prev);', '', RAFT_KAFKA),

@@ -51,7 +51,8 @@ BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
     'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'api')))
-APIS = core(*('server/api/' + subject for subject in ('data', 'group', 'txn', 'share', 'config', 'security', 'cluster')))
+APIS = core(*('server/api/' + subject for subject in (
+    'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])

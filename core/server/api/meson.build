@@ -3,6 +3,7 @@ server_sources += files(
   'api_versions.c',
   'cluster_view.c',
   'request_table.c',
+  'tier_report.c',
 )
 subdir('data')
 subdir('group')
@@ -10,4 +11,9 @@ subdir('txn')
 subdir('share')
 subdir('config')
 subdir('security')
+subdir('topic')
 subdir('cluster')
+subdir('quorum')
+subdir('moves')
+subdir('tier')
+subdir('mirror')

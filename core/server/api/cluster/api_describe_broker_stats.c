@@ -11,7 +11,8 @@
 #include "core/server/api/api.h"
 #include "core/server/api/cluster/broker_stats.h"
 #include "core/server/api/cluster/client_census.h"
-#include "core/server/api/cluster/tier_report.h"
+#include "core/server/api/stats_limit.h"
+#include "core/server/api/tier_report.h"
 #include "core/server/coordinator/coordinator.h"
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/partition/partition_damage.h"
@@ -235,19 +236,6 @@ static void read_replicas_cb(struct node_job *j)
     c->done(c->data, &c->body);
     rope_clear(&c->body);
     mem_free(c);
-}
-
-bool broker_stats_begin(struct broker *b, int limit)
-{
-    if (b->stats_collections >= limit)
-        return false;
-    b->stats_collections++;
-    return true;
-}
-
-void broker_stats_end(struct broker *b)
-{
-    b->stats_collections--;
 }
 
 static struct coordinator *coordinator_of(const struct collection *c)

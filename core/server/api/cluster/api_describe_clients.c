@@ -5,7 +5,7 @@
 #include "core/protocol/gen/describe_clients_request.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
-#include "core/server/api/cluster/broker_stats.h"
+#include "core/server/api/stats_limit.h"
 #include "core/server/api/cluster/client_census.h"
 #include "core/server/request/client_usage.h"
 

@@ -14,8 +14,4 @@ enum disk_state { DISK_FINE, DISK_LOW, DISK_FULL, DISK_OFFLINE };
 bool broker_stats_collect(struct broker *b, const struct kp_describe_broker_stats_request *in,
                           struct node_loop *loop, void *data, void (*done)(void *data, struct rope *body));
 
-// Counts a collection as in progress until broker_stats_end. False: `limit` of them already are.
-bool broker_stats_begin(struct broker *b, int limit);
-void broker_stats_end(struct broker *b);
-
 #endif

@@ -12,7 +12,7 @@
 #include "core/server/broker/broker.h"
 #include "core/server/api/cluster_view.h"
 #include "core/server/liveness/suspects.h"
-#include "core/server/api/cluster/loopback_warning.h"
+#include "core/server/api/topic/loopback_warning.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Compares a client's address with the addresses that this broker advertises.
-#include "core/server/api/cluster/loopback_warning.h"
+#include "core/server/api/topic/loopback_warning.h"
 
 #include "core/config/server_config.h"
 #include "core/server/broker/broker.h"
