@@ -8,9 +8,9 @@
 #include "core/config/key.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
-#include "tools/kraft-admin/mirror.h"
-#include "tools/kraft-admin/names.h"
-#include "tools/kraft-admin/profile.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/session/profile.h"
 
 #define LIMIT_SECONDS 4 // the shell hangs meanwhile
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/cli/terminal.h"
-#include "tools/kraft-admin/admin.h"
-#include "tools/kraft-admin/cleanup.h"
-#include "tools/kraft-admin/mirror.h"
-#include "tools/kraft-admin/tier.h"
+#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/storage/cleanup.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/storage/tier.h"
 
 static const struct admin_verb *const groups[] = {health_verbs,
                                                   cluster_verbs,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section `acls` of kraft-admin apply. An entry stands for all combinations of its values.
-#include "tools/kraft-admin/acls.h"
+#include "tools/kraft-admin/access/acls.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #include "core/controller/controller.h"
 #include "core/controller/controller_acls.h"
 #include "tools/kraft-admin/apply/apply.h"
-#include "tools/kraft-admin/features.h"
+#include "tools/kraft-admin/controllers/features.h"
 
 #define ACLS_MAX 200000 // in one file
 

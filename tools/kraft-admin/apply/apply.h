@@ -7,7 +7,7 @@
 #define KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
 
 #include "core/base/strbuf.h"
-#include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/apply/document.h"
 
 enum apply_kind { APPLY_TOPICS, APPLY_QUOTAS, APPLY_USERS, APPLY_ACLS, APPLY_CONFIGS, APPLY_KINDS };

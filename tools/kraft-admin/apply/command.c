@@ -9,7 +9,7 @@
 #include "core/security/acl.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/apply/apply.h"
-#include "tools/kraft-admin/units.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define FILE_BYTES_MAX ((size_t)16 << 20)
 #define SETTLE_MS 5000 // how long the broker may take to show the changes

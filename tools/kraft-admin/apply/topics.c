@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The section `topics` of kraft-admin apply: partitions, replication factors and configs.
-#include "tools/kraft-admin/topics.h"
+#include "tools/kraft-admin/topics/topics.h"
 
 #include <stdlib.h>
 
@@ -9,8 +9,8 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "tools/kraft-admin/apply/apply.h"
-#include "tools/kraft-admin/configs.h"
-#include "tools/kraft-admin/moves.h"
+#include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/brokers/moves.h"
 
 #define EXACT_DOUBLE_MAX ((int64_t)1 << 53)
 

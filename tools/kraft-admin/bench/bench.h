@@ -12,7 +12,7 @@
 #include <stdatomic.h>
 
 #include "core/record/builder.h"
-#include "tools/kraft-admin/admin.h"
+#include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/bench/schedule.h"
 
 #define BENCH_PARTITIONS_MAX 10000 // a worker looks at every partition for each request

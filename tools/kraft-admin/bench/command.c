@@ -4,7 +4,7 @@
 
 #include "core/base/mem.h"
 #include "tools/kraft-admin/bench/bench.h"
-#include "tools/kraft-admin/units.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define DEFAULT_RATE 10000
 #define SECONDS_MAX 86400 // of a phase; also bounds the intervals in the JSON

@@ -2,7 +2,7 @@
 // Keeps the partitions of kraft-admin bench assigned to workers for their current leaders.
 #include "core/base/mem.h"
 #include "tools/kraft-admin/bench/worker.h"
-#include "tools/kraft-admin/topics.h"
+#include "tools/kraft-admin/topics/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;
 

@@ -2,7 +2,7 @@
 // The progress lines and the result of kraft-admin bench.
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/bench/worker.h"
-#include "tools/kraft-admin/units.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define KEPT_UP_SHARE 0.95 // of the rate; below it the result gets a warning
 #define SATURATED_PERCENT 90

@@ -9,8 +9,8 @@
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "tools/kraft-admin/bench/bench.h"
-#include "tools/kraft-admin/topics.h"
-#include "tools/kraft-admin/units.h"
+#include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define PARTITIONS_PER_BROKER 2
 #define REPLICAS 3 // or as many as there are brokers

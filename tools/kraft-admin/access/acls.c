@@ -1,0 +1,299 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin acls list, add and remove.
+#include "tools/kraft-admin/access/acls.h"
+
+#include <stdlib.h>
+
+#include "core/protocol/gen/create_acls_request.h"
+#include "core/protocol/gen/create_acls_response.h"
+#include "core/protocol/gen/delete_acls_request.h"
+#include "core/protocol/gen/delete_acls_response.h"
+#include "core/protocol/gen/describe_acls_request.h"
+#include "core/protocol/gen/describe_acls_response.h"
+
+// DescribeAcls and DeleteAcls have different structs with the same fields.
+#define FILTER_FIELDS(f)                                                                                     \
+    .resource_type_filter = (f)->resource_type, .resource_name_filter = (f)->resource,                       \
+    .pattern_type_filter = (f)->pattern_type, .principal_filter = (f)->principal, .host_filter = (f)->host,  \
+    .operation = (f)->operation, .permission_type = (f)->permission
+#define ACL_OF(pattern, entry)                                                                               \
+    ((struct image_acl){.resource_type = (pattern)->resource_type,                                           \
+                        .resource = (pattern)->resource_name,                                                \
+                        .pattern_type = (pattern)->pattern_type,                                             \
+                        .principal = (entry)->principal,                                                     \
+                        .host = (entry)->host,                                                               \
+                        .operation = (entry)->operation,                                                     \
+                        .permission = (entry)->permission_type})
+
+void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl)
+{
+    size_t count = (size_t)list->count;
+    if ((count & (count - 1)) == 0) { // full at each power of two
+        struct image_acl *items = arena_alloc(&a->arena, (2 * count + 1) * sizeof *items);
+        for (size_t i = 0; i < count; i++)
+            items[i] = list->items[i];
+        list->items = items;
+    }
+    list->items[list->count++] = *acl;
+}
+
+static int compare(const void *a, const void *b)
+{
+    return acl_compare(a, b);
+}
+
+static void sort_unique(struct acl_list *list)
+{
+    if (list->count == 0)
+        return;
+    qsort(list->items, (size_t)list->count, sizeof *list->items, compare);
+    int32_t last = 0;
+    for (int32_t i = 1; i < list->count; i++)
+        if (acl_compare(&list->items[last], &list->items[i]) != 0)
+            list->items[++last] = list->items[i];
+    list->count = last + 1;
+}
+
+json_t *acls_row(const struct image_acl *acl)
+{
+    return json_pack("{s:s, s:o, s:s, s:o, s:o, s:s, s:s}", "resource_type",
+                     acl_code_name(ACL_FIELD_RESOURCE, acl->resource_type), "name", admin_text(acl->resource),
+                     "pattern_type", acl_code_name(ACL_FIELD_PATTERN, acl->pattern_type), "principal",
+                     admin_text(acl->principal), "host", admin_text(acl->host), "operation",
+                     acl_code_name(ACL_FIELD_OPERATION, acl->operation), "permission",
+                     acl_code_name(ACL_FIELD_PERMISSION, acl->permission));
+}
+
+// Prints what was found or done, also if a part was refused, and returns `status`.
+static int print(struct admin *a, struct acl_list *list, int status)
+{
+    static const struct view view = {.empty = "no matching ACLs", .columns = {ACL_COLUMNS}};
+    if (status != ADMIN_OK && list->count == 0)
+        return status;
+    sort_unique(list);
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < list->count; i++)
+        json_array_append_new(rows, acls_row(&list->items[i]));
+    (void)admin_print(a, rows, &view);
+    return status;
+}
+
+static int refusal(struct admin *a, int16_t code, struct slice message)
+{
+    if (code == KE_SECURITY_DISABLED)
+        message = SLICE_LIT("ACLs are off. Set authorizer.class.name on every node.");
+    return admin_refusal(a, SLICE_LIT("ACLs"), code, message);
+}
+
+int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out)
+{
+    *out = (struct acl_list){0};
+    for (int32_t f = 0; f < filters->count; f++) {
+        struct kp_describe_acls_request q = {FILTER_FIELDS(&filters->items[f])};
+        struct kp_describe_acls_response r;
+        int err = admin_call(a, KP_API_DESCRIBE_ACLS, &q, &r);
+        if (err)
+            return admin_failed(a, err);
+        if (r.error_code)
+            return refusal(a, r.error_code, r.error_message);
+        for (int32_t i = 0; i < r.resources_count; i++)
+            for (int32_t k = 0; k < r.resources[i].acls_count; k++)
+                acls_append(a, out, &ACL_OF(&r.resources[i], &r.resources[i].acls[k]));
+    }
+    sort_unique(out);
+    return ADMIN_OK;
+}
+
+static int print_matches(struct admin *a, const struct acl_list *filters)
+{
+    struct acl_list found;
+    int status = acls_fetch(a, filters, &found);
+    return print(a, &found, status);
+}
+
+static int acls_list(struct admin *a)
+{
+    struct acl_list filters;
+    int status = acls_from_options(a, &filters);
+    return status ? status : print_matches(a, &filters);
+}
+
+void acls_warn_if_void(struct admin *a, const struct image_acl *acl)
+{
+    const char *name = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(acl->resource));
+    if (acl->resource_type == ACL_TOPIC && strcmp(name, "*") != 0 && strpbrk(name, "*?[, "))
+        (void)admin_refused(a,
+                            "warning: no topic can be named '%s', so this ACL has no effect. Name each "
+                            "topic, or give the start of their names with the pattern type prefixed",
+                            name);
+}
+
+// Turns a filter into an ACL by filling in the defaults.
+static int complete(struct admin *a, struct image_acl *acl)
+{
+    if (slice_is_null(acl->resource) || slice_is_null(acl->principal) || acl->operation == ACL_OPERATION_ANY)
+        return admin_usage(a, "give --principal, --operation and a resource such as --topic NAME");
+    if (slice_is_null(acl->host))
+        acl->host = SLICE_LIT("*");
+    if (!slice_equal_str(acl->host, "*") && !acl_host_is_address_or_block(acl->host))
+        return admin_usage(a, "--host must be an IP address, a CIDR block or *; host names never match");
+    if (acl->pattern_type == ACL_PATTERN_ANY)
+        acl->pattern_type = ACL_LITERAL;
+    if (acl->permission == ACL_PERMISSION_ANY)
+        acl->permission = ACL_ALLOW;
+    acls_warn_if_void(a, acl);
+    return ADMIN_OK;
+}
+
+int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added)
+{
+    struct kp_create_acls_request q = {.creations_count = wanted->count};
+    q.creations = arena_alloc(&a->arena, (size_t)wanted->count * sizeof *q.creations);
+    for (int32_t i = 0; i < wanted->count; i++) {
+        const struct image_acl *acl = &wanted->items[i];
+        q.creations[i] =
+            (struct kp_create_acls_request_acl_creation){.resource_type = acl->resource_type,
+                                                         .resource_name = acl->resource,
+                                                         .resource_pattern_type = acl->pattern_type,
+                                                         .principal = acl->principal,
+                                                         .host = acl->host,
+                                                         .operation = acl->operation,
+                                                         .permission_type = acl->permission};
+    }
+    struct kp_create_acls_response r;
+    int err = admin_call(a, KP_API_CREATE_ACLS, &q, &r);
+    if (err)
+        return admin_failed(a, err);
+    int status = ADMIN_OK;
+    for (int32_t i = 0; i < r.results_count && i < wanted->count; i++) {
+        if (r.results[i].error_code == KE_NONE)
+            acls_append(a, added, &wanted->items[i]);
+        else if (status == ADMIN_OK)
+            status = refusal(a, r.results[i].error_code, r.results[i].error_message);
+    }
+    return status;
+}
+
+static int acls_add(struct admin *a)
+{
+    struct acl_list wanted, added = {0};
+    int status = acls_from_options(a, &wanted);
+    for (int32_t i = 0; status == ADMIN_OK && i < wanted.count; i++)
+        status = complete(a, &wanted.items[i]);
+    return status ? status : print(a, &added, acls_create(a, &wanted, &added));
+}
+
+int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed)
+{
+    struct kp_delete_acls_request q = {.filters_count = filters->count};
+    q.filters = arena_alloc(&a->arena, (size_t)filters->count * sizeof *q.filters);
+    for (int32_t i = 0; i < filters->count; i++)
+        q.filters[i] = (struct kp_delete_acls_request_delete_acls_filter){FILTER_FIELDS(&filters->items[i])};
+    struct kp_delete_acls_response r;
+    int err = admin_call(a, KP_API_DELETE_ACLS, &q, &r);
+    if (err)
+        return admin_failed(a, err);
+    int status = ADMIN_OK;
+    for (int32_t i = 0; i < r.filter_results_count; i++) {
+        const struct kp_delete_acls_response_delete_acls_filter_result *f = &r.filter_results[i];
+        if (f->error_code != KE_NONE && status == ADMIN_OK)
+            status = refusal(a, f->error_code, f->error_message);
+        for (int32_t k = 0; k < f->matching_acls_count; k++)
+            acls_append(a, removed, &ACL_OF(&f->matching_acls[k], &f->matching_acls[k]));
+    }
+    return status;
+}
+
+static int acls_remove(struct admin *a)
+{
+    struct acl_list filters;
+    int status = acls_from_options(a, &filters);
+    if (status)
+        return status;
+    bool names_resources = !slice_is_null(filters.items[0].resource);
+    if (!names_resources && slice_is_null(filters.items[0].principal) && !args_flag(&a->args, "all"))
+        return admin_usage(a, "give a resource or --principal, or --all to remove ACLs of everyone");
+    if (names_resources && !args_value(&a->args, "pattern"))
+        for (int32_t i = 0; i < filters.count; i++)
+            filters.items[i].pattern_type = ACL_LITERAL;
+    if (args_flag(&a->args, "dry-run"))
+        return print_matches(a, &filters);
+    struct acl_list removed = {0};
+    return print(a, &removed, acls_delete(a, &filters, &removed));
+}
+
+// clang-format off
+#define SUBJECT_OPTIONS \
+    {"topic", "NAME", "a topic; '*' stands for all topics"}, \
+    {"group", "NAME", "a consumer or share group"}, \
+    {"transactional-id", "NAME", "a transactional id"}, \
+    {"cluster", NULL, "the cluster"}, \
+    {"delegation-token", "ID", "a delegation token"}, \
+    {"user-principal", "User:NAME", "the owner of delegation tokens"}, \
+    {"principal", "User:NAME", "a principal; 'User:*' stands for everyone"}, \
+    {"operation", "NAME", "read, write, create, delete, alter, describe, describe-configs, alter-configs, " \
+                          "cluster-action, idempotent-write, two-phase-commit, create-tokens, " \
+                          "describe-tokens or all"}
+#define FILTER_OPTIONS \
+    SUBJECT_OPTIONS, \
+    {"host", "ADDRESS", "only ACLs with exactly this host"}, \
+    {"permission", "allow|deny", "only ACLs with this permission"}
+// clang-format on
+#define REPEATABLE "Resources, principals, hosts and operations can be repeated; all combinations are used."
+
+static const struct args_option list_options[] = {
+    FILTER_OPTIONS,
+    {"pattern", "literal|prefixed|any|match",
+     "match also finds the prefixes and wildcards that cover the name (default: any)"},
+    {0},
+};
+static const struct args_option add_options[] = {
+    SUBJECT_OPTIONS,
+    {"host", "ADDRESS", "the client's IP address or a CIDR block (default: all hosts)"},
+    {"permission", "allow|deny", "deny overrides allow (default: allow)"},
+    {"pattern", "literal|prefixed", "how names are compared (default: literal)"},
+    {0},
+};
+static const struct args_option remove_options[] = {
+    FILTER_OPTIONS,
+    {"pattern", "literal|prefixed|any|match", "as in acls list (default: literal with a resource, else any)"},
+    {"all", NULL, "allow a filter without a resource or principal"},
+    {"dry-run", NULL, "only list what would be removed"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+static const struct args_option explain_options[] = {
+    SUBJECT_OPTIONS,
+    {"host", "ADDRESS", "the client's IP address (default: one that no ACL names)"},
+    {0},
+};
+
+const struct admin_verb acls_verbs[] = {
+    {{.name = "acls list",
+      .purpose = "list ACLs",
+      .options = list_options,
+      .details = REPEATABLE,
+      .example = "kraft-admin acls list --topic orders --pattern match"},
+     acls_list},
+    {{.name = "acls add",
+      .purpose = "allow or deny operations",
+      .options = add_options,
+      .details = REPEATABLE,
+      .example =
+          "kraft-admin acls add --principal User:alice --operation read --topic orders --group billing"},
+     acls_add},
+    {{.name = "acls remove",
+      .purpose = "remove the ACLs that match a filter",
+      .options = remove_options,
+      .flags = ADMIN_DELETES,
+      .details = REPEATABLE,
+      .example = "kraft-admin acls remove --principal User:alice --dry-run"},
+     acls_remove},
+    {{.name = "acls explain",
+      .purpose = "show which rule allows or denies an operation",
+      .options = explain_options,
+      .details = REPEATABLE,
+      .example = "kraft-admin acls explain --principal User:alice --operation write --topic orders"},
+     acls_explain},
+    {.run = NULL},
+};

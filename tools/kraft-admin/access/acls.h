@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the kraft-admin acls commands share.
+#ifndef KRAFT_TOOLS_ADMIN_ACLS_H
+#define KRAFT_TOOLS_ADMIN_ACLS_H
+
+#include "core/metadata/acl_index.h"
+#include "core/security/acl.h"
+#include "tools/kraft-admin/session/admin.h"
+
+#define ACL_COLUMNS                                                                                          \
+    {"RESOURCE", "{resource_type}"}, {"NAME", "{name}"}, {"PATTERN", "{pattern_type}"},                      \
+        {"PRINCIPAL", "{principal}"}, {"HOST", "{host}"}, {"OPERATION", "{operation}"},                      \
+    {                                                                                                        \
+        "PERMISSION", "{permission}"                                                                         \
+    }
+
+struct acl_list {
+    struct image_acl *items; // in the admin's arena
+    int32_t count;
+};
+
+// The functions that return int give ADMIN_OK or an exit code.
+
+// One filter for each combination of the resources, principals, hosts and operations on the command line.
+int acls_from_options(struct admin *a, struct acl_list *out);
+// The cluster's ACLs that match any of the filters, sorted.
+int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list *out);
+// Both append what they have done to the last list, also if a part was refused.
+int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added);
+int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed);
+void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl); // starts as {0}
+json_t *acls_row(const struct image_acl *acl);
+// Warns if the name of the topic is written as a pattern or a list, which an ACL takes literally.
+void acls_warn_if_void(struct admin *a, const struct image_acl *acl);
+
+int acls_explain(struct admin *a);
+
+#endif

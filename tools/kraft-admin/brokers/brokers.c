@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin brokers: list, describe, drain and undrain.
+#include "tools/kraft-admin/brokers/brokers.h"
+
+#include <stdlib.h>
+
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/brokers/moves.h"
+
+#define DRAIN_BROKERS_MAX 64 // in one command
+
+// The command that an operator most likely wants next for this broker; NULL if none.
+static const char *hint_for(struct admin *a, const struct inventory_broker *b, bool cluster_has_partitions)
+{
+    broker_id id = b->info.broker_id;
+    if (b->info.drained && b->replicas == 0)
+        return arena_printf(
+            &a->arena,
+            "Broker %d is drained. To remove it, stop it and run: kraft-admin brokers unregister --broker %d",
+            id, id);
+    if (b->info.fenced && b->replicas > 0)
+        return arena_printf(
+            &a->arena,
+            "Broker %d is down. If it will not return: kraft-admin brokers drain --broker %d --wait", id, id);
+    if (b->replicas == 0 && b->info.accepts_replicas && !b->info.fenced && cluster_has_partitions)
+        return arena_printf(&a->arena,
+                            "Broker %d is empty. To fill it: kraft-admin rebalance --execute --wait", id);
+    return NULL;
+}
+
+// Metadata leaves fenced brokers out. The list is empty if the server does not answer.
+static struct kp_describe_cluster_response read_addresses(struct admin *a)
+{
+    const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
+    struct kp_describe_cluster_response r;
+    return admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r) == 0 ? r : (struct kp_describe_cluster_response){0};
+}
+
+static json_t *broker_json(struct admin *a, const struct inventory *inv, const struct inventory_broker *b,
+                           const struct kp_describe_cluster_response *addresses)
+{
+    const char *address = NULL;
+    for (int32_t i = 0; i < addresses->brokers_count; i++)
+        if (addresses->brokers[i].broker_id == b->info.broker_id)
+            address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
+                                   addresses->brokers[i].port);
+    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?}", "broker",
+                     b->info.broker_id, "address", admin_text(slice_str(address)), "state",
+                     inventory_broker_state(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
+                     "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes",
+                     (json_int_t)b->bytes, "bytes_partial", b->bytes_partial, "free_bytes",
+                     (json_int_t)b->free_bytes, "hint", hint_for(a, b, inv->partitions_count > 0));
+}
+
+static void print_hint(struct admin *a, const struct inventory *inv, const struct inventory_broker *b)
+{
+    const char *hint = hint_for(a, b, inv->partitions_count > 0);
+    if (hint && !a->json)
+        puts(hint);
+}
+
+static int list(struct admin *a)
+{
+    static const struct view view = {.empty = "no broker is registered",
+                                     .columns = {{"BROKER", "{broker}"},
+                                                 {"ADDRESS", "{address|-}"},
+                                                 {"STATE", "{state}"},
+                                                 {"RACK", "{rack|-}"},
+                                                 {"REPLICAS", "{replicas}"},
+                                                 {"IN SYNC", "{in_sync}"},
+                                                 {"LEADERS", "{leaders}"},
+                                                 {"SIZE", "{bytes_partial?at least :}{bytes/size}"},
+                                                 {"FREE", "{free_bytes/size}"}}};
+    struct inventory inv;
+    a->impatient = true;
+    int status = inventory_read_overview(a, &inv);
+    bool last_known = status != ADMIN_OK && a->no_quorum && inventory_read_last_known(a, &inv) == ADMIN_OK;
+    if (status != ADMIN_OK && !last_known)
+        return status;
+    if (last_known)
+        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS; // nobody has fenced the brokers that are down
+    inventory_measure(a, &inv);
+    struct kp_describe_cluster_response addresses = read_addresses(a);
+    json_t *rows = json_array();
+    for (const struct inventory_broker *b = inv.brokers; b < inv.brokers + inv.brokers_count; b++) {
+        json_t *row = broker_json(a, &inv, b, &addresses);
+        json_object_set_new(row, "last_known", json_boolean(last_known));
+        if (last_known) // no advice that needs a controller
+            json_object_set_new(row, "hint", json_null());
+        struct kclient_conn *conn;
+        if (last_known && !b->info.fenced && kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0)
+            json_object_set_new(row, "state", json_string("unreachable"));
+        json_array_append_new(rows, row);
+    }
+    if (last_known && !a->json)
+        puts("This is the last known state: there is no active controller.");
+    (void)admin_print(a, rows, &view);
+    for (int32_t i = 0; !last_known && i < inv.brokers_count; i++)
+        print_hint(a, &inv, &inv.brokers[i]);
+    return status;
+}
+
+static json_t *topics_json(const struct inventory *inv, broker_id id)
+{
+    json_t *rows = json_array();
+    for (const struct inventory_partition *p = inv->partitions, *end = p + inv->partitions_count; p < end;) {
+        const topic_info *topic = p->topic;
+        json_int_t replicas = 0, in_sync = 0, leaders = 0, bytes = 0;
+        bool partial = false;
+        for (; p < end && p->topic == topic; p++) {
+            bool held = broker_list_has(BROKER_LIST(p->info, replicas), id);
+            replicas += held;
+            in_sync += broker_list_has(BROKER_LIST(p->info, isr), id);
+            leaders += p->info->leader == id;
+            bytes += held ? p->size : 0;
+            partial |= held && !p->measured;
+        }
+        if (replicas > 0)
+            json_array_append_new(rows,
+                                  json_pack("{s:o, s:I, s:I, s:I, s:I, s:b}", "topic",
+                                            admin_text(topic->name), "replicas", replicas, "in_sync", in_sync,
+                                            "leaders", leaders, "bytes", bytes, "bytes_partial", partial));
+    }
+    return rows;
+}
+
+static json_t *log_dirs_json(const struct inventory_broker *b)
+{
+    json_t *dirs = json_object();
+    for (int32_t i = 0; i < b->dirs.results_count; i++) {
+        const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir = &b->dirs.results[i];
+        const char *state = dir->is_cordoned ? "cordoned" : "online";
+        json_object_setn_new(dirs, (const char *)dir->log_dir.data, dir->log_dir.len,
+                             json_string(dir->error_code ? "offline" : state));
+    }
+    return dirs;
+}
+
+static int describe(struct admin *a)
+{
+    static const struct view view = {
+        .line = "broker {broker}  {address|-}  {state}  rack {rack|-}\n{replicas} replica{replicas#}, "
+                "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
+                "{free_bytes/size} free",
+        .pairs = "log_dirs",
+        .rows = "topics",
+        .columns = {{"TOPIC", "{topic}"},
+                    {"REPLICAS", "{replicas}"},
+                    {"IN SYNC", "{in_sync}"},
+                    {"LEADERS", "{leaders}"},
+                    {"SIZE", "{bytes_partial?at least :}{bytes/size}"}}};
+    broker_id id;
+    struct inventory inv;
+    int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &inv) : ADMIN_USAGE;
+    if (status != ADMIN_OK)
+        return status;
+    const struct inventory_broker *b = inventory_broker(&inv, id);
+    if (!b)
+        return admin_refused(a, "broker %d is not registered; 'kraft-admin brokers list' shows the brokers",
+                             id);
+    inventory_measure(a, &inv);
+    struct kp_describe_cluster_response addresses = read_addresses(a);
+    json_t *answer = broker_json(a, &inv, b, &addresses);
+    json_object_set_new(answer, "log_dirs", log_dirs_json(b));
+    json_object_set_new(answer, "topics", topics_json(&inv, id));
+    status = admin_print(a, answer, &view);
+    print_hint(a, &inv, b);
+    return status;
+}
+
+int brokers_read_ids(struct admin *a, const char *option, struct broker_list *out)
+{
+    *out = broker_list_create(&a->arena, DRAIN_BROKERS_MAX);
+    int next = 0;
+    for (const char *text; (text = args_each(&a->args, option, &next)) != NULL;) {
+        char *end;
+        do {
+            long long id = strtoll(text, &end, 10);
+            if (end == text || id < 0 || id > INT32_MAX || (*end && *end != ',') ||
+                out->count == DRAIN_BROKERS_MAX)
+                return admin_usage(a, "--%s takes up to %d broker ids, such as 4 or 4,5", option,
+                                   DRAIN_BROKERS_MAX);
+            if (!broker_list_has(*out, (broker_id)id))
+                out->ids[out->count++] = (broker_id)id;
+            text = end + 1;
+        } while (*end);
+    }
+    return ADMIN_OK;
+}
+
+static int read_brokers(struct admin *a, struct broker_list *out)
+{
+    return brokers_read_ids(a, "broker", out) == ADMIN_OK && admin_need(a, "broker") ? ADMIN_OK : ADMIN_USAGE;
+}
+
+static int drain(struct admin *a)
+{
+    struct move_goal goal = {.scope = PLANNER_KEEP_BALANCE, .dry_run = args_flag(&a->args, "dry-run")};
+    int status = read_brokers(a, &goal.drain);
+    if (status != ADMIN_OK)
+        return status;
+    goal.name =
+        arena_printf(&a->arena, "drain broker %s", admin_numbers(a, goal.drain.ids, goal.drain.count));
+    return moves_run(a, &goal);
+}
+
+static int undrain(struct admin *a)
+{
+    static const struct view view = {.line =
+                                         "broker {brokers} {changed?takes replicas again:was not drained}. "
+                                         "To even out the brokers: kraft-admin rebalance --execute --wait"};
+    struct kp_alter_move_plan_request request;
+    struct broker_list brokers;
+    bool changed = false;
+    int status = read_brokers(a, &brokers);
+    if (status == ADMIN_OK)
+        status = moves_request(a, MOVE_PLAN_UNDRAIN, &request);
+    BROKER_LIST_STORE(&request, brokers, brokers);
+    if (status == ADMIN_OK)
+        status = moves_send(a, &request, &changed);
+    if (status != ADMIN_OK)
+        return status;
+    return admin_print(a,
+                       json_pack("{s:o, s:b}", "brokers", admin_numbers_json(brokers.ids, brokers.count),
+                                 "changed", changed),
+                       &view);
+}
+
+// Uses Metadata and stays silent on errors: unregistering works with any server, this warning or not.
+int32_t brokers_warn_of_replicas(struct admin *a, broker_id id)
+{
+    const struct kp_metadata_request all = {.topics_count = -1};
+    struct kp_metadata_response r;
+    if (admin_call(a, KP_API_METADATA, &all, &r) != 0)
+        return -1;
+    int32_t held = 0;
+    for (int32_t i = 0; i < r.topics_count; i++)
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++)
+            held += broker_list_has(BROKER_LIST(&r.topics[i].partitions[k], replica_nodes), id);
+    if (held > 0)
+        (void)admin_refused(a,
+                            "warning: broker %d still holds %d replica%s. To rebuild them on other brokers: "
+                            "kraft-admin brokers drain --broker %d --wait",
+                            id, held, held == 1 ? "" : "s", id);
+    return held;
+}
+
+static const struct args_option describe_options[] = {
+    {"broker", "ID", "the broker (required)"},
+    {0},
+};
+static const struct args_option drain_options[] = {
+    {"broker", "ID", "the broker, running or not (required); repeatable"},
+    {"dry-run", NULL, "show the moves without starting them"},
+    {"allow-fewer-racks", NULL, "proceed even if partitions will span fewer racks"},
+    MOVE_OPTIONS,
+    {0},
+};
+static const struct args_option undrain_options[] = {
+    {"broker", "ID", "the broker (required); repeatable"},
+    {0},
+};
+static const struct args_option can_restart_options[] = {
+    {"broker", "ID", "node id of a broker or a controller (required)"},
+    RESTART_OPTIONS,
+    {0},
+};
+
+const struct admin_verb brokers_verbs[] = {
+    {{.name = "brokers list",
+      .purpose = "show the state, replicas, leaders and bytes of each broker",
+      .example = "kraft-admin brokers list"},
+     list},
+    {{.name = "brokers describe",
+      .positional = "BROKER",
+      .purpose = "show the log directories and topics of a broker",
+      .options = describe_options,
+      .example = "kraft-admin brokers describe 4"},
+     describe},
+    {{.name = "brokers drain",
+      .positional = "BROKER...",
+      .purpose = "move all replicas off a broker and place no new ones there",
+      .options = drain_options,
+      .example = "kraft-admin brokers drain 4 --wait"},
+     drain},
+    {{.name = "brokers undrain",
+      .positional = "BROKER...",
+      .purpose = "stop a drain and let the broker take replicas again",
+      .options = undrain_options,
+      .example = "kraft-admin brokers undrain 4"},
+     undrain},
+    {{.name = "brokers can-restart",
+      .positional = "BROKER",
+      .purpose = "check whether a broker or controller can be stopped now",
+      .options = can_restart_options,
+      .details = "Exits with 0 for yes. Treat every other status as no.",
+      .example = "kraft-admin brokers can-restart 2"},
+     brokers_can_restart},
+    {.run = NULL},
+};

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// The parts of kraft-admin brokers that live in several files.
+#ifndef KRAFT_TOOLS_ADMIN_BROKERS_H
+#define KRAFT_TOOLS_ADMIN_BROKERS_H
+
+#include "core/base/broker_list.h"
+#include "tools/kraft-admin/session/admin.h"
+
+// clang-format off
+#define RESTART_OPTIONS \
+    {"margin", "N", "in-sync replicas that must remain above min.insync.replicas (default: 0)"}, \
+    {"strict", NULL, "also refuse for outages that waiting cannot avoid, such as a single replica"}
+// clang-format on
+
+// Reads every value of an option, each one id or several separated by commas. ADMIN_OK or ADMIN_USAGE.
+int brokers_read_ids(struct admin *a, const char *option, struct broker_list *out);
+
+int brokers_can_restart(struct admin *a);
+// The JSON answer of can-restart under RESTART_OPTIONS, which the caller frees. ADMIN_OK whatever the
+// verdict, or an exit code after printing the error; *out is then NULL.
+int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out);
+// Warns if partitions still list the broker as a replica, and returns how many do; -1 if that is not known.
+int32_t brokers_warn_of_replicas(struct admin *a, broker_id id);
+
+#endif

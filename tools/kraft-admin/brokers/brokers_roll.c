@@ -1,0 +1,386 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin brokers rolling-restart: restarts nodes one at a time with the user's command.
+//
+// For each node:
+//   1. Wait until every node of the plan is up and can-restart allows this one.
+//   2. Open a connection to the node, and run the command.
+//   3. Wait until that connection breaks. A command may return before the node has stopped, and the cluster
+//      looks healthy until then.
+//   4. Wait until the node answers again, has caught up as a voter, and is back in every ISR that it was in.
+//      A broker answers only once its new registration is unfenced, so the ISRs are those of the new process.
+//      A connection also breaks when it idles or the network fails, so a broker must have a new epoch too.
+//
+// A command that fails, or a wait that exceeds --step-timeout, ends the restart at that node.
+#include <stdlib.h>
+
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "tools/kraft-admin/brokers/brokers.h"
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/brokers/node_command.h"
+#include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/waiting.h"
+
+#define STEP_SECONDS_DEFAULT 1800
+#define STEP_SECONDS_MAX (7 * 86400)
+#define ANSWER_MS 10000 // for each request while waiting, unless --timeout is given
+
+enum endpoint_type { ENDPOINT_BROKER = 1, ENDPOINT_CONTROLLER = 2 }; // of DescribeCluster
+
+struct roll_node {
+    struct node_facts facts; // for the command
+    bool broker, voter;      // its roles
+    bool active;             // the active controller when the plan was made
+    const char *command;     // expanded
+};
+
+struct roll {
+    struct roll_node *nodes;      // in order; in the arena
+    int32_t count;                // of them
+    int32_t done;                 // how many are restarted; the index of the current one
+    int64_t step_ms;              // --step-timeout
+    struct kclient_conn *witness; // to the current node's old process; NULL if it cannot be reached
+    broker_epoch epoch;           // of that process; -1 if it is no broker or the controller does not tell
+    json_t *behind;               // table of the partitions whose ISR it was not in before
+    json_t *verdict;              // the last one of can-restart
+};
+
+// ---- the plan
+
+static struct roll_node *find_node(const struct roll *r, node_id id)
+{
+    for (int32_t i = 0; i < r->count; i++)
+        if (r->nodes[i].facts.id == id)
+            return &r->nodes[i];
+    return NULL;
+}
+
+static const char *text_of(struct admin *a, struct slice s)
+{
+    return s.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(s)) : "";
+}
+
+static void add_voter(struct admin *a, struct roll *r, const struct kp_describe_quorum_response *quorum,
+                      node_id id, bool active)
+{
+    struct roll_node *node = find_node(r, id);
+    if (!node) {
+        node = &r->nodes[r->count++];
+        *node = (struct roll_node){.facts = {id, "", 0, ""}};
+    }
+    node->voter = true;
+    node->active = active;
+    for (int32_t i = 0; !node->broker && i < quorum->nodes_count; i++) {
+        if (quorum->nodes[i].node_id == id && quorum->nodes[i].listeners_count > 0) {
+            node->facts.host = text_of(a, quorum->nodes[i].listeners[0].host);
+            node->facts.port = quorum->nodes[i].listeners[0].port;
+        }
+    }
+}
+
+// The order of an upgrade: standby controllers, the active one, and then the nodes that are only brokers.
+static int by_turn(const void *a, const void *b)
+{
+    const struct roll_node *x = a, *y = b;
+    int order = (x->voter ? x->active : 2) - (y->voter ? y->active : 2);
+    return order ? order : (x->facts.id > y->facts.id) - (x->facts.id < y->facts.id);
+}
+
+static int list_nodes(struct admin *a, struct roll *r)
+{
+    const struct kp_describe_cluster_request q = {.endpoint_type = ENDPOINT_BROKER,
+                                                  .include_fenced_brokers = true};
+    struct kp_describe_cluster_response cluster;
+    struct kp_describe_quorum_response quorum;
+    const struct kp_describe_quorum_response_partition_data *state;
+    int rc = kclient_refresh(a->client, &a->err); // learns other brokers, for when this one restarts
+    if (rc != 0 || (rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster)) != 0)
+        return admin_failed(a, rc);
+    if (cluster.error_code)
+        return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
+    int status = quorum_ask(a, &quorum, &state);
+    if (status != ADMIN_OK)
+        return status;
+    r->nodes =
+        arena_alloc(&a->arena, ((size_t)cluster.brokers_count + (size_t)state->current_voters_count + 1) *
+                                   sizeof *r->nodes);
+    for (int32_t i = 0; i < cluster.brokers_count; i++) {
+        const struct kp_describe_cluster_response_describe_cluster_broker *b = &cluster.brokers[i];
+        r->nodes[r->count++] = (struct roll_node){
+            .facts = {b->broker_id, text_of(a, b->host), (uint16_t)b->port, text_of(a, b->rack)},
+            .broker = true};
+    }
+    for (int32_t i = 0; i < state->current_voters_count; i++)
+        add_voter(a, r, &quorum, state->current_voters[i].replica_id,
+                  state->current_voters[i].replica_id == state->leader_id);
+    qsort(r->nodes, (size_t)r->count, sizeof *r->nodes, by_turn);
+    return ADMIN_OK;
+}
+
+static int make_plan(struct admin *a, struct roll *r, const char *template)
+{
+    struct broker_list named;
+    int status = brokers_read_ids(a, "broker", &named);
+    if (status != ADMIN_OK || (status = list_nodes(a, r)) != ADMIN_OK)
+        return status;
+    for (int32_t i = 0; i < named.count; i++) {
+        struct roll_node *node = find_node(r, named.ids[i]);
+        if (!node)
+            return admin_refused(a, "node %d is neither a broker nor a voter of this cluster", named.ids[i]);
+        struct roll_node displaced = r->nodes[i];
+        r->nodes[i] = *node;
+        *node = displaced;
+    }
+    r->count = named.count > 0 ? named.count : r->count;
+    for (int32_t i = 0; i < r->count; i++)
+        if (!(r->nodes[i].command = node_command_expand(a, template, &r->nodes[i].facts)))
+            return ADMIN_REFUSED;
+    struct inventory inv;
+    return inventory_read(a, NULL, r->nodes[0].facts.id,
+                          &inv); // an old release or a lack of rights fails here
+}
+
+// ---- the checks of a step
+
+static int ping(struct admin *a, struct kclient_conn *conn, const struct roll_node *node)
+{
+    const struct kp_describe_cluster_request q = {.endpoint_type =
+                                                      node->broker ? ENDPOINT_BROKER : ENDPOINT_CONTROLLER};
+    struct kp_describe_cluster_response r;
+    return kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &q, &r, &a->arena, &a->err);
+}
+
+static int dial(struct admin *a, const struct roll_node *node, const struct kclient_options *options,
+                struct kclient_conn **out)
+{
+    kclient_hangup(*out);
+    *out = NULL;
+    int rc = kclient_dial(out, node->facts.host, node->facts.port, options, &a->err);
+    if (rc == 0 && (rc = ping(a, *out, node)) != 0) {
+        kclient_hangup(*out);
+        *out = NULL;
+    }
+    return rc;
+}
+
+// A controller's listener may be closed to this client, so only a broker has to answer.
+static int open_witness(struct admin *a, struct roll *r)
+{
+    const struct roll_node *node = &r->nodes[r->done];
+    struct kclient_options options = a->client->opts;
+    if (dial(a, node, &options, &r->witness) == 0)
+        return ADMIN_OK;
+    if (node->broker)
+        return admin_refused(a, "node %d does not answer: %s", node->facts.id, a->err.text);
+    options.security = NULL;
+    if (a->client->opts.security->protocol != SECURITY_PLAINTEXT)
+        (void)dial(a, node, &options, &r->witness);
+    return ADMIN_OK;
+}
+
+static int check_up(struct admin *a, const struct roll_node *node, const struct inventory *inv,
+                    const struct quorum_health *quorum)
+{
+    const struct inventory_broker *b = inventory_broker(inv, node->facts.id);
+    if (node->broker && (!b || b->info.fenced || b->info.stopping))
+        return admin_refused(a, "broker %d is down", node->facts.id);
+    if (node->voter && !broker_list_has(quorum->caught_up, node->facts.id))
+        return admin_refused(a, "voter %d is down or behind", node->facts.id);
+    return ADMIN_OK;
+}
+
+// Reads the replicas of the current node, and checks that the nodes from `first` to `last` are up.
+static int survey(struct admin *a, const struct roll *r, int32_t first, int32_t last, struct inventory *inv)
+{
+    struct quorum_health quorum = {0};
+    bool voters = false;
+    for (int32_t i = first; i <= last; i++)
+        voters |= r->nodes[i].voter;
+    int status = voters ? quorum_check_health(a, -1, &quorum) : ADMIN_OK;
+    status = status ? status : inventory_read(a, NULL, r->nodes[r->done].facts.id, inv);
+    for (int32_t i = first; status == ADMIN_OK && i <= last; i++)
+        status = check_up(a, &r->nodes[i], inv, &quorum);
+    return status;
+}
+
+static bool is_behind(const struct inventory_partition *p, broker_id id)
+{
+    return !broker_list_has(BROKER_LIST(p->info, isr), id) &&
+           !broker_list_has(BROKER_LIST(p->info, adding), id);
+}
+
+static broker_epoch epoch_of(const struct inventory *inv, broker_id id)
+{
+    const struct inventory_broker *b = inventory_broker(inv, id);
+    return b && b->registered ? b->info.broker_epoch : -1;
+}
+
+static int check_safe(struct admin *a, struct roll *r)
+{
+    broker_id id = r->nodes[r->done].facts.id;
+    struct inventory inv;
+    int status = survey(a, r, 0, r->count - 1, &inv);
+    if (status != ADMIN_OK || (status = open_witness(a, r)) != ADMIN_OK)
+        return status;
+    r->epoch = epoch_of(&inv, id);
+    json_object_clear(r->behind);
+    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
+        if (is_behind(p, id))
+            (void)group_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
+    json_decref(r->verdict);
+    if ((status = brokers_restart_verdict(a, id, &r->verdict)) != ADMIN_OK)
+        return status;
+    const json_t *reason;
+    for (size_t i = 0; (reason = field_at(r->verdict, "reasons", i)); i++)
+        if (json_is_true(json_object_get(reason, "blocking")))
+            return admin_refused(a, "without node %d, %s", id, field_text(reason, "message"));
+    return ADMIN_OK;
+}
+
+static int check_stopped(struct admin *a, struct roll *r)
+{
+    const struct roll_node *node = &r->nodes[r->done];
+    return ping(a, r->witness, node) != 0 ? ADMIN_OK
+                                          : admin_refused(a, "node %d has not stopped", node->facts.id);
+}
+
+static int check_back(struct admin *a, struct roll *r)
+{
+    broker_id id = r->nodes[r->done].facts.id;
+    struct inventory inv;
+    int status = open_witness(a, r), missing = 0;
+    if (status != ADMIN_OK || (status = survey(a, r, r->done, r->done, &inv)) != ADMIN_OK)
+        return status;
+    if (r->epoch >= 0 && epoch_of(&inv, id) == r->epoch)
+        return admin_refused(a, "broker %d has not restarted", id);
+    for (const struct inventory_partition *p = inv.partitions; p < inv.partitions + inv.partitions_count; p++)
+        missing += is_behind(p, id) &&
+                   !group_find_row(r->behind, text_of(a, p->topic->name), p->info->partition_index);
+    return missing == 0 ? ADMIN_OK
+                        : admin_refused(a, "%d replica%s of broker %d %s not in sync", missing,
+                                        missing == 1 ? "" : "s", id, missing == 1 ? "is" : "are");
+}
+
+// ---- the steps
+
+struct step {
+    struct roll *roll;                             // whose
+    int (*check)(struct admin *a, struct roll *r); // every failure may pass
+};
+
+static enum waiting_outcome try_step(struct admin *a, void *data, int *status)
+{
+    const struct step *step = data;
+    *status = step->check(a, step->roll);
+    return *status == ADMIN_OK ? WAITING_DONE : WAITING_AGAIN;
+}
+
+static int await(struct admin *a, struct roll *r, int (*check)(struct admin *a, struct roll *r))
+{
+    int status = waiting_poll(a, r->step_ms, try_step, &(struct step){r, check});
+    if (status != ADMIN_OK)
+        (void)admin_refused(a, "gave up after %s: %s", units_duration(r->step_ms).text, a->said.text);
+    return status;
+}
+
+static int restart_node(struct admin *a, struct roll *r)
+{
+    static const struct view warning = {.line = "  warning: {message}"};
+    const struct roll_node *node = &r->nodes[r->done];
+    int status = await(a, r, check_safe);
+    if (status != ADMIN_OK)
+        return status;
+    (void)fprintf(stderr, "restarting node %d (%d of %d): %s\n", node->facts.id, r->done + 1, r->count,
+                  node->command);
+    view_print(&warning, json_object_get(r->verdict, "reasons"), stderr);
+    if (!r->witness)
+        (void)fputs("  warning: its listener cannot be reached from here, so the command must not return "
+                    "before the node has stopped\n",
+                    stderr);
+    status = node_command_run(a, node->command, &node->facts);
+    if (status == ADMIN_OK && r->witness)
+        status = await(a, r, check_stopped);
+    return status == ADMIN_OK ? await(a, r, check_back) : status;
+}
+
+// The ids of the nodes that are not done, separated by blanks.
+static const char *remaining(struct admin *a, const struct roll *r)
+{
+    const char *ids = "";
+    for (int32_t i = r->done; i < r->count; i++)
+        ids = arena_printf(&a->arena, "%s%s%d", ids, *ids ? " " : "", r->nodes[i].facts.id);
+    return ids;
+}
+
+static int restart_all(struct admin *a, struct roll *r)
+{
+    if (!admin_confirm(a, "This restarts, in this order, the nodes %s.", remaining(a, r)))
+        return admin_refused(a, "nothing was restarted");
+    if (!args_flag(&a->args, "timeout"))
+        kclient_set_timeout(a->client, ANSWER_MS);
+    int status = ADMIN_OK;
+    r->behind = json_object();
+    while (r->done < r->count && (status = restart_node(a, r)) == ADMIN_OK)
+        r->done++;
+    kclient_hangup(r->witness);
+    json_decref(r->behind);
+    json_decref(r->verdict);
+    if (status != ADMIN_OK)
+        (void)admin_refused(a, "to continue, repeat the command with the nodes that are left: %s",
+                            remaining(a, r));
+    return status;
+}
+
+static int rolling_restart(struct admin *a)
+{
+    static const struct view view = {
+        .columns = {{"NODE", "{node}"}, {"STATE", "{state}"}, {"COMMAND", "{command}"}}};
+    struct roll r = {0};
+    const char *template = admin_need(a, "exec");
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int64_t seconds, margin;
+    if (!template)
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "step-timeout", 1, STEP_SECONDS_MAX, STEP_SECONDS_DEFAULT, &seconds) ||
+        !args_number(&a->args, "margin", 0, INT16_MAX, 0, &margin))
+        return admin_usage(a, "%s", a->args.error);
+    r.step_ms = 1000 * seconds;
+    int status = make_plan(a, &r, template);
+    if (status != ADMIN_OK)
+        return status;
+    status = dry_run ? ADMIN_OK : restart_all(a, &r);
+    json_t *rows = json_array();
+    for (int32_t i = 0; i < r.count; i++)
+        json_array_append_new(rows, json_pack("{s:i, s:s, s:o}", "node", r.nodes[i].facts.id, "state",
+                                              dry_run      ? "planned"
+                                              : i < r.done ? "restarted"
+                                                           : "left",
+                                              "command", admin_text(slice_str(r.nodes[i].command))));
+    (void)admin_print(a, rows, &view);
+    return status;
+}
+
+static const struct args_option options[] = {
+    {"exec", "COMMAND", "the shell command that restarts one node (required)"},
+    {"broker", "ID", "restart only these brokers or controllers, in this order; repeatable (default: all)"},
+    RESTART_OPTIONS,
+    {"step-timeout", "SECONDS",
+     "how long to wait for a node to be safe, to stop, or to be back (default: 30m)"},
+    {"dry-run", NULL, "show the order and the commands, and run nothing"},
+    {"yes", NULL, "do not ask first"},
+    {0},
+};
+
+const struct admin_verb roll_verbs[] = {
+    {{.name = "brokers rolling-restart",
+      .positional = "[BROKER]...",
+      .purpose = "restart the nodes one at a time, each when that is safe",
+      .options = options,
+      .details = "{id}, {host} and {port} in the command are replaced. The command also gets $NODE_ID, "
+                 "$NODE_HOST, $NODE_PORT and $NODE_RACK.",
+      .example = "kraft-admin brokers rolling-restart --exec 'ssh {host} sudo systemctl restart kraft'"},
+     rolling_restart},
+    {.run = NULL},
+};

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin cluster: brokers and the active controller.
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/unregister_broker_request.h"
+#include "core/protocol/gen/unregister_broker_response.h"
+#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/brokers/brokers.h"
+#include "tools/kraft-admin/controllers/quorum.h"
+
+#define LEADER_TIMEOUT_MS 1000 // the rest of the answer needs no quorum, and must not wait for one
+
+// A broker names any broker as the controller, since clients cannot reach the real one. Returns -1 if there
+// is none, or if the user may not describe the quorum.
+static node_id active_controller(struct admin *a)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    a->muted = true;
+    a->client->first->opts.timeout_ms = LEADER_TIMEOUT_MS;
+    int status = quorum_ask(a, &r, &s);
+    a->muted = false;
+    return status == ADMIN_OK ? s->leader_id : -1;
+}
+
+static int cluster(struct admin *a)
+{
+    struct kp_describe_cluster_request q;
+    struct kp_describe_cluster_response r;
+    static const struct view view = {.line = "cluster {cluster_id}  controller {controller|none}",
+                                     .rows = "nodes",
+                                     .columns = {{"NODE", "{node}{controller? *:}"},
+                                                 {"HOST", "{host}"},
+                                                 {"PORT", "{port}"},
+                                                 {"RACK", "{rack|-}"},
+                                                 {"STATE", "{fenced?fenced:running}"}}};
+    kp_describe_cluster_request_init(&q);
+    q.include_fenced_brokers = true;
+    q.endpoint_type = args_flag(&a->args, "controllers") ? 2 : 1;
+    int rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+    if (q.endpoint_type == 1)
+        r.controller_id = active_controller(a);
+    json_t *nodes = json_array();
+    for (int32_t i = 0; i < r.brokers_count; i++) {
+        const struct kp_describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];
+        json_array_append_new(nodes, json_pack("{s:i, s:o, s:i, s:o, s:b, s:b}", "node", b->broker_id, "host",
+                                               admin_text(b->host), "port", b->port, "rack",
+                                               admin_text(b->rack), "fenced", b->is_fenced, "controller",
+                                               b->broker_id == r.controller_id));
+    }
+    admin_sort(nodes, "node");
+    return admin_print(a,
+                       json_pack("{s:o, s:i, s:o}", "cluster_id", admin_text(r.cluster_id), "controller",
+                                 r.controller_id, "nodes", nodes),
+                       &view);
+}
+
+static int unregister(struct admin *a)
+{
+    struct kp_unregister_broker_request q;
+    struct kp_unregister_broker_response r;
+    int64_t id;
+    const char *text = admin_need(a, "broker");
+    if (!text)
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "broker", 0, INT32_MAX, -1, &id))
+        return admin_usage(a, "%s", a->args.error);
+    kp_unregister_broker_request_init(&q);
+    q.broker_id = (int32_t)id;
+    int rc = admin_call(a, KP_API_UNREGISTER_BROKER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, slice_str(text), r.error_code, r.error_message);
+    static const struct view view = {.line = "broker {broker} is no longer registered"};
+    return admin_print(
+        a, json_pack("{s:i, s:i}", "broker", (int)id, "replicas", brokers_warn_of_replicas(a, q.broker_id)),
+        &view);
+}
+
+static const struct args_option cluster_options[] = {
+    {"controllers", NULL, "list the controllers instead; connect to a controller listener"},
+    {0},
+};
+static const struct args_option unregister_options[] = {
+    {"broker", "ID", "a broker that has stopped for good (required)"},
+    {0},
+};
+
+const struct admin_verb cluster_verbs[] = {
+    {{.name = "cluster",
+      .purpose = "list the brokers",
+      .options = cluster_options,
+      .example = "kraft-admin cluster"},
+     cluster},
+    {{.name = "brokers unregister",
+      .positional = "BROKER",
+      .purpose = "remove the registration of a stopped broker",
+      .options = unregister_options,
+      .example = "kraft-admin brokers unregister 4"},
+     unregister},
+    {.run = NULL},
+};

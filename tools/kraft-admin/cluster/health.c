@@ -1,0 +1,336 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
+//
+// It works against Apache Kafka too. A check that the user lacks the rights for is reported as not made.
+#include <stdarg.h>
+
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/describe_log_dirs_request.h"
+#include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/gen/list_partition_reassignments_request.h"
+#include "core/protocol/gen/list_partition_reassignments_response.h"
+#include "core/protocol/gen/reach_report.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/recovery/founding.h"
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/cluster/health_logs.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/session/waiting.h"
+
+#define ANSWER_MS 5000     // a node that takes longer is unhealthy, unless --timeout is given
+#define PARTITIONS_NAMED 8 // in a message
+#define WAIT_SECONDS_MAX (7 * 86400)
+
+#define VOTERS_FOR_A_FAILURE 3
+
+struct health {
+    struct admin *a;     // the command
+    int64_t expected;    // --brokers
+    json_t *report;      // of the last check; NULL if no server answered
+    bool may_describe;   // the user may describe the cluster
+    json_t *moving;      // table of the partitions that are being moved, with their "adding" replicas
+    const char *warning; // of the last check; NULL none
+};
+
+struct partition_tally {
+    int count;         // partitions in this state
+    const char *names; // the first of them
+};
+
+static void __attribute__((format(printf, 3, 4)))
+add_problem(struct health *h, const char *kind, const char *fmt, ...)
+{
+    struct errmsg message;
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(message.text, sizeof message.text, fmt, args);
+    va_end(args);
+    json_array_append_new(
+        json_object_get(h->report, "problems"),
+        json_pack("{s:s, s:o}", "problem", kind, "message", admin_text(slice_str(message.text))));
+}
+
+static void set_number(struct health *h, const char *key, int64_t value)
+{
+    json_object_set_new(h->report, key, json_integer(value));
+}
+
+static const char *topic_text(struct health *h, struct slice name)
+{
+    return arena_printf(&h->a->arena, SLICE_FMT, SLICE_ARG(name));
+}
+
+// Only the active controller answers this request, so it also shows that there is one.
+static bool read_moves(struct health *h)
+{
+    const struct kp_list_partition_reassignments_request q = {.timeout_ms = h->a->timeout_ms,
+                                                              .topics_count = -1};
+    struct kp_list_partition_reassignments_response r = {0};
+    int rc = admin_call(h->a, KP_API_LIST_PARTITION_REASSIGNMENTS, &q, &r);
+    h->may_describe = rc != 0 || r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
+    if (rc == ERR_UNSUPPORTED || !h->may_describe)
+        return h->may_describe;
+    if (rc != 0 || r.error_code) {
+        add_problem(h, "no_controller",
+                    "no active controller answers (%s); see 'kraft-admin quorum describe'",
+                    rc ? h->a->err.text : kafka_error_name(r.error_code));
+        return false;
+    }
+    for (int32_t i = 0; i < r.topics_count; i++) {
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
+            const struct kp_list_partition_reassignments_response_ongoing_partition_reassignment *p =
+                &r.topics[i].partitions[k];
+            json_object_set_new(group_row(h->moving, topic_text(h, r.topics[i].name), p->partition_index),
+                                "adding", admin_numbers_json(p->adding_replicas, p->adding_replicas_count));
+        }
+    }
+    return true;
+}
+
+static void check_quorum(struct health *h)
+{
+    struct quorum_health quorum;
+    h->warning = NULL;
+    if (!read_moves(h))
+        return;
+    if (quorum_check_health(h->a, -1, &quorum) != ADMIN_OK) {
+        add_problem(h, "no_controller", "%s", h->a->said.text);
+        return;
+    }
+    set_number(h, "controller", quorum.leader);
+    for (int32_t i = 0; i < quorum.voters.count; i++)
+        if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]))
+            add_problem(h, "voter_behind", "voter %d is down or behind", quorum.voters.ids[i]);
+    if (quorum.voters.count >= VOTERS_FOR_A_FAILURE || quorum.idle_controller < 0)
+        return;
+    // After a recovery this is an unfinished step. Otherwise it may be meant, so it is only a warning.
+    const char *advice = arena_printf(
+        &h->a->arena,
+        "the quorum has %d voter%s and survives no failure, while controller %d runs without a vote; "
+        "run 'kraft-admin quorum add %d'",
+        quorum.voters.count, quorum.voters.count == 1 ? "" : "s", quorum.idle_controller,
+        quorum.idle_controller);
+    if (quorum.epoch >= FOUNDING_TERM_JUMP)
+        add_problem(h, "too_few_voters", "%s", advice);
+    else
+        h->warning = advice;
+}
+
+// Returns whether the broker answers.
+static bool check_broker(struct health *h, broker_id id)
+{
+    const struct kp_describe_log_dirs_request no_topics = {0};
+    struct kp_describe_log_dirs_response r = {0};
+    struct kclient_conn *conn;
+    int rc = h->may_describe ? admin_call_node(h->a, id, KP_API_DESCRIBE_LOG_DIRS, -1, &no_topics, &r)
+                             : kclient_node(h->a->client, id, &conn, &h->a->err);
+    if (rc != 0)
+        add_problem(h, "broker_unreachable", "broker %d does not answer: %s", id, h->a->err.text);
+    for (int32_t i = 0; rc == 0 && i < r.results_count; i++)
+        if (r.results[i].error_code)
+            add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id,
+                        SLICE_ARG(r.results[i].log_dir));
+        else if (!slice_is_null(kp_tag_get(&r.results[i].unknown_tags, KP_TAG_DIR_FULL)))
+            add_problem(h, "log_dir_full", "broker %d: the disk of " SLICE_FMT " is full", id,
+                        SLICE_ARG(r.results[i].log_dir));
+    if (rc == 0 && h->may_describe)
+        health_check_logs(h->a, id, h->report);
+    return rc == 0;
+}
+
+static void check_brokers(struct health *h, const struct kp_describe_cluster_response *cluster)
+{
+    int up = 0;
+    for (int32_t i = 0; i < cluster->brokers_count; i++) {
+        if (cluster->brokers[i].is_fenced)
+            add_problem(h, "broker_down", "broker %d is down", cluster->brokers[i].broker_id);
+        else
+            up += check_broker(h, cluster->brokers[i].broker_id);
+    }
+    set_number(h, "brokers", cluster->brokers_count);
+    set_number(h, "brokers_up", up);
+    if (up < h->expected)
+        add_problem(h, "too_few_brokers", "%d of the %lld expected brokers %s up", up, (long long)h->expected,
+                    up == 1 ? "is" : "are");
+}
+
+static void check_links(struct health *h, const struct kp_describe_cluster_response *cluster)
+{
+    struct slice bytes = kp_tag_get(&cluster->unknown_tags, KP_TAG_BROKEN_LINKS);
+    struct kp_reach_report report;
+    struct kp_reader reader;
+    kp_reach_report_init(&report);
+    kp_reader_init(&reader, bytes, &h->a->arena, NULL);
+    if (bytes.len == 0 || kp_reach_report_decode(&report, &reader, 0) != 0)
+        return;
+    for (int32_t i = 0; i < report.links_count; i++)
+        add_problem(h, "broken_link", "node %d cannot connect to the %s listener of node %d",
+                    report.links[i].from_id, report.links[i].to_controller ? "controller" : "broker",
+                    report.links[i].to_id);
+}
+
+// A replica that a move is still copying does not count.
+static bool lacks_replica(const struct kp_metadata_response_metadata_response_partition *p,
+                          const json_t *move)
+{
+    for (int32_t i = 0; i < p->replica_nodes_count; i++) {
+        bool excused = broker_list_has(BROKER_LIST(p, isr_nodes), p->replica_nodes[i]);
+        const json_t *id;
+        for (size_t k = 0; (id = field_at(move, "adding", k)); k++)
+            excused |= json_integer_value(id) == p->replica_nodes[i];
+        if (!excused)
+            return true;
+    }
+    return false;
+}
+
+static void tally(struct health *h, struct partition_tally *t, const char *topic, int32_t partition)
+{
+    if (++t->count <= PARTITIONS_NAMED)
+        t->names =
+            arena_printf(&h->a->arena, "%s%s%s-%d", t->names, t->count > 1 ? ", " : "", topic, partition);
+}
+
+static void report_tally(struct health *h, const char *kind, const char *state,
+                         const struct partition_tally *t)
+{
+    set_number(h, kind, t->count);
+    if (t->count > 0)
+        add_problem(h, kind, "%d partition%s %s: %s%s", t->count, t->count == 1 ? " is" : "s are", state,
+                    t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
+}
+
+static void warn_of_single_replicas(struct health *h, const struct partition_tally *t)
+{
+    const char *message = arena_printf(
+        &h->a->arena,
+        "%d partition%s only one replica: %s%s; see 'kraft-admin topics alter --replication-factor'",
+        t->count, t->count == 1 ? " has" : "s have", t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
+    json_array_append_new(
+        json_object_get(h->report, "warnings"),
+        json_pack("{s:s, s:o}", "problem", "single_replica", "message", admin_text(slice_str(message))));
+}
+
+static void check_partitions(struct health *h, const struct kp_metadata_response *m)
+{
+    struct partition_tally offline = {0, ""}, under = {0, ""}, single = {0, ""};
+    int64_t total = 0;
+    for (int32_t i = 0; i < m->topics_count; i++) {
+        const char *topic = topic_text(h, m->topics[i].name);
+        for (int32_t k = 0; k < m->topics[i].partitions_count; k++, total++) {
+            const struct kp_metadata_response_metadata_response_partition *p = &m->topics[i].partitions[k];
+            if (p->replica_nodes_count == 1 && m->brokers_count > 1)
+                tally(h, &single, topic, p->partition_index);
+            if (p->leader_id < 0)
+                tally(h, &offline, topic, p->partition_index);
+            else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index)))
+                tally(h, &under, topic, p->partition_index);
+        }
+    }
+    set_number(h, "partitions", total);
+    report_tally(h, "offline_partitions", "offline", &offline);
+    report_tally(h, "under_replicated_partitions", "under-replicated", &under);
+    if (single.count > 0)
+        warn_of_single_replicas(h, &single);
+}
+
+// Fills h->report, or returns why the cluster cannot be asked.
+static int survey(struct health *h)
+{
+    struct admin *a = h->a;
+    const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
+    struct kp_describe_cluster_response cluster;
+    struct kp_metadata_response m;
+    int status = admin_connect(a);
+    if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
+        return status;
+    int rc = kclient_refresh(a->client, &a->err);
+    if (rc != 0 || (rc = admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster)) != 0)
+        return admin_failed(a, rc);
+    if (cluster.error_code)
+        return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
+    h->report = json_pack("{s:b, s:o, s:n, s:[], s:[]}", "healthy", false, "cluster_id",
+                          admin_text(cluster.cluster_id), "controller", "problems", "warnings");
+    json_object_clear(h->moving);
+    check_quorum(h);
+    check_brokers(h, &cluster);
+    check_links(h, &cluster);
+    check_partitions(h, &m);
+    if (h->may_describe)
+        mirror_check_health(a, h->report);
+    json_object_set_new(h->report, "complete", json_boolean(h->may_describe));
+    return ADMIN_OK;
+}
+
+static enum waiting_outcome check(struct admin *a, void *data, int *status)
+{
+    struct health *h = data;
+    json_decref(h->report);
+    h->report = NULL;
+    if ((*status = survey(h)) != ADMIN_OK)
+        return *status == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
+    const json_t *first = field_at(h->report, "problems", 0);
+    json_object_set_new(h->report, "healthy", json_boolean(!first));
+    *status = first ? admin_refused(a, "%s", field_text(first, "message")) : ADMIN_OK;
+    return first ? WAITING_AGAIN : WAITING_DONE;
+}
+
+static void print_report(struct admin *a, json_t *report)
+{
+    static const struct view verdict = {
+        .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
+                "{partitions} partition{partitions#}, active controller {controller|unknown}"};
+    static const struct view problem = {.line = "  {message}"}, warning = {.line = "  warning: {message}"};
+    static const struct view mirror = {
+        .line = "  mirror {mirror}: {state}, lag {lag_records|unknown} ({lag_ms} ms)"};
+    (void)admin_print(a, json_incref(report), &verdict);
+    if (!a->json) {
+        view_print(&mirror, json_object_get(report, "mirrors"), stdout);
+        view_print(&problem, json_object_get(report, "problems"), stdout);
+        view_print(&warning, json_object_get(report, "warnings"), stdout);
+    }
+    if (!json_is_true(json_object_get(report, "complete")))
+        (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster");
+}
+
+static int health(struct admin *a)
+{
+    struct health h = {.a = a};
+    bool timed = args_flag(&a->args, "timeout");
+    int64_t seconds, unless_given = !args_flag(&a->args, "wait") ? 0 : timed ? a->timeout_ms / 1000 : -1;
+    if (!args_number(&a->args, "wait", 0, WAIT_SECONDS_MAX, unless_given, &seconds) ||
+        !args_number(&a->args, "brokers", 1, INT32_MAX, 1, &h.expected))
+        return admin_usage(a, "%s", a->args.error);
+    a->timeout_ms = timed ? a->timeout_ms : ANSWER_MS;
+    h.moving = json_object();
+    int status = waiting_poll(a, seconds < 0 ? WAITING_FOREVER : 1000 * seconds, check, &h);
+    if (h.report)
+        print_report(a, h.report);
+    else
+        (void)admin_refused(a, "%s", a->said.text);
+    if (h.report && h.warning)
+        (void)admin_refused(a, "warning: %s", h.warning);
+    json_decref(h.report);
+    json_decref(h.moving);
+    return status;
+}
+
+static const struct args_option options[] = {
+    {"wait", "[SECONDS]",
+     "wait until the cluster is up and healthy (default limit: --timeout if it is given, else none)"},
+    {"brokers", "N", "how many brokers must be up, including those that have never registered (default: 1)"},
+    {0},
+};
+
+const struct admin_verb health_verbs[] = {
+    {{.name = "health",
+      .purpose = "check the controllers, brokers, disks and partitions",
+      .options = options,
+      .flags = ADMIN_OFFLINE,
+      .details = "Exits with 0 if the cluster is healthy, 1 if it is not, and 3 if no server answers.",
+      .example = "kraft-admin health --wait 2m --brokers 3"},
+     health},
+    {.run = NULL},
+};

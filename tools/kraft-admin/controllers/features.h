@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+// What other verbs use of kraft-admin features.
+#ifndef KRAFT_TOOLS_ADMIN_FEATURES_H
+#define KRAFT_TOOLS_ADMIN_FEATURES_H
+
+#include "tools/kraft-admin/session/admin.h"
+
+// The level in force; 0 if the feature is off. ADMIN_OK or an exit code.
+int features_level(struct admin *a, const char *name, int *level);
+
+#endif

@@ -1,0 +1,306 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin quorum: the controllers' log, who votes in it, adding and removing voters.
+#include "core/protocol/gen/add_raft_voter_request.h"
+#include "core/protocol/gen/add_raft_voter_response.h"
+#include "core/protocol/gen/describe_quorum_request.h"
+#include "core/protocol/gen/describe_quorum_response.h"
+#include "core/protocol/gen/remove_raft_voter_request.h"
+#include "core/protocol/gen/remove_raft_voter_response.h"
+#include "core/protocol/gen/unregister_controller_request.h"
+#include "core/protocol/gen/unregister_controller_response.h"
+#include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/session/no_quorum.h"
+#include "tools/kraft-admin/controllers/quorum.h"
+#include "tools/kraft-admin/text/units.h"
+
+#define ONLINE_MS 2000 // the default of controller.quorum.fetch.timeout.ms
+
+int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r, const quorum_state **state)
+{
+    struct kp_describe_quorum_request q;
+    struct kp_describe_quorum_request_topic_data topic;
+    struct kp_describe_quorum_request_partition_data partition;
+    kp_describe_quorum_request_init(&q);
+    kp_describe_quorum_request_topic_data_init(&topic);
+    kp_describe_quorum_request_partition_data_init(&partition);
+    topic.topic_name = SLICE_LIT("__cluster_metadata");
+    topic.partitions = &partition;
+    topic.partitions_count = 1;
+    q.topics = &topic;
+    q.topics_count = 1;
+    bool impatient = a->impatient;
+    a->impatient = true;
+    int rc = admin_call(a, KP_API_DESCRIBE_QUORUM, &q, r);
+    a->impatient = impatient;
+    if (rc)
+        return admin_failed(a, rc);
+    if (r->error_code)
+        return admin_refusal(a, topic.topic_name, r->error_code, r->error_message);
+    if (r->topics_count != 1 || r->topics[0].partitions_count != 1)
+        return admin_refused(a, "the quorum is missing from the response");
+    *state = &r->topics[0].partitions[0];
+    if ((*state)->error_code == KE_NOT_LEADER_OR_FOLLOWER && no_quorum_find(a, a->client->first))
+        return admin_failed(a, ERR_TIMEOUT); // a controller was asked directly
+    if ((*state)->error_code)
+        return admin_refusal(a, topic.topic_name, (*state)->error_code, (*state)->error_message);
+    return ADMIN_OK;
+}
+
+const replica_state *quorum_find_voter(const quorum_state *s, node_id id)
+{
+    for (int32_t i = 0; i < s->current_voters_count; i++)
+        if (s->current_voters[i].replica_id == id)
+            return &s->current_voters[i];
+    return NULL;
+}
+
+int64_t quorum_silence_ms(const quorum_state *s, const replica_state *replica)
+{
+    const replica_state *leader = quorum_find_voter(s, s->leader_id);
+    if (!leader || leader->last_fetch_timestamp < 0 || replica->last_fetch_timestamp < 0)
+        return -1;
+    int64_t ms = leader->last_fetch_timestamp - replica->last_fetch_timestamp;
+    return ms > 0 ? ms : 0;
+}
+
+bool quorum_is_online(const quorum_state *s, const replica_state *replica)
+{
+    int64_t ms = quorum_silence_ms(s, replica);
+    return (ms >= 0 && ms <= ONLINE_MS) || replica == quorum_find_voter(s, s->leader_id);
+}
+
+const replica_state *quorum_find_observer(const quorum_state *s, node_id id)
+{
+    const replica_state *newest = NULL;
+    for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++)
+        if (o->replica_id == id && (!newest || o->last_fetch_timestamp > newest->last_fetch_timestamp))
+            newest = o;
+    return newest;
+}
+
+const char *quorum_listener_of(struct admin *a, const replica_state *observer)
+{
+    struct slice text =
+        observer ? kp_tag_get(&observer->unknown_tags, KP_TAG_CONTROLLER_LISTENER) : SLICE_NULL;
+    return text.len > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(text)) : NULL;
+}
+
+// Directory id of a node: from --directory-id, else what the quorum tells of it. False: an error was printed.
+static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *out)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    const char *text = args_value(&a->args, "directory-id");
+    if (text) {
+        bool good = uuid_parse(slice_str(text), out);
+        if (!good)
+            (void)admin_usage(a, "--directory-id must be 22 characters, as kraft-format prints it");
+        return good;
+    }
+    if (quorum_ask(a, &r, &s))
+        return false;
+    const replica_state *found = voter ? quorum_find_voter(s, id) : quorum_find_observer(s, id);
+    if (found) {
+        *out = found->replica_directory_id;
+        return true;
+    }
+    (void)admin_refused(a,
+                        voter ? "node %d is not a voter; kraft-admin quorum describe lists the voters"
+                              : "the quorum does not know node %d yet: start it, or give --directory-id ID, "
+                                "which kraft-format info "
+                                "--config FILE prints on that node",
+                        id);
+    return false;
+}
+
+// "NAME=HOST:PORT" or "NAME://HOST:PORT".
+static bool parse_listener(struct admin *a, const char *text, struct kp_add_raft_voter_request_listener *out)
+{
+    const char *mark = strstr(text, "://");
+    const char *address = mark ? mark + 3 : strchr(text, '=') ? strchr(text, '=') + 1 : NULL;
+    char *host = arena_alloc(&a->arena, KCLIENT_HOST_BYTES);
+    if (!address || !kclient_parse_address(address, strlen(address), host, &out->port))
+        return false;
+    out->name = slice_of(text, mark ? (size_t)(mark - text) : (size_t)(address - 1 - text));
+    out->host = slice_str(host);
+    return true;
+}
+
+int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener)
+{
+    struct kp_add_raft_voter_request q;
+    struct kp_add_raft_voter_response r;
+    struct kp_add_raft_voter_request_listener listeners[ARGS_OPTIONS_MAX];
+    int next = 0;
+    kp_add_raft_voter_request_init(&q);
+    q.cluster_id = SLICE_NULL;
+    q.voter_id = id;
+    q.voter_directory_id = directory_id;
+    q.timeout_ms = a->client->opts.timeout_ms;
+    q.listeners = listeners;
+    for (const char *text = listener ? listener : args_each(&a->args, "listener", &next); text;
+         text = listener ? NULL : args_each(&a->args, "listener", &next)) {
+        kp_add_raft_voter_request_listener_init(&listeners[q.listeners_count]);
+        if (!parse_listener(a, text, &listeners[q.listeners_count++]))
+            return admin_usage(a, "--listener must be NAME://HOST:PORT, not %s", text);
+    }
+    int rc = admin_call(a, KP_API_ADD_RAFT_VOTER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r.error_code
+               ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
+               : ADMIN_OK;
+}
+
+// A controller that has just been started takes a moment to show up, and its old disk may still be listed.
+static int await_observer(struct admin *a, node_id id, const char **listener)
+{
+    struct kp_describe_quorum_response r;
+    const quorum_state *s;
+    for (int64_t deadline = kclient_now_ms() + QUORUM_SETTLE_MS;; sleep_ms(QUORUM_SETTLE_POLL_MS)) {
+        int status = quorum_ask(a, &r, &s);
+        if (status != ADMIN_OK)
+            return status;
+        const replica_state *observer = quorum_find_observer(s, id);
+        *listener = quorum_listener_of(a, observer);
+        if ((*listener && quorum_is_online(s, observer)) || quorum_find_voter(s, id) ||
+            kclient_now_ms() >= deadline)
+            return ADMIN_OK;
+    }
+}
+
+static int quorum_add(struct admin *a)
+{
+    static const struct view view = {.line = "node {node} is now a voter"};
+    const char *listener = NULL;
+    struct uuid directory_id;
+    node_id id;
+    if (!admin_need_id(a, "node", &id))
+        return ADMIN_USAGE;
+    bool has_listener = args_value(&a->args, "listener") != NULL;
+    if (!has_listener || !args_value(&a->args, "directory-id")) {
+        int status = await_observer(a, id, &listener);
+        if (status != ADMIN_OK)
+            return status;
+        if (has_listener)
+            listener = NULL;
+        else if (!listener)
+            return admin_usage(a,
+                               "no controller %d follows the quorum as an observer: start it, or give "
+                               "--listener NAME://HOST:PORT",
+                               id);
+    }
+    if (!directory_of(a, id, false, &directory_id))
+        return ADMIN_REFUSED;
+    int status = quorum_add_voter_at(a, id, directory_id, listener);
+    return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
+}
+
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id)
+{
+    struct kp_remove_raft_voter_request q = {.voter_id = id, .voter_directory_id = directory_id};
+    struct kp_remove_raft_voter_response r;
+    int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    return r.error_code
+               ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
+               : ADMIN_OK;
+}
+
+static int quorum_remove(struct admin *a)
+{
+    static const struct view view = {.line = "node {node} is no longer a voter"};
+    struct uuid directory_id;
+    node_id id;
+    if (!admin_need_id(a, "node", &id))
+        return ADMIN_USAGE;
+    if (!directory_of(a, id, true, &directory_id))
+        return ADMIN_REFUSED;
+    int status = quorum_remove_voter_at(a, id, directory_id);
+    return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
+}
+
+static int quorum_unregister(struct admin *a)
+{
+    int64_t id;
+    if (!admin_need(a, "node"))
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "node", 0, INT32_MAX, -1, &id))
+        return admin_usage(a, "%s", a->args.error);
+    struct kp_unregister_controller_request q = {.controller_id = (int32_t)id};
+    struct kp_unregister_controller_response r;
+    int rc = admin_call(a, KP_API_UNREGISTER_CONTROLLER, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.error_code)
+        return admin_refusal(a, slice_str(args_value(&a->args, "node")), r.error_code, r.error_message);
+    static const struct view view = {.line = "controller {node} is unregistered"};
+    return admin_print(a, json_pack("{s:i}", "node", q.controller_id), &view);
+}
+
+static const struct args_option unregister_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {0},
+};
+static const struct args_option add_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
+    {"listener", "NAME://HOST:PORT",
+     "its address for the other controllers (default: ask the quorum); repeatable"},
+    {0},
+};
+static const struct args_option remove_options[] = {
+    {"node", "ID", "the controller's node.id (required)"},
+    {"directory-id", "ID", "the id of its metadata directory (default: ask the quorum)"},
+    {0},
+};
+static const struct args_option replace_options[] = {
+    {"node", "ID", "the voter to replace (required)"},
+    {"with", "ID", "the new controller's node.id (default: the same)"},
+    {0},
+};
+static const struct args_option transfer_options[] = {
+    {"to", "ID", "the voter that takes over (default: any that is caught up)"},
+    {0},
+};
+
+const struct admin_verb quorum_verbs[] = {
+    {{.name = "quorum describe",
+      .purpose = "show the voters and observers of the metadata log",
+      .example = "kraft-admin quorum describe"},
+     quorum_describe_command},
+    {{.name = "quorum add",
+      .positional = "NODE",
+      .purpose = "make a running controller a voter",
+      .options = add_options,
+      .example = "kraft-admin quorum add 4"},
+     quorum_add},
+    {{.name = "quorum remove",
+      .positional = "NODE",
+      .purpose = "remove a controller from the voters",
+      .options = remove_options,
+      .example = "kraft-admin quorum remove 2"},
+     quorum_remove},
+    {{.name = "quorum replace",
+      .purpose = "give a voter's place to a controller on a new disk or machine",
+      .options = replace_options,
+      .positional = "NODE",
+      .details = "First format the new controller with --no-initial-controllers and start it. If the command "
+                 "is interrupted, run it again.",
+      .example = "kraft-admin quorum replace 2"},
+     quorum_replace},
+    {{.name = "quorum unregister",
+      .positional = "NODE",
+      .purpose = "forget a stopped controller that is no longer a voter",
+      .options = unregister_options,
+      .example = "kraft-admin quorum unregister 2"},
+     quorum_unregister},
+    {{.name = "quorum transfer",
+      .purpose = "make another voter the active controller",
+      .options = transfer_options,
+      .example = "kraft-admin quorum transfer --to 2"},
+     quorum_transfer},
+    {.run = NULL},
+};

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// The state of the controller quorum, for the commands that depend on it.
+#ifndef KRAFT_TOOLS_ADMIN_QUORUM_H
+#define KRAFT_TOOLS_ADMIN_QUORUM_H
+
+#include "core/base/broker_list.h"
+#include "core/protocol/gen/describe_quorum_response.h"
+#include "tools/kraft-admin/session/admin.h"
+
+typedef struct kp_describe_quorum_response_replica_state replica_state;
+typedef struct kp_describe_quorum_response_partition_data quorum_state;
+
+#define QUORUM_SETTLE_MS 5000 // for a new controller to appear, and a stopped one to be missed
+#define QUORUM_SETTLE_POLL_MS 100
+
+struct quorum_health {
+    node_id leader;               // the active controller
+    leader_epoch epoch;           // its epoch
+    struct broker_list voters;    // all
+    struct broker_list caught_up; // voters that had the whole log at some time during the check
+    struct broker_list observers; // nodes without a vote
+    node_id idle_controller;      // one that runs as an observer; -1 none
+};
+
+// These return ADMIN_OK, or an exit code after printing the error.
+int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
+               const struct kp_describe_quorum_response_partition_data **state);
+// Takes up to two seconds if a voter is down. Returns at once, without `caught_up`, if `node` is given (not
+// -1) and is not a voter.
+int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
+// `listener` is NAME://HOST:PORT; NULL takes every --listener.
+int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id);
+int quorum_describe_command(struct admin *a);
+int quorum_replace(struct admin *a);
+int quorum_transfer(struct admin *a);
+
+// These return NULL if there is none.
+const replica_state *quorum_find_voter(const quorum_state *s, node_id id);
+const replica_state *quorum_find_observer(const quorum_state *s, node_id id); // the one that fetched last
+const char *quorum_listener_of(struct admin *a,
+                               const replica_state *observer); // of a controller; accepts NULL
+
+// Since the leader last heard from it; -1 if it has not in this epoch.
+int64_t quorum_silence_ms(const quorum_state *s, const replica_state *replica);
+bool quorum_is_online(const quorum_state *s, const replica_state *replica);
+
+#endif

@@ -1,0 +1,314 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin groups: the table of its commands, and those that configure or delete something.
+#include "tools/kraft-admin/groups/groups.h"
+
+#include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/session/names.h"
+
+#define DELETE_GROUPS_VERSION 2
+
+static int refuse_with_members(struct group_client *g)
+{
+    return admin_refused(g->a, "group %s has members; stop its consumers first", g->id);
+}
+
+static int preview_deletion(struct group_client *g, json_t *rows)
+{
+    json_t *group, *offsets;
+    int status = group_lookup(g, &group);
+    if (status == ADMIN_OK && !group)
+        return admin_refusal(g->a, slice_str(g->id), KE_GROUP_ID_NOT_FOUND, SLICE_NULL);
+    if (status == ADMIN_OK && field_at(group, "members", 0))
+        return refuse_with_members(g);
+    if (status || (status = g->share ? share_group_offsets(g, &offsets) : group_committed(g, &offsets)))
+        return status;
+    json_array_append_new(rows, json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets",
+                                          (int)json_object_size(offsets)));
+    return ADMIN_OK;
+}
+
+static int delete_group(struct group_client *g, json_t *rows)
+{
+    json_t *r;
+    int status = group_call(g, KP_API_DELETE_GROUPS, DELETE_GROUPS_VERSION,
+                            json_pack("{s:[s]}", "groupsNames", g->id), &r);
+    if (group_error(r) == KE_NON_EMPTY_GROUP)
+        return refuse_with_members(g);
+    if (status == ADMIN_OK && (status = group_check(g, r)) == ADMIN_OK)
+        json_array_append_new(rows, json_pack("{s:s}", "group", g->id));
+    return status;
+}
+
+static int groups_delete(struct group_client *g)
+{
+    bool dry_run = args_flag(&g->a->args, "dry-run");
+    const struct view view = {.line = dry_run ? "would delete group {group} with {offsets} offset{offsets#}"
+                                              : "deleted group {group}"};
+    json_t *names;
+    int status = names_select(g->a, NAMES_GROUP, true, &names);
+    if (status)
+        return status;
+    json_t *rows = json_array();
+    for (size_t i = 0; (g->id = names_at(names, i)); i++) {
+        g->coordinator = -1;
+        int one = dry_run ? preview_deletion(g, rows) : delete_group(g, rows);
+        status = one == ADMIN_OK ? status : one;
+    }
+    (void)admin_print(g->a, rows, &view);
+    return status;
+}
+
+static int delete_committed_offsets(struct group_client *g, json_t *table)
+{
+    json_t *r;
+    int status = group_call(g, KP_API_OFFSET_DELETE, 0,
+                            json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, table)), &r);
+    if (status)
+        json_object_clear(table);
+    return status ? status : group_check_rows(g, r, table);
+}
+
+static int groups_delete_offsets(struct group_client *g)
+{
+    bool dry_run = args_flag(&g->a->args, "dry-run");
+    const struct view view = {.line = dry_run ? "would delete the offset of {topic}-{partition}"
+                                              : "deleted the offset of {topic}-{partition}",
+                              .empty = "no offset was deleted"};
+    json_t *table, *committed, *r;
+    if (!admin_need(g->a, "topic"))
+        return ADMIN_USAGE;
+    int status = group_select(g, &table);
+    if (status || (status = share_group_describe(g, &r)) ||
+        (status = g->share ? share_group_offsets(g, &committed) : group_committed(g, &committed)))
+        return status;
+    if (!dry_run)
+        status = g->share ? share_group_delete_offsets(g, table) : delete_committed_offsets(g, table);
+    if (status == ADMIN_USAGE || status == ADMIN_UNREACHABLE)
+        return status;
+    // The coordinator also reports success for a partition that had no offset.
+    json_t *rows = group_sorted(g, table, "topic"), *deleted = json_array(), *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        if (group_find_row(committed, field_text(row, "topic"), field_number(row, "partition")))
+            json_array_append(deleted, row);
+    (void)admin_print(g->a, deleted, &view);
+    return status;
+}
+
+// Adds the members with this member id or instance id, or all for NULL, to `leaving`. False if there is none.
+static bool select_members(const json_t *group, const char *id, json_t *leaving)
+{
+    bool found = false;
+    json_t *m;
+    for (size_t i = 0; (m = field_at(group, "members", i)); i++) {
+        const char *member_id = field_text(m, "member_id");
+        if (id && strcmp(id, member_id) != 0 && strcmp(id, field_text(m, "instance_id")) != 0)
+            continue;
+        json_object_set_new(leaving, member_id,
+                            json_pack("{s:s, s:O}", "memberId", member_id, "groupInstanceId",
+                                      json_object_get(m, "instance_id")));
+        found = true;
+    }
+    return found;
+}
+
+static int groups_remove_members(struct group_client *g)
+{
+    static const struct view view = {.line = "removed member {member_id}", .empty = "no member was removed"};
+    struct admin *a = g->a;
+    if (args_flag(&a->args, "all") == args_flag(&a->args, "member"))
+        return admin_usage(a, "give either --member or --all");
+    json_t *group, *leaving = group_hold(g, json_object()), *r = NULL, *m;
+    int next = 0, status = group_lookup(g, &group);
+    if (status || !group)
+        return status ? status : admin_refused(a, "group %s does not exist", g->id);
+    for (const char *id; (id = args_each(&a->args, "member", &next));)
+        if (!select_members(group, id, leaving))
+            return admin_refused(a, "group %s has no member %s; nothing was changed", g->id, id);
+    if (json_object_size(leaving) || select_members(group, NULL, leaving)) {
+        json_t *members = group_sorted(g, leaving, "memberId");
+        status = g->share ? share_group_remove_members(g, members, &r)
+                          : group_call(g, KP_API_LEAVE_GROUP, LEAVE_GROUP_VERSION,
+                                       json_pack("{s:s, s:O}", "groupId", g->id, "members", members), &r);
+    }
+    if (status)
+        return status;
+    json_t *removed = json_array();
+    for (size_t i = 0; (m = field_at(r, "members", i)); i++)
+        if (group_error(m) == KE_NONE)
+            json_array_append_new(removed, json_pack("{s:s, s:O}", "member_id", field_text(m, "memberId"),
+                                                     "instance_id", json_object_get(m, "groupInstanceId")));
+    (void)admin_print(a, removed, &view);
+    return group_check(g, r);
+}
+
+// ---- commands
+
+static int run(struct admin *a, int (*command)(struct group_client *g))
+{
+    if (command != groups_list && !admin_need(a, "group"))
+        return ADMIN_USAGE;
+    struct group_client g;
+    int status = group_open(&g, a);
+    if (status == ADMIN_OK)
+        status = command(&g);
+    group_close(&g);
+    return status;
+}
+
+static int run_list(struct admin *a)
+{
+    return run(a, groups_list);
+}
+
+static int run_describe(struct admin *a)
+{
+    return run(a, groups_describe);
+}
+
+static int run_reset_offsets(struct admin *a)
+{
+    return run(a, groups_reset_offsets);
+}
+
+static int run_alter(struct admin *a)
+{
+    const char *group = admin_need(a, "group");
+    if (!group)
+        return ADMIN_USAGE;
+    if (!args_flag(&a->args, "config") && !args_flag(&a->args, "delete-config"))
+        return admin_usage(a, "give --config KEY=VALUE or --delete-config KEY");
+    int status = configs_change(a, CONFIG_RESOURCE_GROUP, group, "config", "delete-config");
+    if (status == ADMIN_OK && a->json)
+        status = admin_print_json(json_pack("{s:o, s:b}", "group", admin_text(slice_str(group)), "dry_run",
+                                            args_flag(&a->args, "dry-run")));
+    return status;
+}
+
+static int run_delete(struct admin *a)
+{
+    return run(a, groups_delete);
+}
+
+static int run_delete_offsets(struct admin *a)
+{
+    return run(a, groups_delete_offsets);
+}
+
+static int run_remove_members(struct admin *a)
+{
+    return run(a, groups_remove_members);
+}
+
+static const struct args_option list_options[] = {
+    {"group", "ID", "a group, or a pattern such as 'bill*'; repeatable (default: all)"},
+    NAMES_REGEX_OPTION,
+    {"state", "STATE", "only groups in this state, such as Stable or Empty"},
+    {"type", "classic|consumer|share|streams", "only groups of this protocol"},
+    {"lag", NULL, "wait for the lag of every group (default: what is known within two seconds)"},
+    {0},
+};
+static const struct args_option describe_options[] = {
+    {"group", "ID", "the group or a pattern (required); repeatable"},
+    NAMES_REGEX_OPTION,
+    {"members", NULL, "show one row per member instead of one per partition"},
+    {"watch", NULL, "repeat until interrupted; JSON output has one document per line"},
+    {"interval", "SECONDS", "pause between two rounds of --watch (default: 2)"},
+    {0},
+};
+static const struct args_option reset_options[] = {
+    {"group", "ID", "the group (required); it must have no members"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated"},
+    {"all-topics", NULL, "all partitions that the group has offsets for"},
+    {"to", "WHERE", "to start, end, a date or @SECONDS; without --topic, in all topics"},
+    {"to-earliest", NULL, "to the start of the log"},
+    {"to-latest", NULL, "to the end of the log"},
+    {"to-current", NULL, "to the committed offset; with --export this saves the offsets"},
+    {"to-offset", "N", "to this offset"},
+    {"to-datetime", "TIME", "to the first record at or after an ISO 8601 time (default zone: UTC)"},
+    {"by-duration", "DURATION", "to the first record of the last 90s, 1h30m, 7d, PT1H..."},
+    {"shift-by", "N", "forward by N records, or back if N is negative"},
+    {"from-file", "FILE", "to the offsets in a file of TOPIC,PARTITION,OFFSET lines"},
+    {"share", NULL, "if the group does not exist, create a share group instead of a consumer group"},
+    {"dry-run", NULL, "show the new offsets and change nothing"},
+    {"export", NULL, "like --dry-run, in the format of --from-file"},
+    {0},
+};
+static const struct args_option alter_options[] = {
+    {"group", "ID", "the group (required); it need not exist yet"},
+    {"config", "KEY=VALUE", "set a group config; repeatable"},
+    {"delete-config", "KEY", "restore the default; repeatable"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
+static const struct args_option delete_options[] = {
+    {"group", "ID", "the group (required); may be repeated"},
+    NAMES_REGEX_OPTION,
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+static const struct args_option delete_offsets_options[] = {
+    {"group", "ID", "the group (required)"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); may be repeated"},
+    {"dry-run", NULL, "show what would be deleted, and delete nothing"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+static const struct args_option remove_members_options[] = {
+    {"group", "ID", "the group (required)"},
+    {"member", "ID", "a member id or group.instance.id; may be repeated"},
+    {"all", NULL, "all members"},
+    {0},
+};
+
+const struct admin_verb groups_verbs[] = {
+    {{.name = "groups list",
+      .positional = "[GROUP]...",
+      .purpose = "list consumer, share and streams groups with their lag",
+      .options = list_options,
+      .example = "kraft-admin groups list"},
+     run_list},
+    {{.name = "groups describe",
+      .positional = "GROUP...",
+      .purpose = "show a group's members, offsets and lag",
+      .options = describe_options,
+      .example = "kraft-admin groups describe billing --watch"},
+     run_describe},
+    {{.name = "groups reset-offsets",
+      .positional = "GROUP",
+      .refuses_repeats = true,
+      .purpose = "move a group's committed offsets",
+      .options = reset_options,
+      .example = "kraft-admin groups reset-offsets billing --topic orders --by-duration 2h --dry-run"},
+     run_reset_offsets},
+    {{.name = "groups alter",
+      .positional = "GROUP",
+      .refuses_repeats = true,
+      .purpose = "change a group's configs",
+      .options = alter_options,
+      .example = "kraft-admin groups alter mailers --config share.record.lock.duration.ms=1m"},
+     run_alter},
+    {{.name = "groups delete",
+      .positional = "GROUP...",
+      .purpose = "delete empty groups with their offsets",
+      .options = delete_options,
+      .flags = ADMIN_DELETES,
+      .example = "kraft-admin groups delete billing"},
+     run_delete},
+    {{.name = "groups delete-offsets",
+      .positional = "GROUP TOPIC...",
+      .refuses_repeats = true,
+      .purpose = "delete a group's offsets of topics it no longer reads",
+      .options = delete_offsets_options,
+      .flags = ADMIN_DELETES,
+      .example = "kraft-admin groups delete-offsets billing --topic orders"},
+     run_delete_offsets},
+    {{.name = "groups remove-members",
+      .positional = "GROUP [MEMBER]...",
+      .refuses_repeats = true,
+      .purpose = "remove members before their session times out",
+      .options = remove_members_options,
+      .example = "kraft-admin groups remove-members billing --member billing-3"},
+     run_remove_members},
+    {.run = NULL},
+};

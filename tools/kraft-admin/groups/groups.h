@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parts of kraft-admin groups that have files of their own.
+#ifndef KRAFT_TOOLS_ADMIN_GROUPS_H
+#define KRAFT_TOOLS_ADMIN_GROUPS_H
+
+#include "tools/kraft-admin/session/group_client.h"
+
+#define OFFSET_COMMIT_VERSION 9 // topics by name
+#define LEAVE_GROUP_VERSION 4   // several members, static ones too
+#define SHARE_GROUP_HEARTBEAT_VERSION 1
+#define SHARE_EPOCH_LEAVE (-1)
+
+int groups_list(struct group_client *g);
+int groups_describe(struct group_client *g);
+int groups_reset_offsets(struct group_client *g);
+
+// The state and "members" of a group of any type; *out is NULL if the group does not exist. Sets g->share.
+int group_lookup(struct group_client *g, json_t **out);
+
+// Appends the names of all groups. ADMIN_OK, or an exit code after printing why some may be missing.
+int groups_list_names(struct admin *a, json_t *names);
+
+// ---- groups_lag.c
+// Adds the lag to a group, and gives the rows that it is made of. "lag_partial" marks a sum that lacks some
+// partitions, and "uncommitted" lists those with records and without a commit.
+int groups_add_lag(struct group_client *g, json_t *group, json_t **rows);
+void groups_forget_lag(json_t *group);
+void groups_add_owners(json_t *table, const json_t *group); // a row for each assigned partition
+
+// ---- groups_share.c
+// Sets g->share. Only then does the response describe the group, or say why it cannot.
+int share_group_describe(struct group_client *g, json_t **response);
+// A table with the start offset as "committed_offset", and "lag". Both may be null; "error" then may say why.
+int share_group_offsets(struct group_client *g, json_t **out);
+// Both report what fails, and leave in the table the rows that were changed.
+int share_group_reset(struct group_client *g, json_t *table); // to the rows' "new_offset"
+int share_group_delete_offsets(struct group_client *g, json_t *table);
+// Takes the members of a LeaveGroup request, and gives a response in the form of that API.
+int share_group_remove_members(struct group_client *g, json_t *members, json_t **response);
+// Adds the records in flight to an array of rows. They stay unknown where the leader does not tell.
+int share_group_add_windows(struct group_client *g, const json_t *group, json_t *rows);
+
+// ---- groups_streams.c
+int streams_group_describe(struct group_client *g, json_t **response); // NULL if the broker lacks the API
+// Gives each member's "assignment" the "topicPartitions" that its active tasks read.
+int streams_group_add_partitions(struct group_client *g, json_t *described);
+void streams_member_add_tasks(json_t *member, const json_t *described);
+
+#endif

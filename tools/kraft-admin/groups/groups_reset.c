@@ -1,0 +1,333 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin groups reset-offsets: plans the new offsets, checks all of them, then commits them in one
+// request.
+#include <errno.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "tools/cli/named_file.h"
+#include "tools/cli/quantity.h"
+#include "tools/kraft-admin/groups/groups.h"
+#include "tools/kraft-admin/text/lines.h"
+#include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/text/time_text.h"
+#include "tools/kraft-admin/topics/topics.h"
+
+#define EPOCH_DIGITS_MIN 10 // a shorter number was probably meant as an offset
+
+enum reset_kind {
+    TO_EARLIEST,
+    TO_LATEST,
+    TO_CURRENT,
+    TO_OFFSET,
+    SHIFT_BY,
+    TO_DATETIME,
+    BY_DURATION,
+    FROM_FILE,
+    RESET_KINDS
+};
+static const char *const kind_options[RESET_KINDS] = {"to-earliest", "to-latest", "to-current",
+                                                      "to-offset",   "shift-by",  "to-datetime",
+                                                      "by-duration", "from-file"};
+
+struct reset {
+    struct group_client *g;
+    enum reset_kind kind;
+    const char *text;  // value of its option
+    int64_t number;    // offset, shift or timestamp
+    json_t *committed; // table of the group's offsets
+    bool is_new;       // the group does not exist yet
+    json_t *plan;      // table of the partitions to reset
+};
+
+// ---- options
+
+static int read_number(struct reset *r)
+{
+    struct admin *a = r->g->a;
+    int64_t low = r->kind == SHIFT_BY ? -INT64_MAX : 0, now = group_wall_ms();
+    if ((r->kind == TO_OFFSET || r->kind == SHIFT_BY) &&
+        !args_number(&a->args, kind_options[r->kind], low, INT64_MAX, 0, &r->number))
+        return admin_usage(a, "%s", a->args.error);
+    if (r->kind == TO_DATETIME && !(*r->text == '@' ? time_text_moment(r->text, now, &r->number)
+                                                    : time_text_datetime(r->text, &r->number)))
+        return admin_usage(a, "--to-datetime needs a time such as 2025-03-31T14:00:00+02:00, not %s",
+                           r->text);
+    if (r->kind == BY_DURATION && !quantity_duration_any_case(r->text, &r->number))
+        return admin_usage(a, "--by-duration needs a duration such as 1h30m or PT1H30M, not %s", r->text);
+    if (r->kind == BY_DURATION)
+        r->number = now > r->number ? now - r->number : 0;
+    return ADMIN_OK;
+}
+
+// Turns --to into the options that it stands for. As in rpk, a bare number is a time since 1970.
+static void translate_to(struct admin *a)
+{
+    const char *to = args_value(&a->args, "to");
+    if (!to)
+        return;
+    if (strcmp(to, "start") == 0 || strcmp(to, "earliest") == 0)
+        (void)args_add(&a->args, "to-earliest", NULL);
+    else if (strcmp(to, "end") == 0 || strcmp(to, "latest") == 0)
+        (void)args_add(&a->args, "to-latest", NULL);
+    else if (strspn(to, "0123456789") == strlen(to) && strlen(to) >= EPOCH_DIGITS_MIN)
+        (void)args_add(&a->args, "to-datetime", arena_printf(&a->arena, "@%s", to));
+    else
+        (void)args_add(&a->args, "to-datetime", to);
+    if (!args_flag(&a->args, "topic"))
+        (void)args_add(&a->args, "all-topics", NULL);
+}
+
+static int read_options(struct reset *r)
+{
+    struct admin *a = r->g->a;
+    translate_to(a);
+    int kinds = 0;
+    for (int kind = 0; kind < RESET_KINDS; kind++)
+        if (args_flag(&a->args, kind_options[kind])) {
+            r->kind = (enum reset_kind)kind;
+            kinds++;
+        }
+    if (kinds != 1)
+        return admin_usage(a, "give exactly one of --to-earliest, --to-latest, --to-current, --to-offset, "
+                              "--to-datetime, --by-duration, --shift-by and --from-file");
+    if (args_flag(&a->args, "topic") + args_flag(&a->args, "all-topics") + (r->kind == FROM_FILE) != 1)
+        return admin_usage(a,
+                           "select the partitions with exactly one of --topic, --all-topics and --from-file");
+    r->text = args_value(&a->args, kind_options[r->kind]);
+    return read_number(r);
+}
+
+// ---- the file
+
+// Takes the next field of a CSV line, without blanks and quotes; NULL after the last.
+static char *next_field(char **line)
+{
+    char *field = strsep(line, ",");
+    if (!field)
+        return NULL;
+    field += strspn(field, " \t\"");
+    for (size_t len = strlen(field); len > 0 && strchr(" \t\"", field[len - 1]);)
+        field[--len] = '\0';
+    return field;
+}
+
+// -1 unless the field is a number that is not negative.
+static int64_t next_number(char **line)
+{
+    const char *field = next_field(line);
+    if (!field || !*field || field[strspn(field, "0123456789")])
+        return -1;
+    errno = 0;
+    int64_t number = strtoll(field, NULL, 10);
+    return errno ? -1 : number;
+}
+
+static int read_line(struct reset *r, struct slice line, long long number)
+{
+    struct admin *a = r->g->a;
+    char *rest = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(line));
+    bool is_text = strlen(rest) == line.len;
+    rest += strspn(rest, " \t");
+    if (is_text && (!*rest || *rest == '#'))
+        return ADMIN_OK;
+    const char *topic = next_field(&rest);
+    int64_t partition = next_number(&rest), offset = next_number(&rest);
+    if (!is_text || !topic || !*topic || partition < 0 || offset < 0 || rest)
+        return admin_refused(a, "%s, line %lld: expected TOPIC,PARTITION,OFFSET; nothing was changed",
+                             r->text, number);
+    json_t *row = group_row(r->plan, topic, partition);
+    if (field_number(row, "line") > 0)
+        return admin_refused(a, "%s, line %lld: same partition as line %lld; nothing was changed", r->text,
+                             number, field_number(row, "line"));
+    json_object_set_new(row, "line", json_integer(number));
+    json_object_set_new(row, "new_offset", json_integer(offset));
+    return ADMIN_OK;
+}
+
+static int read_file(struct reset *r)
+{
+    struct admin *a = r->g->a;
+    int fd = named_file_open(r->text, 0), status = ADMIN_OK;
+    if (fd < 0)
+        return admin_refused(a, "cannot read %s: %s", r->text, strerror(errno));
+    struct lines lines;
+    lines_init(&lines, fd);
+    for (struct slice line; status == ADMIN_OK && lines_next(&lines, &line);)
+        status = read_line(r, line, lines.number);
+    if (status == ADMIN_OK && (lines.wide || lines.failed))
+        status =
+            admin_refused(a, "cannot read %s: %s", r->text,
+                          lines.wide ? "it is UTF-16 or UTF-32; save it as UTF-8" : strerror(lines.failed));
+    if (status == ADMIN_OK && json_object_size(r->plan) == 0)
+        status = admin_refused(a, "%s has no TOPIC,PARTITION,OFFSET lines", r->text);
+    lines_fini(&lines);
+    close(fd);
+    return status;
+}
+
+// ---- the plan
+
+static int select_from_file(struct reset *r)
+{
+    json_t *existing;
+    int status = read_file(r);
+    if (status || (status = group_partitions(r->g, r->plan, &existing)))
+        return status;
+    for (void *it = json_object_iter(r->plan); it; it = json_object_iter_next(r->plan, it))
+        if (!json_object_get(existing, json_object_iter_key(it)))
+            return admin_refused(r->g->a, "%s, line %lld: no such topic or partition; nothing was changed",
+                                 r->text, field_number(json_object_iter_value(it), "line"));
+    return ADMIN_OK;
+}
+
+static int select_committed(struct reset *r)
+{
+    json_t *existing;
+    int status = group_partitions(r->g, r->committed, &existing);
+    for (void *it = json_object_iter(r->committed); it; it = json_object_iter_next(r->committed, it))
+        if (json_object_get(existing, json_object_iter_key(it)))
+            json_object_set(r->plan, json_object_iter_key(it), json_object_iter_value(it));
+    if (status == ADMIN_OK && json_object_size(r->plan) == 0)
+        return admin_refused(r->g->a, "group %s has no committed offsets; name a --topic%s", r->g->id,
+                             names_suggest(r->g->a, NAMES_GROUP, slice_str(r->g->id)));
+    return status;
+}
+
+// Before it is limited to the log's range.
+static int64_t wanted_offset(const struct reset *r, const json_t *row, int64_t committed)
+{
+    int64_t end = field_number(row, "end_offset"), given = field_number(row, "new_offset");
+    switch (r->kind) {
+    case TO_EARLIEST:
+        return field_number(row, "start_offset");
+    case TO_LATEST:
+        return end;
+    case TO_CURRENT:
+        return committed < 0 ? end : committed;
+    case TO_OFFSET:
+        return r->number;
+    case SHIFT_BY:
+        return r->number > INT64_MAX - committed ? INT64_MAX : committed + r->number;
+    default: // by the file or by time; no record may be that recent
+        return given < 0 ? end : given;
+    }
+}
+
+static int plan_row(const struct reset *r, json_t *row)
+{
+    const char *topic = field_text(row, "topic");
+    json_int_t partition = field_number(row, "partition"), start = field_number(row, "start_offset"),
+               end = field_number(row, "end_offset");
+    const json_t *current = group_find_row(r->committed, topic, partition);
+    json_int_t committed = field_number(current, "committed_offset");
+    if ((r->kind == SHIFT_BY || r->kind == TO_CURRENT) && *field_text(current, "error"))
+        return admin_refused(r->g->a, "%s-%lld: the start offset cannot be read (%s); nothing was changed",
+                             topic, partition, field_text(current, "error"));
+    if (r->kind == SHIFT_BY && committed < 0)
+        return admin_refused(r->g->a, "%s-%lld has no committed offset to shift; nothing was changed", topic,
+                             partition);
+    json_int_t wanted = wanted_offset(r, row, committed), offset = wanted > end ? end : wanted;
+    offset = offset < start ? start : offset;
+    if (offset != wanted)
+        (void)admin_refused(r->g->a, "%s-%lld: offset %lld is outside the log, using %lld", topic, partition,
+                            wanted, offset);
+    json_object_set_new(row, "committed_offset", committed < 0 ? json_null() : json_integer(committed));
+    json_object_set_new(row, "new_offset", json_integer(offset));
+    json_object_del(row, "lag");
+    return ADMIN_OK;
+}
+
+static int read_committed_offsets(struct reset *r)
+{
+    struct group_client *g = r->g;
+    json_t *described;
+    int status = share_group_describe(g, &described);
+    g->share |= args_flag(&g->a->args, "share");
+    if (status)
+        return status;
+    return g->share ? share_group_offsets(g, &r->committed) : group_committed(g, &r->committed);
+}
+
+static int plan(struct reset *r)
+{
+    struct group_client *g = r->g;
+    int status = read_committed_offsets(r);
+    if (status == ADMIN_OK && r->kind == FROM_FILE)
+        status = select_from_file(r);
+    else if (status == ADMIN_OK)
+        status = args_flag(&g->a->args, "topic") ? group_select(g, &r->plan) : select_committed(r);
+    const struct offsets_query queries[] = {
+        {.into = "start_offset", .timestamp = OFFSET_EARLIEST, .required = true},
+        {.into = "end_offset", .timestamp = OFFSET_LATEST, .required = true},
+        {.into = "new_offset", .timestamp = r->number, .required = true}};
+    bool by_time = r->kind == TO_DATETIME || r->kind == BY_DURATION;
+    for (int i = 0; status == ADMIN_OK && i < 2 + by_time; i++)
+        status = group_list_offsets(g, r->plan, &queries[i]);
+    for (void *it = json_object_iter(r->plan); it && status == ADMIN_OK;
+         it = json_object_iter_next(r->plan, it))
+        status = plan_row(r, json_object_iter_value(it));
+    return status;
+}
+
+static void print_plan(const struct reset *r, bool dry_run)
+{
+    static const struct view csv = {.line = "{topic},{partition},{new_offset}"};
+    static const struct view table = {
+        .line = "{new_group?new :}group {group}: {dry_run?dry run, nothing was changed:offsets were reset}",
+        .rows = "partitions",
+        .columns = {{"TOPIC", "{topic}"},
+                    {"PARTITION", "{partition}"},
+                    {"OLD", "{committed_offset|-}"},
+                    {"NEW", "{new_offset}"},
+                    {"START", "{start_offset}"},
+                    {"END", "{end_offset}"}}};
+    json_t *rows = group_sorted(r->g, r->plan, "topic");
+    if (args_flag(&r->g->a->args, "export"))
+        view_print(&csv, rows, stdout);
+    else if (json_array_size(rows))
+        (void)admin_print(r->g->a,
+                          json_pack("{s:s, s:b, s:b, s:O}", "group", r->g->id, "new_group", r->is_new,
+                                    "dry_run", dry_run, "partitions", rows),
+                          &table);
+}
+
+static int inspect_group(struct reset *r, bool dry_run)
+{
+    struct group_client *g = r->g;
+    json_t *group;
+    bool share = g->share;
+    int status = group_lookup(g, &group);
+    g->share = share;
+    r->is_new = !group;
+    if (status == ADMIN_OK && dry_run && field_at(group, "members", 0))
+        (void)admin_refused(g->a, "warning: group %s has members; stop its consumers before the reset",
+                            g->id);
+    return status;
+}
+
+int groups_reset_offsets(struct group_client *g)
+{
+    struct reset r = {.g = g, .plan = group_hold(g, json_object())};
+    bool dry_run = args_flag(&g->a->args, "dry-run") || args_flag(&g->a->args, "export");
+    int status = read_options(&r);
+    if (status || (status = plan(&r)) || (status = inspect_group(&r, dry_run)))
+        return status;
+    if (!dry_run && g->share) {
+        status = share_group_reset(g, r.plan);
+    } else if (!dry_run) {
+        json_t *q = json_pack("{s:s, s:O}", "groupId", g->id, "topics", group_topics(g, r.plan)), *response;
+        if ((status = group_call(g, KP_API_OFFSET_COMMIT, OFFSET_COMMIT_VERSION, q, &response)))
+            return status;
+        if (group_error(response) == KE_UNKNOWN_MEMBER_ID)
+            return admin_refused(g->a, "group %s has members; stop its consumers first. Nothing was changed",
+                                 g->id);
+        status = group_check_rows(g, response, r.plan);
+    }
+    print_plan(&r, dry_run);
+    if (r.is_new && json_object_size(r.plan) > 0)
+        (void)admin_refused(g->a, "group %s %s%s", g->id,
+                            dry_run ? "does not exist and would be created" : "did not exist and was created",
+                            names_suggest(g->a, NAMES_GROUP, slice_str(g->id)));
+    return status;
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the files of kraft-admin txn share. Results and ownership are as in group_client.h.
+#ifndef KRAFT_ADMIN_TXN_H
+#define KRAFT_ADMIN_TXN_H
+
+#include "tools/kraft-admin/session/group_client.h"
+
+// All transactional ids that pass the command's filters, as an object of rows. Begins with group_release.
+int txn_find_all(struct group_client *g, json_t **found);
+// The document of `txn describe`; NULL if the id is unknown.
+int txn_lookup(struct group_client *g, const char *id, json_t **txn);
+void txn_set_age(json_t *row, int64_t since); // sets "open_ms" and "open_for"; to null if `since` is negative
+
+int txn_blockers(struct group_client *g);
+int txn_abort_hanging(struct group_client *g);
+
+#endif

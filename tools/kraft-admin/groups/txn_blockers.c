@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin txn blockers, and the abort of those that hang.
+//
+// Leaders name the open transactions, and coordinators say which of them they will end. The leader is asked
+// again about the rest, because a transaction may simply have ended in between.
+#include "tools/cli/quantity.h"
+#include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/groups/txn.h"
+
+#define WRITE_TXN_MARKERS_VERSION 1
+#define HANGING "Hanging"
+
+static const char *partition_name(struct group_client *g, const json_t *row)
+{
+    return arena_printf(&g->a->arena, "%s-%lld", field_text(row, "topic"), field_number(row, "partition"));
+}
+
+static json_t *as_topics(const json_t *row)
+{
+    return json_pack("[{s:s, s:[I]}]", "name", field_text(row, "topic"), "partitionIndexes",
+                     field_number(row, "partition"));
+}
+
+static int call_leader(struct group_client *g, const json_t *row, int api, int version, json_t *request,
+                       json_t **r)
+{
+    int rc = group_call_node(g, (node_id)field_number(row, "leader"), api, version, request, r);
+    g->id = partition_name(g, row);
+    return rc ? admin_failed(g->a, rc) : group_check(g, *r);
+}
+
+// Appends a row for each open transaction of the partition, oldest first.
+static int add_open(struct group_client *g, json_t *partition, json_t *rows)
+{
+    json_t *r, *p;
+    int status = call_leader(g, partition, KP_API_DESCRIBE_PRODUCERS, 0,
+                             json_pack("{s:o}", "topics", as_topics(partition)), &r);
+    const json_t *answer = field_at(field_at(r, "topics", 0), "partitions", 0);
+    size_t first_row = json_array_size(rows);
+    for (size_t i = 0; (p = field_at(answer, "activeProducers", i)); i++) {
+        json_int_t first = field_number(p, "currentTxnStartOffset");
+        if (first < 0)
+            continue;
+        json_t *row = json_pack(
+            "{s:I, s:I, s:I, s:I, s:I}", "first_offset", first, "producer_id", field_number(p, "producerId"),
+            "producer_epoch", field_number(p, "producerEpoch"), "coordinator_epoch",
+            field_number(p, "coordinatorEpoch"), "last_timestamp", field_number(p, "lastTimestamp"));
+        json_object_update_missing(row, partition);
+        size_t at = json_array_size(rows);
+        while (at > first_row && field_number(json_array_get(rows, at - 1), "first_offset") > first)
+            at--;
+        json_array_insert_new(rows, at, row);
+    }
+    return status;
+}
+
+// A partition that does not answer is reported, and the others are still examined.
+static int find_open(struct group_client *g, json_t *rows)
+{
+    json_t *table = NULL, *leaders, *p;
+    int status = args_flag(&g->a->args, "topic") ? group_select(g, &table) : ADMIN_OK;
+    if (status || (status = group_partitions(g, table, &leaders)))
+        return status;
+    table = table ? table : leaders;
+    json_object_update_existing(table, leaders);
+    const struct offsets_query end = {.into = "high_watermark", .timestamp = OFFSET_LATEST};
+    const struct offsets_query stable = {
+        .into = "last_stable_offset", .timestamp = OFFSET_LATEST, .committed = true};
+    if ((status = group_list_offsets(g, table, &end)) || (status = group_list_offsets(g, table, &stable)))
+        return status;
+    json_t *sorted = group_sorted(g, table, "topic");
+    for (size_t i = 0; (p = json_array_get(sorted, i)); i++) {
+        int one = ADMIN_OK;
+        if (field_number(p, end.into) < 0 || field_number(p, stable.into) < 0)
+            one =
+                admin_refused(g->a, "%s was not examined: its leader does not answer", partition_name(g, p));
+        else if (field_number(p, stable.into) < field_number(p, end.into))
+            one = add_open(g, p, rows);
+        status = one ? one : status;
+    }
+    return status;
+}
+
+static bool includes(const json_t *txn, const json_t *row)
+{
+    json_t *topic, *index;
+    for (size_t i = 0; (topic = field_at(txn, "topics", i)); i++)
+        for (size_t k = 0; (index = field_at(topic, "partitions", k)); k++)
+            if (json_integer_value(index) == field_number(row, "partition") &&
+                strcmp(field_text(topic, "topic"), field_text(row, "topic")) == 0)
+                return true;
+    return false;
+}
+
+// Without a coordinator, the age comes from the timestamp of the transaction's first record.
+static int confirm_hanging(struct group_client *g, json_t *row)
+{
+    json_t *open = group_hold(g, json_array()), *again;
+    int status = add_open(g, row, open);
+    for (size_t i = 0; status == ADMIN_OK && (again = json_array_get(open, i)); i++) {
+        if (field_number(again, "first_offset") != field_number(row, "first_offset"))
+            continue;
+        json_t *table = group_hold(g, json_object());
+        json_t *probe = group_row(table, field_text(row, "topic"), field_number(row, "partition"));
+        json_object_update(probe, row);
+        status =
+            group_list_offsets(g, table, &(struct offsets_query){.into = "since", .from = "first_offset"});
+        txn_set_age(row, field_number(probe, field_number(probe, "since") >= 0 ? "since" : "last_timestamp"));
+        json_object_set_new(row, "state", json_string(HANGING));
+    }
+    return status;
+}
+
+// Adds the transactional id, the state and the age. A transaction that has ended meanwhile gets no state.
+static int explain(struct group_client *g, const char *id, json_t *row)
+{
+    json_t *txn = NULL;
+    int status = id ? txn_lookup(g, id, &txn) : ADMIN_OK;
+    json_object_set_new(row, "transactional_id", admin_text(slice_str(id)));
+    if (status || !includes(txn, row))
+        return status ? status : confirm_hanging(g, row);
+    static const char *const copied[] = {"state", "open_ms", "open_for"};
+    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++)
+        json_object_set(row, copied[i], json_object_get(txn, copied[i]));
+    return ADMIN_OK;
+}
+
+static const char *producer_key(struct group_client *g, const json_t *row)
+{
+    return arena_printf(&g->a->arena, "%lld", field_number(row, "producer_id"));
+}
+
+static int find_blockers(struct group_client *g, json_t **blockers)
+{
+    json_t *open = json_array(), *ids = NULL, *row;
+    int status = find_open(g, open);
+    int listed = json_array_size(open) > 0 ? txn_find_all(g, &ids) : ADMIN_OK;
+    (void)group_hold(g, open);
+    json_t *by_producer = group_hold(g, json_object());
+    for (void *it = json_object_iter(ids); it; it = json_object_iter_next(ids, it))
+        json_object_set_new(by_producer, producer_key(g, json_object_iter_value(it)),
+                            json_string(json_object_iter_key(it)));
+    *blockers = group_hold(g, json_array());
+    for (size_t i = 0; (row = json_array_get(open, i)); i++) {
+        const char *id = json_string_value(json_object_get(by_producer, producer_key(g, row)));
+        int one = id || listed == ADMIN_OK ? explain(g, id, row) : listed;
+        if (one) {
+            status = one;
+            json_object_update_new(row, json_pack("{s:s, s:s?}", "state", "Unknown", "transactional_id", id));
+            txn_set_age(row, field_number(row, "last_timestamp"));
+        }
+        if (json_object_get(row, "state"))
+            json_array_append(*blockers, row);
+    }
+    return status;
+}
+
+int txn_blockers(struct group_client *g)
+{
+    const char *older = args_value(&g->a->args, "older-than");
+    int64_t min_ms = -1;
+    if (older && !quantity_duration_any_case(older, &min_ms))
+        return admin_usage(g->a, "--older-than must be a duration such as 30s, 5m or 1h");
+    json_t *blockers, *shown = json_array(), *row;
+    int status = find_blockers(g, &blockers);
+    for (size_t i = 0; (row = json_array_get(blockers, i)); i++)
+        if (field_number(row, "open_ms") >= min_ms)
+            json_array_append(shown, row);
+    const struct view view = {.empty = status ? NULL : "no blocking transactions",
+                              .columns = {{"TOPIC", "{topic}"},
+                                          {"PARTITION", "{partition}"},
+                                          {"FIRST OFFSET", "{first_offset}"},
+                                          {"HIGH WATERMARK", "{high_watermark}"},
+                                          {"OPEN FOR", "{open_for|-}"},
+                                          {"STATE", "{state}"},
+                                          {"PRODUCER", "{producer_id}"},
+                                          {"TRANSACTIONAL ID", "{transactional_id|-}"}}};
+    (void)admin_print(g->a, shown, &view);
+    return status;
+}
+
+// A marker behind the coordinator's back could abort one part of a transaction that then commits.
+static int write_abort(struct group_client *g, const json_t *row)
+{
+    const char *state = field_text(row, "state");
+    if (strcmp(state, HANGING) != 0)
+        return admin_refused(g->a, "the transaction in %s does not hang: it belongs to %s, which is %s; %s",
+                             partition_name(g, row), field_text(row, "transactional_id"), state,
+                             strcmp(state, "Ongoing") == 0 ? "abort it with --transactional-id"
+                                                           : "its coordinator is ending it");
+    json_t *r;
+    json_t *q = json_pack("{s:[{s:I, s:I, s:b, s:I, s:o}]}", "markers", "producerId",
+                          field_number(row, "producer_id"), "producerEpoch",
+                          field_number(row, "producer_epoch"), "transactionResult", false, "coordinatorEpoch",
+                          field_number(row, "coordinator_epoch"), "topics", as_topics(row));
+    return call_leader(g, row, KP_API_WRITE_TXN_MARKERS, WRITE_TXN_MARKERS_VERSION, q, &r);
+}
+
+int txn_abort_hanging(struct group_client *g)
+{
+    static const struct view view = {.line = "aborted the transaction of producer {producer_id} in "
+                                             "{topic}-{partition} from offset {first_offset}"};
+    int64_t producer;
+    if (!args_number(&g->a->args, "producer-id", 0, INT64_MAX, -1, &producer))
+        return admin_usage(g->a, "%s", g->a->args.error);
+    json_t *blockers, *row;
+    int status = find_blockers(g, &blockers);
+    if (status)
+        return status;
+    json_t *aborted = json_array();
+    for (size_t i = 0; (row = json_array_get(blockers, i)); i++) {
+        if (field_number(row, "producer_id") != producer)
+            continue;
+        int one = write_abort(g, row);
+        status = one ? one : status;
+        if (one == ADMIN_OK)
+            json_array_append(aborted, row);
+    }
+    if (status == ADMIN_OK && json_array_size(aborted) == 0)
+        status = admin_refused(g->a, "producer %lld has no open transaction there", (long long)producer);
+    (void)admin_print(g->a, aborted, &view);
+    return status;
+}

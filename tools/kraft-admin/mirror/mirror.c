@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin mirror create, alter, pause, resume and delete.
+#include "tools/kraft-admin/mirror/mirror.h"
+
+#include "tools/kraft-admin/text/units.h"
+
+#define FIRST_ROUND_MS 10000 // that create waits for the source's answer
+
+static const struct setting_option {
+    const char *option, *setting;
+    const char *joint; // between repeated values; NULL if only one is allowed
+} setting_options[] = {{"source", MIRROR_SOURCE, ","},
+                       {"topics", MIRROR_TOPICS, "|"},
+                       {"exclude", MIRROR_EXCLUDE, "|"},
+                       {"groups", MIRROR_GROUPS, "|"},
+                       {"acls", MIRROR_ACLS, NULL},
+                       {"credentials", MIRROR_CREDENTIALS, NULL},
+                       {"throttle", MIRROR_THROTTLE, NULL},
+                       {"keep", MIRROR_KEEP, NULL},
+                       {"failback", MIRROR_FAILBACK, NULL},
+                       {"replication-factor", MIRROR_REPLICATION_FACTOR, NULL},
+                       {0}};
+
+struct settings {
+    mirror_setting list[ARGS_OPTIONS_MAX]; // each comes from an option
+    int32_t count;
+};
+
+static int add(struct admin *a, struct settings *s, const char *name, const char *value)
+{
+    for (int32_t i = 0; i < s->count; i++)
+        if (slice_equal_str(s->list[i].name, name))
+            return admin_usage(a, "%s is given twice", name);
+    s->list[s->count++] = (mirror_setting){.name = slice_str(name), .value = slice_str(value)};
+    return ADMIN_OK;
+}
+
+static int read_option(struct admin *a, const struct setting_option *o, struct settings *s)
+{
+    int next = 0;
+    int64_t rate;
+    struct errmsg why;
+    const char *value = args_each(&a->args, o->option, &next);
+    value = value ? value : "true";
+    for (const char *more; (more = args_each(&a->args, o->option, &next));) {
+        if (!o->joint)
+            return admin_usage(a, "give only one --%s", o->option);
+        value = arena_printf(&a->arena, "%s%s%s", value, o->joint, more);
+    }
+    if (strcmp(o->setting, MIRROR_THROTTLE) == 0) {
+        if (!units_parse_rate(value, &rate))
+            return admin_usage(a, "--throttle takes bytes per second, such as 50MB");
+        value = arena_printf(&a->arena, "%lld", (long long)rate);
+    }
+    if (mirror_check_setting(slice_str(o->setting), slice_str(value), &why) != 0)
+        return admin_usage(a, "%s", why.text);
+    return add(a, s, o->setting, value);
+}
+
+static int read_settings(struct admin *a, struct settings *s)
+{
+    int status = ADMIN_OK, next = 0;
+    const char *text;
+    for (const struct setting_option *o = setting_options; o->option && status == ADMIN_OK; o++) {
+        if (args_flag(&a->args, o->option))
+            status = read_option(a, o, s);
+        for (next = 0; status == ADMIN_OK && (text = args_each(&a->args, "unset", &next));)
+            if (strcmp(text, o->option) == 0)
+                status = add(a, s, o->setting, NULL);
+    }
+    for (next = 0; status == ADMIN_OK && (text = args_each(&a->args, "config", &next));) {
+        int length = (int)strcspn(text, "=");
+        status = length > 0 && text[length]
+                     ? add(a, s, arena_printf(&a->arena, MIRROR_CONFIG_PREFIX "%.*s", length, text),
+                           text + length + 1)
+                     : admin_usage(a, "--config is KEY=VALUE");
+    }
+    for (next = 0; status == ADMIN_OK && (text = args_each(&a->args, "delete-config", &next));)
+        status = add(a, s, arena_printf(&a->arena, MIRROR_CONFIG_PREFIX "%s", text), NULL);
+    return status;
+}
+
+static int act(struct admin *a, enum mirror_action action, struct settings *s, const char *outcome)
+{
+    static const struct view view = {.line = "{outcome} mirror {mirror}"};
+    const char *name = admin_need(a, "mirror");
+    if (!name)
+        return ADMIN_USAGE;
+    int status = mirror_alter(a, name, action, s ? s->list : NULL, s ? s->count : 0);
+    if (status != ADMIN_OK)
+        return status;
+    return admin_print(a, json_pack("{s:o, s:s}", "mirror", admin_text(slice_str(name)), "outcome", outcome),
+                       &view);
+}
+
+static const char *until_answered(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+{
+    *hopeless = m->problems_count > 0;
+    if (*hopeless)
+        return arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->problems[0]));
+    if (m->sync_age_ms < 0)
+        return "the source has not answered yet";
+    *hopeless = m->topics_count == 0;
+    return *hopeless ? "no topic of the source matches yet; --topics is a regular expression, such as 'a|b.*'"
+                     : NULL;
+}
+
+static int create(struct admin *a)
+{
+    struct settings s = {0};
+    if (!admin_need(a, "mirror") || !admin_need(a, "source") || !admin_need(a, "topics"))
+        return ADMIN_USAGE;
+    int status = read_settings(a, &s);
+    if (status != ADMIN_OK || (status = act(a, MIRROR_CREATE, &s, "created")) != ADMIN_OK)
+        return status;
+    if (mirror_wait(a, args_value(&a->args, "mirror"), FIRST_ROUND_MS, until_answered, NULL) != ADMIN_OK)
+        (void)admin_refused(a, "warning: %s. The mirror keeps trying; 'kraft-admin mirror alter' changes it",
+                            a->said.text);
+    return ADMIN_OK;
+}
+
+static int alter(struct admin *a)
+{
+    struct settings s = {0};
+    int status = read_settings(a, &s);
+    if (status == ADMIN_OK && s.count == 0)
+        return admin_usage(a, "name a setting to change");
+    return status != ADMIN_OK ? status : act(a, MIRROR_CHANGE, &s, "altered");
+}
+
+static int pause_mirror(struct admin *a)
+{
+    return act(a, MIRROR_PAUSE, NULL, "paused");
+}
+
+static int resume_mirror(struct admin *a)
+{
+    return act(a, MIRROR_RESUME, NULL, "resumed");
+}
+
+static int delete_mirror(struct admin *a)
+{
+    if (!admin_need(a, "mirror"))
+        return ADMIN_USAGE;
+    if (!admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
+        return admin_refused(a, "nothing was deleted");
+    return act(a, MIRROR_DELETE, NULL, "deleted");
+}
+
+#define SETTING_OPTIONS                                                                                      \
+    MIRROR_NAME_OPTION, {"source", "HOST:PORT", "brokers of the source, separated by commas"},               \
+        {"topics", "PATTERN", "topics to copy: a regular expression that matches whole names"},              \
+        {"exclude", "PATTERN", "topics to leave out"},                                                       \
+        {"groups", "PATTERN", "groups whose offsets to copy (default: all; '' for none)"},                   \
+        {"acls", NULL, "also copy ACLs"},                                                                    \
+        {"credentials", "NAME", "connect with the keys kraft.mirror.NAME.* of the brokers' config files"},   \
+        {"throttle", "RATE", "most bytes per second that each broker copies, such as 50MB"},                 \
+        {"keep", NULL, "keep what the source deletes, for the longer of both clusters' retentions"},         \
+        {"replication-factor", "N", "of the copies (default: this cluster's)"},                              \
+    {                                                                                                        \
+        "config", "KEY=VALUE", "a topic config of the copies, instead of the source's; repeatable"           \
+    }
+
+static const struct args_option create_options[] = {
+    SETTING_OPTIONS,
+    {"failback", NULL, "follow a promoted mirror of this cluster; later local records move to cutoff files"},
+    {0}};
+static const struct args_option alter_options[] = {
+    SETTING_OPTIONS,
+    {"unset", "exclude|groups|acls|credentials|throttle|keep|replication-factor",
+     "restore this default; repeatable"},
+    {"delete-config", "KEY", "remove a --config; repeatable"},
+    {0}};
+static const struct args_option name_options[] = {MIRROR_NAME_OPTION, {0}};
+static const struct args_option delete_options[] = {MIRROR_NAME_OPTION, ADMIN_YES_OPTION, {0}};
+
+const struct admin_verb mirror_verbs[] = {
+    {{.name = "mirror create",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "copy another cluster's topics, with the same offsets",
+      .options = create_options,
+      .details =
+          "Run it on the cluster that gets the copies; --source and --topics are required. The copies are "
+          "read-only until 'mirror promote'. New topics, partitions, configs and group offsets follow.",
+      .example = "kraft-admin mirror create dr --source east-1:9092 --topics 'orders|payments.*'"},
+     create},
+    {{.name = "mirror alter",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "change the settings of a mirror",
+      .options = alter_options,
+      .details = "A topic that no longer matches goes on being copied until you delete it here.",
+      .example = "kraft-admin mirror alter dr --unset throttle"},
+     alter},
+    {{.name = "mirror pause",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "stop copying for now; the topics stay read-only",
+      .options = name_options,
+      .example = "kraft-admin mirror pause dr"},
+     pause_mirror},
+    {{.name = "mirror resume",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "end a pause, cancel a planned promotion, or retry stopped partitions",
+      .options = name_options,
+      .details =
+          "A partition stops again if the cause is still there. To copy its topic anew, delete the copy.",
+      .example = "kraft-admin mirror resume dr"},
+     resume_mirror},
+    {{.name = "mirror delete",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "forget a mirror; no topic is deleted",
+      .options = delete_options,
+      .details = "Promote it first, or pause it and delete its topics.",
+      .example = "kraft-admin mirror delete dr"},
+     delete_mirror},
+    {.run = NULL},
+};

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin mirror status, and the mirrors' part of kraft-admin health.
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/text/units.h"
+
+json_t *mirror_number(int64_t number)
+{
+    return number < 0 ? json_null() : json_integer(number);
+}
+
+static bool is_not_stopped(const mirror_partition_report *p)
+{
+    return !slice_equal_str(p->state, "stopped");
+}
+
+static bool is_not_retrying(const mirror_partition_report *p)
+{
+    return !slice_equal_str(p->state, "retrying");
+}
+
+static bool is_reported(const mirror_partition_report *p)
+{
+    return !slice_equal_str(p->state, "unknown");
+}
+
+static void add_problem(json_t *list, const mirror_report *m, const char *kind, struct slice message)
+{
+    if (!slice_is_null(message))
+        json_array_append_new(list, json_pack("{s:s, s:o, s:o}", "problem", kind, "mirror",
+                                              admin_text(m->name), "message", admin_text(message)));
+}
+
+// Only a stopped partition cannot recover without an operator of this cluster.
+static void find_problems(struct admin *a, const mirror_report *m, json_t *lasting, json_t *others)
+{
+    const char *stopped = mirror_first_failing(a, m, is_not_stopped);
+    if (stopped)
+        add_problem(
+            lasting, m, "mirror_stopped",
+            slice_str(arena_printf(&a->arena, "%s; to copy the topic anew, delete it here", stopped)));
+    add_problem(others, m, "mirror_retrying", slice_str(mirror_first_failing(a, m, is_not_retrying)));
+    add_problem(others, m, "mirror_unreported", slice_str(mirror_first_failing(a, m, is_reported)));
+    for (int32_t i = 0; i < m->problems_count; i++)
+        add_problem(others, m, "mirror_sync", m->problems[i]);
+    if (m->source_ahead > 0)
+        add_problem(others, m, "mirror_source_ahead",
+                    slice_str(arena_printf(&a->arena,
+                                           "the old source has %lld record%s that this cluster lacks; stop "
+                                           "its producers, then see 'kraft-admin mirror reverse --help'",
+                                           (long long)m->source_ahead, m->source_ahead == 1 ? "" : "s")));
+}
+
+static json_t *with_sum(json_t *row, const struct mirror_sum *sum)
+{
+    json_object_update_new(
+        row, json_pack("{s:I, s:I, s:o, s:I, s:I}", "partition_count", (json_int_t)sum->partitions, "stopped",
+                       (json_int_t)sum->stopped, "lag_records",
+                       mirror_number(sum->unmeasured ? -1 : sum->lag_records), "lag_ms",
+                       (json_int_t)sum->lag_ms, "copied_bytes", (json_int_t)sum->copied_bytes));
+    return row;
+}
+
+static json_t *summary_json(const mirror_report *m)
+{
+    struct mirror_sum sum = mirror_sum_of(m);
+    return with_sum(json_pack("{s:o, s:o, s:o, s:i}", "mirror", admin_text(m->name), "state",
+                              admin_text(m->state), "source",
+                              admin_text(mirror_report_setting(m, MIRROR_SOURCE)), "topic_count",
+                              m->topics_count),
+                    &sum);
+}
+
+static json_t *partition_json(struct slice topic, const mirror_partition_report *p)
+{
+    return json_pack("{s:o, s:i, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "topic",
+                     admin_text(topic), "partition", p->partition_index, "leader", p->leader_id, "state",
+                     admin_text(p->state), "reason", admin_text(p->reason), "start_offset",
+                     mirror_number(p->log_start), "end_offset", mirror_number(p->high_watermark),
+                     "source_end_offset", mirror_number(p->source_end), "lag_records",
+                     mirror_number(p->lag_records), "lag_ms", mirror_number(p->lag_ms), "fork_offset",
+                     mirror_number(p->fork_offset), "cut_offset", mirror_number(p->cut_offset));
+}
+
+// The state that most deserves attention.
+static struct slice topic_state(const mirror_topic_report *t)
+{
+    static const char *const order[] = {"stopped", "retrying", "unknown", "waiting", "checking", "promoting"};
+    for (size_t k = 0; k < sizeof order / sizeof *order; k++)
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            if (slice_equal_str(t->partitions[i].state, order[k]))
+                return t->partitions[i].state;
+    return t->partitions_count > 0 ? t->partitions[0].state : SLICE_NULL;
+}
+
+static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *only_topic)
+{
+    json_t *out = summary_json(m), *settings = json_object(), *users = json_array(), *problems = json_array();
+    json_t *topics = json_array(), *partitions = json_array();
+    for (int32_t i = 0; i < m->settings_count; i++)
+        json_object_set_new(settings, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->settings[i].name)),
+                            admin_text(m->settings[i].value));
+    for (int32_t i = 0; i < m->missing_users_count; i++)
+        json_array_append_new(users, admin_text(m->missing_users[i]));
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        if (only_topic && !slice_equal_str(t->name, only_topic))
+            continue;
+        struct mirror_sum sum = mirror_sum_of_topic(t);
+        json_array_append_new(topics, with_sum(json_pack("{s:o, s:o}", "topic", admin_text(t->name), "state",
+                                                         admin_text(topic_state(t))),
+                                               &sum));
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            json_array_append_new(partitions, partition_json(t->name, &t->partitions[i]));
+    }
+    admin_sort(topics, "topic");
+    admin_sort(partitions, "topic");
+    find_problems(a, m, problems, problems);
+    json_object_update_new(out, json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "source_cluster_id",
+                                          admin_text(m->source_cluster_id), "settings", settings,
+                                          "sync_age_ms", mirror_number(m->sync_age_ms), "source_ahead",
+                                          (json_int_t)m->source_ahead, "missing_users", users, "problems",
+                                          problems, "topics", topics, "partitions", partitions));
+    return out;
+}
+
+static void print_rows(const struct view *view, json_t *rows)
+{
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++)
+        if (field_number(row, "lag_ms") >= 0)
+            json_object_set_new(row, "lag", json_string(units_duration(field_number(row, "lag_ms")).text));
+    view_print(view, rows, stdout);
+}
+
+#define LAG_COLUMNS                                                                                          \
+    {"LAG", "{lag_records|?}"},                                                                              \
+    {                                                                                                        \
+        "TIME-LAG", "{lag|?}"                                                                                \
+    }
+
+static void print_mirror(json_t *mirror, bool of_topic)
+{
+    static const struct view head = {.line = "mirror {mirror}: {state}", .pairs = "settings"},
+                             users = {.line = "\nusers of the source to create here: {missing_users}"};
+    static const struct view topics = {
+        .empty = "It has no topics yet.",
+        .columns = {
+            {"TOPIC", "{topic}"}, {"PARTITIONS", "{partition_count}"}, {"STATE", "{state}"}, LAG_COLUMNS}};
+    static const struct view partitions = {.columns = {{"PARTITION", "{partition}"},
+                                                       {"LEADER", "{leader|-}"},
+                                                       {"STATE", "{state}"},
+                                                       {"START", "{start_offset|-}"},
+                                                       {"END", "{end_offset|-}"},
+                                                       {"SOURCE-END", "{source_end_offset|-}"},
+                                                       LAG_COLUMNS,
+                                                       {"FORK", "{fork_offset|-}"},
+                                                       {"REASON", "{reason|-}"}}};
+    view_print(&head, mirror, stdout);
+    putchar('\n');
+    print_rows(of_topic ? &partitions : &topics, json_object_get(mirror, of_topic ? "partitions" : "topics"));
+    if (field_at(mirror, "missing_users", 0))
+        view_print(&users, mirror, stdout);
+}
+
+static int show(struct admin *a, json_t *mirrors, bool single, bool of_topic)
+{
+    static const struct view list = {.empty = "This cluster has no mirrors.",
+                                     .columns = {{"MIRROR", "{mirror}"},
+                                                 {"STATE", "{state}"},
+                                                 {"SOURCE", "{source}"},
+                                                 {"TOPICS", "{topic_count}"},
+                                                 {"PARTITIONS", "{partition_count}"},
+                                                 {"STOPPED", "{stopped}"},
+                                                 LAG_COLUMNS}};
+    if (a->json)
+        (void)admin_print_json(json_incref(single ? json_array_get(mirrors, 0) : mirrors));
+    else if (single)
+        print_mirror(json_array_get(mirrors, 0), of_topic);
+    else
+        print_rows(&list, mirrors);
+    int status = admin_flush(a);
+    const json_t *problem;
+    for (size_t i = 0; i < json_array_size(mirrors); i++)
+        for (size_t k = 0; (problem = field_at(json_array_get(mirrors, i), "problems", k)); k++)
+            status =
+                admin_refused(a, "%s: %s", field_text(problem, "mirror"), field_text(problem, "message"));
+    return status;
+}
+
+static int mirror_status(struct admin *a)
+{
+    const char *name = args_value(&a->args, "mirror"), *topic = args_value(&a->args, "topic");
+    if (topic && !name)
+        return admin_usage(a, "--topic needs the name of a mirror");
+    mirrors_report all = {0};
+    const mirror_report *one = NULL;
+    int status = name ? mirror_survey_one(a, name, &one) : mirror_survey(a, NULL, &all);
+    if (status != ADMIN_OK)
+        return status;
+    json_t *mirrors = json_array();
+    for (int32_t i = 0; i < (one ? 1 : all.mirrors_count); i++)
+        json_array_append_new(mirrors, mirror_json(a, one ? one : &all.mirrors[i], topic));
+    status = topic && !field_at(json_array_get(mirrors, 0), "topics", 0)
+                 ? admin_refused(a, "mirror %s has no topic %s", name, topic)
+                 : show(a, mirrors, one != NULL, topic != NULL);
+    json_decref(mirrors);
+    return status;
+}
+
+void mirror_check_health(struct admin *a, json_t *report)
+{
+    mirrors_report all;
+    if (mirror_survey(a, NULL, &all) != ADMIN_OK || all.mirrors_count == 0)
+        return; // Kafka or an older Kraft; the other checks report a broker that does not answer
+    json_t *lists[] = {json_object_get(report, "problems"), json_object_get(report, "warnings")};
+    json_t *mirrors = json_array(), *problem;
+    for (const mirror_report *m = all.mirrors; m < all.mirrors + all.mirrors_count; m++) {
+        struct mirror_sum sum = mirror_sum_of(m);
+        json_array_append_new(mirrors, summary_json(m));
+        find_problems(a, m, lists[0], lists[1]);
+        if (sum.late > 0)
+            add_problem(
+                lists[1], m, "mirror_lagging",
+                slice_str(arena_printf(&a->arena, "it is %s behind", units_duration(sum.lag_ms).text)));
+    }
+    for (size_t k = 0; k < 2; k++)
+        for (size_t i = 0; (problem = json_array_get(lists[k], i)); i++)
+            if (json_object_get(problem, "mirror"))
+                json_object_set_new(problem, "message",
+                                    json_sprintf("mirror %s: %s", field_text(problem, "mirror"),
+                                                 field_text(problem, "message")));
+    json_object_set_new(report, "mirrors", mirrors);
+}
+
+static const struct args_option options[] = {{"mirror", "NAME", "show this mirror's settings and topics"},
+                                             {"topic", "NAME", "show this topic's partitions"},
+                                             {0}};
+
+const struct admin_verb mirror_status_verbs[] = {
+    {{.name = "mirror status",
+      .positional = "[MIRROR] [TOPIC]",
+      .purpose = "show mirrors, their lag, and why partitions have stopped",
+      .options = options,
+      .details =
+          "LAG counts the offsets that the source was ahead when it last answered. TIME-LAG is the time "
+          "since the copy last had everything. Exits with 1 if a mirror has a problem.",
+      .example = "kraft-admin mirror status\nkraft-admin mirror status dr orders"},
+     mirror_status},
+    {.run = NULL},
+};

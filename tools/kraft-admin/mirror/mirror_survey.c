@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks the brokers about mirrors, sends changes, and waits for their outcome.
+#include "core/protocol/gen/alter_mirror_response.h"
+#include "core/protocol/gen/describe_mirrors_request.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/text/units.h"
+
+#define SPREAD_MS 3000 // for a change to reach the brokers
+#define SPREAD_POLL_MS 20
+#define WAIT_SECONDS 60
+#define WAIT_SECONDS_MAX (7 * 86400)
+
+// Of one mirror, among the brokers that answer. A broker that lacks the mirror counts as -1.
+struct versions {
+    int64_t lowest, highest;
+};
+
+static void note_version(struct versions *v, const mirrors_report *r)
+{
+    int64_t version = r->mirrors_count > 0 ? r->mirrors[0].version : -1;
+    v->lowest = version < v->lowest ? version : v->lowest;
+    v->highest = version > v->highest ? version : v->highest;
+}
+
+// A broker that lacks the mirror has answered too.
+static bool is_refusal(const mirrors_report *r)
+{
+    return r->error_code != KE_NONE && r->error_code != KE_RESOURCE_NOT_FOUND;
+}
+
+static int survey(struct admin *a, const char *name, mirrors_report *out, struct versions *versions)
+{
+    const struct kp_describe_mirrors_request q = {.name = slice_str(name)};
+    *versions = (struct versions){INT64_MAX, -1};
+    int status = admin_call_controller(a, KP_API_DESCRIBE_MIRRORS, &q, out);
+    if (status != ADMIN_OK)
+        return status;
+    if (is_refusal(out))
+        return admin_refusal(a, SLICE_LIT("cluster"), out->error_code, out->error_message);
+    note_version(versions, out);
+    if (out->mirrors_count == 0)
+        return ADMIN_OK;
+    int err = kclient_refresh(a->client, &a->err), dial_ms = a->client->dial_ms;
+    if (err != 0)
+        return admin_failed(a, err);
+    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    for (size_t i = 0; a->client->brokers_count > 1 && i < a->client->brokers_count; i++) {
+        broker_id id = a->client->brokers[i].id;
+        mirrors_report r;
+        if (admin_call_node(a, id, KP_API_DESCRIBE_MIRRORS, -1, &q, &r) != 0 || is_refusal(&r))
+            continue;
+        note_version(versions, &r);
+        mirror_report_merge(out, id, &r);
+    }
+    a->client->dial_ms = dial_ms;
+    return ADMIN_OK;
+}
+
+int mirror_survey(struct admin *a, const char *name, mirrors_report *out)
+{
+    struct versions ignored;
+    return survey(a, name, out, &ignored);
+}
+
+int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out)
+{
+    mirrors_report r;
+    int status = mirror_survey(a, name, &r);
+    if (status != ADMIN_OK)
+        return status;
+    *out = mirror_report_find(&r, slice_str(name));
+    if (*out)
+        return ADMIN_OK;
+    (void)admin_refused(
+        a,
+        "this cluster has no mirror %s. A mirror belongs to the cluster that holds the copies, "
+        "where 'kraft-admin mirror status' lists it",
+        name);
+    return ADMIN_REFUSED;
+}
+
+json_t *mirror_names(struct admin *a)
+{
+    json_t *names = json_array();
+    const struct kp_describe_mirrors_request all = {.name = SLICE_NULL};
+    mirrors_report r;
+    if (admin_call(a, KP_API_DESCRIBE_MIRRORS, &all, &r) == 0)
+        for (int32_t i = 0; i < r.mirrors_count; i++)
+            json_array_append_new(names, admin_text(r.mirrors[i].name));
+    return names;
+}
+
+// Prints nothing and keeps no response. False if the cluster does not tell.
+static bool read_versions(struct admin *a, const char *name, struct versions *out)
+{
+    struct arena kept = a->arena;
+    bool muted = a->muted;
+    mirrors_report ignored;
+    arena_init(&a->arena);
+    a->muted = true;
+    int status = survey(a, name, &ignored, out);
+    arena_fini(&a->arena);
+    a->arena = kept;
+    a->muted = muted;
+    return status == ADMIN_OK;
+}
+
+int mirror_alter(struct admin *a, const char *name, enum mirror_action action, mirror_setting *settings,
+                 int32_t count)
+{
+    const struct kp_alter_mirror_request q = {
+        .name = slice_str(name), .action = (int8_t)action, .settings = settings, .settings_count = count};
+    struct kp_alter_mirror_response r;
+    struct versions before, now;
+    bool known = read_versions(a, name, &before);
+    int status = admin_call_controller(a, KP_API_ALTER_MIRROR, &q, &r);
+    if (status != ADMIN_OK)
+        return status;
+    if (r.error_code)
+        return admin_refusal(a,
+                             r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : q.name,
+                             r.error_code, r.error_message);
+    for (int64_t until = kclient_now_ms() + SPREAD_MS; known && kclient_now_ms() < until;
+         sleep_ms(SPREAD_POLL_MS))
+        if (!read_versions(a, name, &now) ||
+            (action == MIRROR_DELETE ? now.highest < 0 : now.lowest > before.highest))
+            break;
+    return ADMIN_OK;
+}
+
+const char *mirror_first_failing(struct admin *a, const mirror_report *m,
+                                 bool (*passes)(const mirror_partition_report *p))
+{
+    const char *first = NULL;
+    int count = 0;
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++) {
+            if (passes(p) || count++ > 0)
+                continue;
+            struct slice state = p->leader_id < 0 ? SLICE_LIT("offline")
+                                 : slice_equal_str(p->state, "unknown")
+                                     ? SLICE_LIT("not reported by its leader")
+                                     : p->state;
+            first = arena_printf(&a->arena, SLICE_FMT "-%d is " SLICE_FMT "%s" SLICE_FMT, SLICE_ARG(t->name),
+                                 p->partition_index, SLICE_ARG(state), p->reason.len > 0 ? ": " : "",
+                                 SLICE_ARG(p->reason));
+        }
+    }
+    return count > 1 ? arena_printf(&a->arena, "%s (and %d more partition%s)", first, count - 1,
+                                    count == 2 ? "" : "s")
+                     : first;
+}
+
+struct wait {
+    const char *name;
+    mirror_obstacle *obstacle;
+    void *data;
+};
+
+static enum waiting_outcome check(struct admin *a, void *data, int *status)
+{
+    const struct wait *w = data;
+    const mirror_report *m;
+    bool hopeless = false;
+    if ((*status = mirror_survey_one(a, w->name, &m)) != ADMIN_OK)
+        return WAITING_AGAIN; // a broker may be restarting, or behind
+    const char *obstacle = w->obstacle(a, m, w->data, &hopeless);
+    if (!obstacle)
+        return WAITING_DONE;
+    *status = admin_refused(a, "%s", obstacle);
+    return hopeless ? WAITING_FAILED : WAITING_AGAIN;
+}
+
+int mirror_wait(struct admin *a, const char *name, int64_t limit_ms, mirror_obstacle *obstacle, void *data)
+{
+    return waiting_poll(a, limit_ms, check, &(struct wait){name, obstacle, data});
+}
+
+bool mirror_wait_limit(struct admin *a, int64_t *limit_ms)
+{
+    int64_t seconds;
+    if (!args_number(&a->args, "wait", 0, WAIT_SECONDS_MAX, WAIT_SECONDS, &seconds)) {
+        (void)admin_usage(a, "%s", a->args.error);
+        return false;
+    }
+    *limit_ms = 1000 * seconds;
+    return true;
+}

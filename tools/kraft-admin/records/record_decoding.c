@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sets up the decoder from the options and client properties, and says why records stay hex or are left out.
+#include "tools/kraft-admin/records/record_decoding.h"
+
+#include "net/schema_registry.h"
+
+#define PREFIX "schema.registry."
+#define WARNINGS_MAX 20
+#define TREE_BYTES_MAX (128 << 20)
+
+// Confluent's clients take the login without the prefix too.
+static int open_registry(struct record_decoding *d, const char *urls)
+{
+    struct admin *a = d->a;
+    const struct config_values *properties = admin_properties(a);
+    struct config_values values;
+    config_values_init(&values);
+    for (size_t i = 0; i < properties->count; i++) {
+        const struct config_entry *e = properties->items[i];
+        bool is_login =
+            slice_equal_str(e->key, "basic.auth.user.info") || slice_equal_str(e->key, "bearer.auth.token");
+        const char *key = arena_printf(&a->arena, "%s" SLICE_FMT, is_login ? PREFIX : "", SLICE_ARG(e->key));
+        config_values_set(&values, slice_str(key), e->value, e->origin, e->line);
+    }
+    int err =
+        registry_create(&registry_over_http, slice_str(urls), &values, PREFIX, &d->decoder.registry, &a->err);
+    config_values_fini(&values);
+    return err ? admin_usage(a, "--schema-registry: %s", a->err.text) : ADMIN_OK;
+}
+
+int record_decoding_open(struct record_decoding *d, struct admin *a)
+{
+    static const char *const format_options[DECODER_PARTS] = {"key-format", "value-format"};
+    const char *urls = args_value(&a->args, "schema-registry"), *filter = args_value(&a->args, "filter");
+    *d = (struct record_decoding){
+        .a = a,
+        .decoder = {.no_registry = "give --schema-registry", .waits = true, .bytes_max = TREE_BYTES_MAX},
+        .shows = urls || args_flag(&a->args, "decode"),
+        .warnings = json_object()};
+    for (int part = 0; part < DECODER_PARTS; part++) {
+        const char *name = args_value(&a->args, format_options[part]);
+        if (name && !data_format_parse(name, &d->decoder.formats[part]))
+            return admin_usage(a, "--%s takes " FORMAT_CHOICES, format_options[part]);
+        d->shows |= name != NULL;
+    }
+    if (filter && !(d->filter = field_filter_parse(slice_str(filter), &d->arena, &a->err)))
+        return admin_usage(a, "--filter is wrong %s", a->err.text);
+    return urls ? open_registry(d, urls) : ADMIN_OK;
+}
+
+void record_decoding_close(struct record_decoding *d)
+{
+    if (d->undecoded > 0)
+        (void)admin_refused(d->a, "warning: the filter left out %lld record%s that could not be decoded",
+                            (long long)d->undecoded, d->undecoded == 1 ? "" : "s");
+    decoder_fini(&d->decoder);
+    registry_free(d->decoder.registry);
+    arena_fini(&d->arena);
+    json_decref(d->warnings);
+}
+
+// Each reason is printed once.
+static void warn(struct record_decoding *d, int32_t partition, const struct decoded *part)
+{
+    size_t count = json_object_size(d->warnings);
+    if (!part->note || count == WARNINGS_MAX || json_object_get(d->warnings, part->note))
+        return;
+    json_object_set_new_nocheck(d->warnings, part->note, json_true());
+    (void)admin_refused(d->a, "warning: the %s at " SLICE_FMT "-%d, offset %lld: %s%s",
+                        part == &d->decoder.parts[DECODER_KEY] ? "key" : "value", SLICE_ARG(d->decoder.topic),
+                        partition, (long long)d->decoder.record->offset, part->note,
+                        count + 1 == WARNINGS_MAX ? "; further reasons appear only in --format json" : "");
+}
+
+int record_decoding_select(struct record_decoding *d, const char *topic, int32_t partition,
+                           const struct record *r)
+{
+    const struct decoded *undecoded = NULL;
+    decoder_begin(&d->decoder, slice_str(topic), r);
+    if (d->filter && !field_filter_matches(d->filter, &d->decoder, partition, &undecoded)) {
+        if (undecoded && undecoded->registry_failed)
+            return err_set(&d->a->err, ERR_STATE, "the filter needs %s", undecoded->note);
+        if (undecoded)
+            warn(d, partition, undecoded);
+        d->undecoded += undecoded != NULL;
+        return ERR_NOTFOUND;
+    }
+    return 0;
+}
+
+void record_decoding_warn(struct record_decoding *d, int32_t partition)
+{
+    for (int part = 0; part < DECODER_PARTS; part++)
+        warn(d, partition, &d->decoder.parts[part]);
+}

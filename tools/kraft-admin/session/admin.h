@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the verbs of kraft-admin share: the open cluster, the way of output, exit codes.
+#ifndef KRAFT_TOOLS_ADMIN_H
+#define KRAFT_TOOLS_ADMIN_H
+
+#include <jansson.h>
+
+#include "core/protocol/gen/errors.h"
+#include "core/protocol/gen/metadata_response.h"
+#include "tools/client/kclient.h"
+#include "tools/cli/args.h"
+#include "tools/kraft-admin/text/view.h"
+
+#define ADMIN_OK 0          // done
+#define ADMIN_REFUSED 1     // the cluster refused it, or part of it; the reason is on standard error
+#define ADMIN_USAGE 2       // the command line cannot be understood; nothing was sent
+#define ADMIN_UNREACHABLE 3 // no server answers
+
+#define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
+#define ADMIN_DELETES                                                                                        \
+    2u // in a command's flags: at a terminal, it runs with --dry-run first and asks to go on
+#define ADMIN_YES_OPTION                                                                                     \
+    {                                                                                                        \
+        "yes", NULL, "do not ask at a terminal"                                                              \
+    }
+#define ADMIN_OPTIONAL_DIAL_MS 1000 // for kclient.dial_ms
+
+struct admin {
+    struct args args;       // command line after the verb
+    struct kclient *client; // the cluster
+    bool json;              // --output json
+    struct arena arena;     // responses; freed at the end
+    struct errmsg err;      // message of the last failure
+    const char *verb;       // for messages
+    int timeout_ms;         // --timeout; admin_connect gives it to the client
+    bool muted;             // messages are not printed; for commands that poll, and for optional requests
+    struct errmsg said;     // the last message, printed or not
+    bool impatient; // a request for the active controller fails as soon as no majority of voters answers
+    bool patient;   // requests outlast a lost quorum until --timeout, unless `impatient` is set
+    int64_t voters_seen_ms; // private to no_quorum.c
+    bool majority_lost;     // the same
+    size_t rows_printed;    // by admin_print
+    json_t *names;          // private to names.c
+    const struct kp_describe_voters_response
+        *no_quorum;                // the voters, if the last such request failed for that
+    struct admin_session *session; // private to session.c
+};
+
+// A verb: name of one or two words, options, help text, and what it does with the open cluster.
+struct admin_verb {
+    struct args_command command; // must come first
+    int (*run)(struct admin *a); // gives the exit code
+};
+
+extern const struct admin_verb acls_verbs[], apply_verbs[];
+extern const struct admin_verb autopilot_verbs[];
+extern const struct admin_verb bench_verbs[];
+extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
+extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
+extern const struct admin_verb health_verbs[], log_dirs_drain_verbs[], partitions_move_verbs[], roll_verbs[];
+extern const struct admin_verb clients_verbs[];
+extern const struct admin_verb diagnostics_verbs[], profiles_verbs[];
+extern const struct admin_verb migrate_verbs[];
+extern const struct admin_verb quorum_backup_verbs[];
+extern const struct admin_verb quotas_verbs[];
+extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[], cluster_verbs[],
+    features_verbs[], groups_verbs[], quorum_verbs[], produce_verbs[],
+    consume_verbs[]; // each ended by a row without a name
+extern const struct admin_verb txn_verbs[];
+extern const struct admin_verb users_verbs[], tokens_verbs[];
+extern const struct admin_verb verify_verbs[];
+
+// session.c: runs the parsed command and returns its exit status.
+int admin_run(const struct args *args);
+// Opens a->client unless it is open. ADMIN_OK, or an exit code after printing the error.
+int admin_connect(struct admin *a);
+void admin_disconnect(struct admin *a);
+const struct config_values *admin_properties(const struct admin *a); // empty until admin_connect
+
+// completion.c: the `complete` of the program.
+void admin_complete(const struct args *args, const struct args_option *option, const char *name);
+// denial.c: for a refusal by the authorizer, "; " and who lacks which operation. Otherwise empty.
+const char *admin_denial(struct admin *a, struct slice subject, int error_code);
+
+// At a terminal, prints the warning and asks whether to go on. Returns true at once for a script, or if the
+// command has --yes.
+bool admin_confirm(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+bool admin_may_ask(const struct admin *a); // whether admin_confirm would
+
+// Prints "kraft-admin VERB: ..." to standard error; gives ADMIN_USAGE or ADMIN_REFUSED.
+int admin_usage(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+int admin_refused(struct admin *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+// Prints a->err and gives the exit code of `err`: unreachable for connection troubles, else refused.
+int admin_failed(struct admin *a, int err);
+// Prints "SUBJECT: ERROR_NAME: message" and gives ADMIN_REFUSED. The server's message, where it has one, else
+// ours.
+int admin_refusal(struct admin *a, struct slice subject, int error_code, struct slice message);
+// Value of an option that must be there; prints and gives NULL where it is not.
+const char *admin_need(struct admin *a, const char *option);
+
+// Sends to any broker (which forwards to the active controller where that is needed).
+int admin_call(struct admin *a, int api_key, const void *request, void *response);
+int admin_call_node(struct admin *a, node_id node, int api_key, int version, const void *request,
+                    void *response);
+
+// Metadata of one topic (NULL: of all), with its errors printed. ADMIN_OK or an exit code.
+int admin_metadata(struct admin *a, const char *topic, struct kp_metadata_response *out);
+
+// Refreshes a topic's metadata and the broker addresses without printing. Returns 0, or an error code with
+// a->err set: ERR_NOTFOUND if the topic does not exist, ERR_INVALID for another refusal that lasts.
+int admin_find_leaders(struct admin *a, const char *topic, struct kp_metadata_response *out);
+// Pauses before a retry. Returns false once failures have lasted for --timeout. Zero *since_ms on progress.
+bool admin_retry(struct admin *a, int64_t *since_ms);
+// Waits out the throttle time of a THROTTLING_QUOTA_EXCEEDED. Returns false, with a message, if that would
+// pass --timeout. *since_ms starts at 0.
+bool admin_wait_for_quota(struct admin *a, int32_t throttle_ms, int64_t *since_ms);
+
+// Writes out what was printed. ADMIN_OK, or ADMIN_REFUSED where some of it could not be written; says so.
+int admin_flush(struct admin *a);
+// Prints an answer as JSON or through the view, as --output says, and frees it. Returns ADMIN_OK.
+int admin_print(struct admin *a, json_t *answer, const struct view *view);
+// Prints and frees the document of --output json.
+int admin_print_json(json_t *document);
+// Orders an array by a field of its objects, or by its values if `key` is NULL. Equal ones keep their order.
+void admin_sort(json_t *rows, const char *key);
+json_t *admin_text(struct slice s); // JSON text; null stays null
+// "1,2,3" of an array of numbers, from the arena.
+const char *admin_numbers(struct admin *a, const int32_t *numbers, int32_t count);
+json_t *admin_numbers_json(const int32_t *numbers, int32_t count);
+
+#endif

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds a group's coordinator and exchanges messages in their JSON form.
+#include "tools/kraft-admin/session/group_client.h"
+
+#include <time.h>
+
+#include "core/base/base64.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/json.h"
+#include "tools/kraft-admin/session/no_quorum.h"
+
+#define FIND_COORDINATOR_VERSION 3
+#define LIST_DIAL_MS 3000
+#define EMBEDDED_VERSION_BYTES 2 // in front of a subscription or assignment; later versions extend version 0
+
+int group_open(struct group_client *g, struct admin *a)
+{
+    *g = (struct group_client){
+        .a = a, .id = args_value(&a->args, "group"), .coordinator = -1, .held = json_array()};
+    for (int i = 0; i < a->args.options_count; i++) {
+        const struct args_given *o = &a->args.options[i];
+        bool sent = strcmp(o->option->name, "from-file") != 0 && !strstr(o->option->name, "-separator") &&
+                    strcmp(o->option->name, "null-text") != 0;
+        if (sent && o->value && (!*o->value || !slice_is_utf8(slice_str(o->value))))
+            return admin_usage(a, "--%s is empty or not valid UTF-8", o->option->name);
+    }
+    return ADMIN_OK;
+}
+
+void group_close(struct group_client *g)
+{
+    json_decref(g->held);
+}
+
+json_t *group_hold(struct group_client *g, json_t *value)
+{
+    json_array_append_new(g->held, value);
+    return value;
+}
+
+void group_release(struct group_client *g)
+{
+    json_array_clear(g->held);
+    arena_reset(&g->a->arena);
+}
+
+bool group_retry(struct group_client *g, int64_t *since_ms)
+{
+    bool again = admin_retry(g->a, since_ms) && (g->retry_until || !no_quorum_ends_retries(g->a, *since_ms));
+    if (!again && g->retry_until && !*g->retry_until) {
+        (void)admin_refused(g->a, "still retrying: %s", g->a->err.text);
+        *since_ms = 0;
+        again = true;
+    }
+    struct errmsg ignored;
+    if (again) // a broker may be back at another address
+        (void)kclient_refresh(g->a->client, &ignored);
+    return again;
+}
+
+int group_call_node(struct group_client *g, node_id node, int api_key, int version, json_t *request,
+                    json_t **response)
+{
+    struct admin *a = g->a;
+    const struct kp_message_type *asked = kp_message_of_api(api_key, KP_REQUEST);
+    const struct kp_message_type *answered = kp_message_of_api(api_key, KP_RESPONSE);
+    struct kclient_conn *conn = NULL;
+    struct arena arena;
+    arena_init(&arena);
+    void *q = arena_zalloc(&arena, asked->size), *r = arena_zalloc(&arena, answered->size);
+    int rc = kp_message_from_json(asked, q, request, version, KP_JSON_LOOSE, &arena, &a->err);
+    if (rc == 0 && node >= 0 && g->add_tags)
+        g->add_tags(q, &arena);
+    if (rc == 0)
+        rc =
+            node < 0 ? kclient_any(a->client, &conn, &a->err) : kclient_node(a->client, node, &conn, &a->err);
+    if (rc == 0) {
+        conn->opts.timeout_ms += node < 0 ? 0 : g->extra_wait_ms;
+        rc = kclient_call(conn, api_key, version, q, r, &arena, &a->err);
+        conn->opts.timeout_ms = a->client->opts.timeout_ms;
+    }
+    *response = rc ? NULL : group_hold(g, kp_message_to_json(answered, r, version));
+    arena_fini(&arena);
+    json_decref(request);
+    return rc;
+}
+
+// NOLINTNEXTLINE(misc-no-recursion): as deep as the schema of a response
+static json_t *find_failure(json_t *value)
+{
+    json_t *found = json_integer_value(json_object_get(value, "errorCode")) ? value : NULL;
+    for (size_t i = 0; !found && i < json_array_size(value); i++)
+        found = find_failure(json_array_get(value, i));
+    for (void *it = json_object_iter(value); !found && it; it = json_object_iter_next(value, it))
+        found = find_failure(json_object_iter_value(it));
+    return found;
+}
+
+int group_error(json_t *response)
+{
+    return (int)json_integer_value(json_object_get(find_failure(response), "errorCode"));
+}
+
+int group_check(struct group_client *g, json_t *response)
+{
+    int error = group_error(response);
+    const char *message = field_text(find_failure(response), "errorMessage");
+    return error ? admin_refusal(g->a, slice_str(g->id), error, slice_str(message)) : ADMIN_OK;
+}
+
+static int try_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int rc = 0;
+    if (g->coordinator < 0) {
+        rc = group_call_node(g, -1, KP_API_FIND_COORDINATOR, FIND_COORDINATOR_VERSION,
+                             json_pack("{s:s, s:i}", "key", g->id, "keyType", g->transactional), response);
+        if (rc == 0 && group_error(*response) == KE_NONE)
+            g->coordinator = (node_id)field_number(*response, "nodeId");
+    }
+    if (g->coordinator >= 0)
+        rc = group_call_node(g, g->coordinator, api_key, version, json_incref(request), response);
+    int error = group_error(*response);
+    if (error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_NOT_AVAILABLE ||
+        error == KE_COORDINATOR_LOAD_IN_PROGRESS || error == KE_REQUEST_TIMED_OUT ||
+        error == KE_CONCURRENT_TRANSACTIONS) {
+        const char *message = field_text(find_failure(*response), "errorMessage");
+        return err_set(&g->a->err, ERR_AGAIN, "%s: %s", kafka_error_name(error),
+                       *message ? message : kafka_error_text(error));
+    }
+    return rc;
+}
+
+static int call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int64_t since = 0;
+    size_t held = json_array_size(g->held);
+    int rc;
+    while ((rc = try_call(g, api_key, version, request, response)) != 0) {
+        if (rc != ERR_UNSUPPORTED)
+            g->coordinator = -1;
+        *response = NULL;
+        while (json_array_size(g->held) > held) // an outage may be long
+            json_array_remove(g->held, held);
+        if (rc == ERR_UNSUPPORTED || rc == ERR_INVALID || rc == ERR_TOO_LARGE || rc == ERR_LOGIN ||
+            !group_retry(g, &since))
+            break;
+    }
+    json_decref(request);
+    return rc;
+}
+
+int group_call(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int rc = call(g, api_key, version, request, response);
+    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+}
+
+int group_call_if_served(struct group_client *g, int api_key, int version, json_t *request, json_t **response)
+{
+    int rc = call(g, api_key, version, request, response);
+    return rc == 0 || (rc == ERR_UNSUPPORTED && g->coordinator >= 0) ? ADMIN_OK : admin_failed(g->a, rc);
+}
+
+static const char *state_topic(const struct group_client *g)
+{
+    return g->transactional ? TOPIC_TRANSACTION_STATE : TOPIC_CONSUMER_OFFSETS;
+}
+
+// Asks every broker, even after one has failed. `shards` are the partitions of that topic: no broker
+// lists the groups of one without a leader.
+static int list_brokers(struct group_client *g, group_lister *list_broker, json_t *shards, json_t *groups)
+{
+    struct admin *a = g->a;
+    struct errmsg why = {""};
+    int rc = 0;
+    for (void *it = json_object_iter(shards); it && rc == 0; it = json_object_iter_next(shards, it))
+        if (field_number(json_object_iter_value(it), "leader") < 0)
+            rc = err_set(&why, ERR_AGAIN, "%s-%lld has no leader", state_topic(g),
+                         field_number(json_object_iter_value(it), "partition"));
+    for (size_t i = 0; i < a->client->brokers_count; i++) {
+        int one = list_broker(g, a->client->brokers[i].id, groups);
+        if (one)
+            rc = err_set(&why, one, "%s", a->err.text);
+    }
+    return rc ? err_set(&a->err, rc, "the list may be incomplete: %s", why.text) : 0;
+}
+
+// Starts over after a failure, because the groups of a failed broker move to those that were already asked.
+int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found)
+{
+    int64_t since = 0;
+    int rc;
+    if (!g->a->patient) // a machine that is gone must not use up the time in which the voters are looked at
+        g->a->client->dial_ms = LIST_DIAL_MS;
+    do {
+        group_release(g);
+        *found = group_hold(g, json_object());
+        json_t *topic = group_hold(g, json_object()), *shards;
+        (void)group_row(topic, state_topic(g), 0);
+        int status = group_partitions(g, topic, &shards);
+        if (status)
+            return status;
+        rc = list_brokers(g, list_broker, shards, *found);
+    } while (rc && rc != ERR_UNSUPPORTED && rc != ERR_TOO_LARGE && group_retry(g, &since));
+    g->a->client->dial_ms = 0;
+    return rc ? admin_failed(g->a, rc) : ADMIN_OK;
+}
+
+json_t *group_unpack(struct group_client *g, const struct kp_message_type *type, const json_t *bytes)
+{
+    struct arena *arena = &g->a->arena;
+    struct slice text = slice_of(json_string_value(bytes), json_string_length(bytes));
+    uint8_t *data = arena_alloc(arena, BASE64_DECODED_BYTES(text.len));
+    size_t len = 0;
+    if (!base64_decode(BASE64_STANDARD, text, data, &len) || len < EMBEDDED_VERSION_BYTES)
+        return NULL;
+    struct kp_reader reader;
+    kp_reader_init(&reader, slice_of(data + EMBEDDED_VERSION_BYTES, len - EMBEDDED_VERSION_BYTES), arena,
+                   NULL);
+    void *message = arena_zalloc(arena, type->size);
+    return kp_message_decode(type, message, &reader, 0) ? NULL
+                                                        : group_hold(g, kp_message_to_json(type, message, 0));
+}
+
+json_t *group_pack(struct group_client *g, const struct kp_message_type *type, json_t *message)
+{
+    struct arena *arena = &g->a->arena;
+    void *m = arena_zalloc(arena, type->size);
+    if (kp_message_from_json(type, m, group_hold(g, message), 0, KP_JSON_LOOSE, arena, NULL))
+        return json_null();
+    size_t len = EMBEDDED_VERSION_BYTES + kp_message_size(type, m, 0);
+    uint8_t *data = arena_zalloc(arena, len);
+    if (kp_message_encode_into(type, m, data + EMBEDDED_VERSION_BYTES, 0))
+        return json_null();
+    char *text = arena_alloc(arena, BASE64_ENCODED_BYTES(len));
+    base64_encode(BASE64_STANDARD, slice_of(data, len), text);
+    return group_hold(g, json_string(text));
+}
+
+int64_t group_wall_ms(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}

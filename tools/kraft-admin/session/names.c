@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+// Matches names and patterns against the topics and groups of the cluster.
+#include "tools/kraft-admin/session/names.h"
+
+#include <ctype.h>
+#include <fnmatch.h>
+#include <regex.h>
+
+#include "core/base/spelling.h"
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/list_groups_request.h"
+#include "core/protocol/gen/list_groups_response.h"
+#include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/groups/groups.h"
+
+#define QUICK_MS 2000 // for each broker, where the names are only a courtesy
+
+static const char *const options[] = {[NAMES_TOPIC] = "topic", [NAMES_GROUP] = "group"};
+
+static void add_topics(const struct kp_metadata_response *m, json_t *names)
+{
+    for (int32_t i = 0; i < m->topics_count; i++)
+        if (m->topics[i].name.len > 0)
+            json_array_append_new(names, admin_text(m->topics[i].name));
+}
+
+static void add_groups_of(struct admin *a, node_id broker, json_t *names)
+{
+    struct kp_list_groups_response r;
+    if (admin_call_node(a, broker, KP_API_LIST_GROUPS, -1, &(struct kp_list_groups_request){0}, &r) == 0)
+        for (int32_t i = 0; i < r.groups_count; i++)
+            json_array_append_new(names, admin_text(r.groups[i].group_id));
+}
+
+// It has connections of its own, because the command's may have requests in flight.
+json_t *names_known(struct admin *a, enum names_kind kind)
+{
+    json_t *names = json_array();
+    struct kclient *own = a->client;
+    struct kclient_options brief = own->opts;
+    struct errmsg kept = a->err;
+    struct kp_metadata_response m;
+    brief.timeout_ms = brief.timeout_ms < QUICK_MS ? brief.timeout_ms : QUICK_MS;
+    if (kclient_open(&a->client, own->bootstrap, &brief, &a->err) == 0) {
+        a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+        const struct kp_metadata_request q = {.topics_count = kind == NAMES_TOPIC ? -1 : 0};
+        bool answered = admin_call(a, KP_API_METADATA, &q, &m) == 0;
+        if (answered)
+            add_topics(&m, names);
+        for (int32_t i = 0; answered && kind == NAMES_GROUP && i < m.brokers_count; i++)
+            add_groups_of(a, m.brokers[i].node_id, names);
+        kclient_close(a->client);
+    }
+    a->client = own;
+    a->err = kept;
+    admin_sort(names, NULL);
+    return names;
+}
+
+const char *names_suggest(struct admin *a, enum names_kind kind, struct slice typed)
+{
+    int next = 0;
+    const char *given = NULL;
+    while ((given = args_each(&a->args, options[kind], &next)) && !slice_equal_str(typed, given))
+        continue;
+    if (!given || !a->client)
+        return "";
+    json_t *names = names_known(a, kind);
+    struct spelling nearest = {.typed = typed};
+    for (size_t i = 0; i < json_array_size(names); i++)
+        if (!slice_equal_str(typed, names_at(names, i)))
+            (void)spelling_offer(&nearest, names_at(names, i));
+    const char *text = nearest.best ? arena_printf(&a->arena, "; did you mean %s?", nearest.best) : "";
+    json_decref(names);
+    return text;
+}
+
+// ---- patterns
+
+// A group's name may contain anything, so a script that deletes the group "a*" must not hit others.
+static bool is_pattern(const struct admin *a, enum names_kind kind, const char *text)
+{
+    bool literal = kind == NAMES_GROUP && (a->args.command->flags & ADMIN_DELETES);
+    return args_flag(&a->args, "regex") || (!literal && strpbrk(text, "*?["));
+}
+
+bool names_has_pattern(const struct admin *a, enum names_kind kind)
+{
+    int next = 0;
+    for (const char *text = NULL; (text = args_each(&a->args, options[kind], &next));)
+        if (is_pattern(a, kind, text))
+            return true;
+    return false;
+}
+
+bool names_is_single(const struct admin *a, enum names_kind kind)
+{
+    int next = 0;
+    const char *first = args_each(&a->args, options[kind], &next);
+    return first && !args_each(&a->args, options[kind], &next) && !args_flag(&a->args, "regex") &&
+           json_array_size(a->names) == 1 && strcmp(names_at(a->names, 0), first) == 0;
+}
+
+// Unlike names_known, it fails unless the list is complete.
+static int list_all(struct admin *a, enum names_kind kind, json_t *names)
+{
+    struct kp_metadata_response m;
+    int status = kind == NAMES_GROUP ? groups_list_names(a, names) : admin_metadata(a, NULL, &m);
+    if (status == ADMIN_OK && kind == NAMES_TOPIC)
+        add_topics(&m, names);
+    admin_sort(names, NULL);
+    return status;
+}
+
+static bool matches(const char *pattern, const regex_t *regex, const char *name)
+{
+    regmatch_t part;
+    if (!regex)
+        return fnmatch(pattern, name, 0) == 0;
+    return regexec(regex, name, 1, &part, 0) == 0 && part.rm_so == 0 && !name[part.rm_eo];
+}
+
+// Whether Java and Go would read the expression differently. POSIX takes [^\w] for "neither \ nor w".
+static bool is_other_dialect(const char *pattern)
+{
+    const char *set = NULL; // the first member of the brackets that are open
+    for (const char *at = pattern; *at; at++) {
+        if (set && at[0] == '[' && at[1] == ':' && strstr(at, ":]")) {
+            at = strstr(at, ":]") + 1;
+        } else if (set) {
+            if (strchr("\\[", *at) || strncmp(at, "&&", 2) == 0)
+                return true;
+            set = *at == ']' && at > set ? NULL : set;
+        } else if (*at == '[') {
+            set = at + 1 + (at[1] == '^');
+        } else if (*at == '\\' && at[1]) {
+            if (isalpha((unsigned char)*++at) && !strchr("wWsSbB", *at))
+                return true;
+        } else if (strchr("+}", *at) && at[1] == '?') {
+            return true;
+        }
+    }
+    return false;
+}
+
+// Adds the matches as keys to `chosen`, and counts them.
+static int expand(struct admin *a, enum names_kind kind, const char *pattern, const json_t *all,
+                  json_t *chosen, size_t *count)
+{
+    regex_t compiled;
+    regex_t *regex = args_flag(&a->args, "regex") ? &compiled : NULL;
+    if (regex && (is_other_dialect(pattern) || regcomp(regex, pattern, REG_EXTENDED) != 0))
+        return admin_usage(a, "%s is not a POSIX extended regular expression, such as 'tmp-[0-9]+-.*'",
+                           pattern);
+    bool exists = false; // a group has this very name
+    for (size_t i = 0; !regex && i < json_array_size(all); i++)
+        exists |= strcmp(pattern, names_at(all, i)) == 0;
+    for (size_t i = 0; i < json_array_size(all); i++) {
+        const char *name = names_at(all, i);
+        bool hidden = kind == NAMES_TOPIC && topic_name_is_internal(slice_str(name)) &&
+                      !args_flag(&a->args, "internal");
+        if (exists ? strcmp(pattern, name) == 0 : !hidden && matches(pattern, regex, name)) {
+            json_object_set_new(chosen, name, json_null());
+            ++*count;
+        }
+    }
+    if (regex)
+        regfree(regex);
+    return ADMIN_OK;
+}
+
+static int choose(struct admin *a, enum names_kind kind, bool must_match, json_t *chosen)
+{
+    json_t *all = NULL;
+    int next = 0;
+    int status = ADMIN_OK;
+    for (const char *text = NULL; status == ADMIN_OK && (text = args_each(&a->args, options[kind], &next));) {
+        size_t count = 0;
+        if (!is_pattern(a, kind, text)) {
+            if (json_object_set_new(chosen, text, json_null()) != 0)
+                status = admin_refused(a, "the name %s is not valid UTF-8", text);
+            continue;
+        }
+        if (!all) {
+            all = json_array();
+            status = list_all(a, kind, all);
+        }
+        status = status ? status : expand(a, kind, text, all, chosen, &count);
+        if (status == ADMIN_OK && count == 0 && must_match)
+            status = admin_refused(a, "no %s matches %s", options[kind], text);
+    }
+    json_decref(all);
+    return status;
+}
+
+int names_select(struct admin *a, enum names_kind kind, bool must_match, json_t **out)
+{
+    int status = ADMIN_OK;
+    if (!a->names) {
+        json_t *chosen = json_object();
+        a->names = json_array();
+        status = choose(a, kind, must_match, chosen);
+        for (void *it = json_object_iter(chosen); it; it = json_object_iter_next(chosen, it))
+            json_array_append_new(a->names, json_string(json_object_iter_key(it)));
+        json_decref(chosen);
+    }
+    *out = a->names;
+    return status;
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// The part of kraft-admin log-dirs that shows what is set aside.
+#ifndef KRAFT_TOOLS_ADMIN_LOG_DIRS_ASIDE_H
+#define KRAFT_TOOLS_ADMIN_LOG_DIRS_ASIDE_H
+
+#include "tools/kraft-admin/session/admin.h"
+
+// Adds the set_aside keys to the rows of this broker's directories. They are null if the broker cannot tell.
+// A failure is printed, but does not fail the command.
+void log_dirs_add_aside(struct admin *a, node_id broker, json_t *rows);
+// Prints the items of all rows as one table, if there are any.
+void log_dirs_print_aside(json_t *rows);
+
+#endif

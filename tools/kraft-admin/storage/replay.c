@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin replay: produces the records of cutoff files or segments again.
+#include "tools/kraft-admin/storage/batch_files.h"
+#include "tools/kraft-admin/records/producer.h"
+
+#define BATCH_BYTES 500000 // as in kraft-admin produce
+
+struct replay {
+    struct producer producer;             // sends the records
+    struct codec_cache *codecs;           // for reading batches
+    int64_t from, to;                     // the offsets to replay, both included
+    bool dry_run, undecided;              // options
+    int64_t selected;                     // records that were to be sent
+    int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
+};
+
+static int replay_batch(struct replay *c, const uint8_t *batch, enum batch_outcome outcome)
+{
+    struct admin *a = c->producer.a;
+    bool wanted = outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
+    struct record_iter it;
+    struct record r;
+    int err = 0, status = ADMIN_OK;
+    record_iter_init(&it, batch, c->codecs, NULL);
+    while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
+        if (r.offset < c->from || r.offset > c->to)
+            continue;
+        c->selected += wanted;
+        c->skipped[outcome] += !wanted;
+        if (wanted && !c->dry_run)
+            status = producer_add_record(&c->producer, &r, r.offset);
+    }
+    record_iter_fini(&it);
+    if (status != ADMIN_OK || err == ERR_NOTFOUND)
+        return status;
+    struct errmsg why = a->err;
+    (void)producer_flush(&c->producer);
+    return admin_refused(a, "the batch at offset %lld cannot be read: %s; continue with --from %lld",
+                         (long long)batch_base_offset(batch), why.text, (long long)batch_next_offset(batch));
+}
+
+static int replay_files(struct replay *c, const struct batch_files *files)
+{
+    int status = ADMIN_OK;
+    for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);)
+        if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= c->from &&
+            batch_base_offset(at.batch) <= c->to)
+            status = replay_batch(c, at.batch, batch_files_outcome(files, &at));
+    return status == ADMIN_OK ? producer_flush(&c->producer) : status;
+}
+
+static void report(struct replay *c, const struct batch_files *files)
+{
+    static const struct view view = {
+        .line = "{dry_run?Would produce:Produced} {records} record{records#} to {topic}. Left out: {aborted} "
+                "aborted, {undecided} of undecided transactions, {damaged_bytes} damaged bytes."};
+    const struct producer *p = &c->producer;
+    (void)admin_print(
+        p->a,
+        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)), "dry_run",
+                  c->dry_run, "records", (json_int_t)(c->dry_run ? c->selected : p->records), "aborted",
+                  (json_int_t)c->skipped[BATCH_ABORTED], "undecided", (json_int_t)c->skipped[BATCH_UNDECIDED],
+                  "damaged_bytes", (json_int_t)files->damaged_bytes),
+        &view);
+}
+
+static int replay(struct admin *a)
+{
+    struct replay c = {.producer = {.a = a,
+                                    .topic = admin_need(a, "topic"),
+                                    .opts = BUILDER_OPTIONS_DEFAULT,
+                                    .acks = -1,
+                                    .idempotent = true,
+                                    .batch_bytes = BATCH_BYTES,
+                                    .position_name = "offset"},
+                       .dry_run = args_flag(&a->args, "dry-run"),
+                       .undecided = args_flag(&a->args, "include-undecided")};
+    int64_t partition;
+    if (!c.producer.topic)
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "partition", 0, INT32_MAX, -1, &partition) ||
+        !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
+        !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
+        return admin_usage(a, "%s", a->args.error);
+    if (c.from > c.to)
+        return admin_usage(a, "--from is greater than --to");
+    if (a->args.words_count == 0)
+        return admin_usage(a, "no file was given");
+    c.producer.only = (int32_t)partition;
+    struct batch_files files;
+    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
+    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
+        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
+    int status = err == 0 ? producer_open(&c.producer) : admin_usage(a, "%s", a->err.text);
+    if (status == ADMIN_OK) {
+        c.codecs = codec_cache_create();
+        status = replay_files(&c, &files);
+        report(&c, &files);
+        codec_cache_destroy(c.codecs);
+    }
+    producer_close(&c.producer);
+    batch_files_close(&files);
+    return status;
+}
+
+static const struct args_option options[] = {
+    {"topic", "NAME", "the topic to produce to (required)"},
+    {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
+    {"from", "OFFSET", "skip records before this offset"},
+    {"to", "OFFSET", "skip records after this offset"},
+    {"include-undecided", NULL, "also send records of transactions whose end is not in the files"},
+    {"dry-run", NULL, "count the records, and send nothing"},
+    {0},
+};
+
+const struct admin_verb replay_verbs[] = {
+    {{.name = "replay",
+      .purpose = "produce the records of cutoff files or segments again",
+      .options = options,
+      .operands = "FILE...",
+      .details =
+          "Records keep their key, value, headers and timestamp, and get new offsets. Aborted records and "
+          "damaged batches are left out.",
+      .example = "kraft-admin replay --topic orders --partition 0 data/orders-0/*.committed-*.cutoff"},
+     replay},
+    {.run = NULL},
+};

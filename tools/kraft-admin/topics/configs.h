@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+// What other verbs use of kraft-admin configs.
+#ifndef KRAFT_TOOLS_ADMIN_CONFIGS_H
+#define KRAFT_TOOLS_ADMIN_CONFIGS_H
+
+#include "core/metadata/image.h" // the resource types
+#include "tools/kraft-admin/session/admin.h"
+
+#define CONFIGS_OP_SET 0 // operations of IncrementalAlterConfigs
+#define CONFIGS_OP_DELETE 1
+
+struct kp_incremental_alter_configs_request_alter_configs_resource;
+// Makes the changes to one resource, and prints only errors. ADMIN_OK or an exit code.
+int configs_send(struct admin *a,
+                 struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
+                 bool validate_only);
+
+// Sets the KEY=VALUE of each option `set` and takes back the KEY of each option `unset`. Heeds --dry-run.
+// ADMIN_OK or an exit code.
+int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset);
+
+// Sets one config, or deletes it for a NULL value, and prints only errors. ADMIN_OK or an exit code.
+int configs_set(struct admin *a, int8_t type, const char *name, const char *key, const char *value);
+// The value in effect; null if there is none. ADMIN_OK or an exit code.
+int configs_value(struct admin *a, int8_t type, const char *name, const char *key, struct slice *out);
+// Turns "7d" or "1GiB" into the number that a time or size key takes. Other values stay as they are.
+struct slice configs_expand_units(struct admin *a, int8_t type, struct slice key, const char *value);
+
+// A value for display. Unless the output is JSON, a large time or size gets units: "604800000 (7 d)".
+json_t *configs_value_json(struct admin *a, struct slice name, struct slice value);
+
+// Puts the configs that are set on the topic or group itself into `out`. ADMIN_OK or an exit code.
+int configs_of_topic(struct admin *a, struct slice topic, json_t *out);
+int configs_of_group(struct admin *a, struct slice group, json_t *out);
+
+#endif

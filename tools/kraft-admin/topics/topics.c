@@ -1,0 +1,317 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin topics: the table of its commands, create and alter.
+#include <stdlib.h>
+
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/create_partitions_request.h"
+#include "core/protocol/gen/create_partitions_response.h"
+#include "core/protocol/gen/create_topics_request.h"
+#include "core/protocol/gen/create_topics_response.h"
+#include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/topics/topics.h"
+
+// ---- create
+
+// "1:2,2:3": replicas of each partition in turn. False: cannot be read.
+static bool parse_assignment(struct admin *a, const char *text,
+                             struct kp_create_topics_request_creatable_topic *t)
+{
+    size_t room = strlen(text) + 1;
+    struct kp_create_topics_request_creatable_replica_assignment *partitions =
+        arena_zalloc(&a->arena, room * sizeof(*partitions));
+    int32_t *ids = arena_zalloc(&a->arena, room * sizeof(*ids));
+    int32_t count = 0;
+    for (const char *at = text; *at; count++) {
+        kp_create_topics_request_creatable_replica_assignment_init(&partitions[count]);
+        partitions[count].partition_index = count;
+        partitions[count].broker_ids = ids;
+        for (;;) {
+            char *end;
+            long id = strtol(at, &end, 10);
+            if (end == at || id < 0 || id > INT32_MAX || (*end && *end != ':' && *end != ','))
+                return false;
+            *ids++ = (int32_t)id;
+            partitions[count].broker_ids_count++;
+            at = *end ? end + 1 : end;
+            if (*end != ':')
+                break;
+        }
+    }
+    t->assignments = partitions;
+    t->assignments_count = count;
+    return count > 0;
+}
+
+bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t)
+{
+    struct kp_create_topics_request_creatable_topic_config *configs =
+        arena_zalloc(&a->arena, ARGS_OPTIONS_MAX * sizeof(*configs));
+    int next = 0;
+    for (const char *text; (text = args_each(&a->args, "config", &next));) {
+        struct kp_create_topics_request_creatable_topic_config *c = &configs[t->configs_count++];
+        kp_create_topics_request_creatable_topic_config_init(c);
+        const char *equals = strchr(text, '=');
+        if (!equals)
+            return false;
+        c->name = slice_of(text, (size_t)(equals - text));
+        c->value = configs_expand_units(a, CONFIG_RESOURCE_TOPIC, c->name, equals + 1);
+    }
+    t->configs = configs;
+    return true;
+}
+
+int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows)
+{
+    struct kp_create_topics_response r;
+    int rc;
+    int64_t since_ms = 0;
+    do
+        rc = admin_call(a, KP_API_CREATE_TOPICS, q, &r);
+    while (rc == 0 && r.topics_count == 1 && r.topics[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
+           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.topics_count != 1)
+        return admin_refused(a, SLICE_FMT ": the response lacks the topic", SLICE_ARG(q->topics[0].name));
+    const struct kp_create_topics_response_creatable_topic_result *t = &r.topics[0];
+    if (t->error_code == KE_TOPIC_ALREADY_EXISTS && args_flag(&a->args, "if-not-exists"))
+        return ADMIN_OK;
+    if (t->error_code)
+        return admin_refusal(a, t->name, t->error_code, t->error_message);
+    char id[UUID_TEXT_BYTES];
+    uuid_format(t->topic_id, id);
+    json_array_append_new(rows,
+                          json_pack("{s:o, s:s, s:i, s:i, s:b}", "topic", admin_text(t->name), "topic_id", id,
+                                    "partitions", t->num_partitions, "replication_factor",
+                                    t->replication_factor, "dry_run", q->validate_only));
+    return ADMIN_OK;
+}
+
+const char *topics_next_named(const struct admin *a, int *next)
+{
+    for (const char *name; (name = args_each(&a->args, "topic", next));) {
+        int first = 0;
+        while (strcmp(args_each(&a->args, "topic", &first), name) != 0)
+            continue;
+        if (first == *next)
+            return name;
+    }
+    return NULL;
+}
+
+// One request for each topic, so that the limits of a request apply to each alone.
+static int create_all(struct admin *a, struct kp_create_topics_request *q)
+{
+    static const struct view view = {.line =
+                                         "{dry_run?would create:created} topic {topic}: {partitions} "
+                                         "partition{partitions#}, replication factor {replication_factor}"};
+    json_t *rows = json_array();
+    int next = 0, status = ADMIN_OK;
+    for (const char *name; status != ADMIN_UNREACHABLE && (name = topics_next_named(a, &next));) {
+        q->topics[0].name = slice_str(name);
+        int one = topics_create_one(a, q, rows);
+        status = one == ADMIN_OK ? status : one;
+    }
+    if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
+        json_decref(rows);
+    else
+        (void)admin_print(a, rows, &view);
+    return status;
+}
+
+static int topics_create(struct admin *a)
+{
+    struct kp_create_topics_request q;
+    struct kp_create_topics_request_creatable_topic t;
+    int64_t partitions, replicas;
+    const char *name = admin_need(a, "topic"), *assignment = args_value(&a->args, "replica-assignment");
+    if (!name)
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "partitions", 1, INT32_MAX, -1, &partitions) ||
+        !args_number(&a->args, "replication-factor", 1, INT16_MAX, -1, &replicas))
+        return admin_usage(a, "%s", a->args.error);
+    kp_create_topics_request_init(&q);
+    kp_create_topics_request_creatable_topic_init(&t);
+    t.num_partitions = (int32_t)partitions;
+    t.replication_factor = (int16_t)replicas;
+    if (assignment && (partitions >= 0 || replicas >= 0))
+        return admin_usage(
+            a, "--replica-assignment cannot be combined with --partitions or --replication-factor");
+    if (assignment && !parse_assignment(a, assignment, &t))
+        return admin_usage(a, "--replica-assignment must list the replicas of each partition, as in 1:2,2:3");
+    if (!topics_parse_configs(a, &t))
+        return admin_usage(a, "--config is KEY=VALUE");
+    q.topics = &t;
+    q.topics_count = 1;
+    q.timeout_ms = TOPICS_WAIT_MS;
+    q.validate_only = args_flag(&a->args, "dry-run");
+    return create_all(a, &q);
+}
+
+// ---- alter
+
+int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only)
+{
+    struct kp_create_partitions_request q;
+    struct kp_create_partitions_response r;
+    struct kp_create_partitions_request_create_partitions_topic t;
+    kp_create_partitions_request_init(&q);
+    kp_create_partitions_request_create_partitions_topic_init(&t);
+    t.name = slice_str(name);
+    t.count = count;
+    t.assignments_count = -1; // the controller places them
+    q.topics = &t;
+    q.topics_count = 1;
+    q.timeout_ms = TOPICS_WAIT_MS;
+    q.validate_only = validate_only;
+    int rc;
+    int64_t since_ms = 0;
+    do
+        rc = admin_call(a, KP_API_CREATE_PARTITIONS, &q, &r);
+    while (rc == 0 && r.results_count == 1 && r.results[0].error_code == KE_THROTTLING_QUOTA_EXCEEDED &&
+           admin_wait_for_quota(a, r.throttle_time_ms, &since_ms));
+    if (rc)
+        return admin_failed(a, rc);
+    for (int32_t i = 0; i < r.results_count; i++)
+        if (r.results[i].error_code)
+            return admin_refusal(a, r.results[i].name, r.results[i].error_code, r.results[i].error_message);
+    return ADMIN_OK;
+}
+
+static int set_partitions(struct admin *a, const char *name, int32_t count)
+{
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = topics_add_partitions(a, name, count, dry_run);
+    if (status == ADMIN_OK && !a->json)
+        printf("%s %s: %d partitions\n", dry_run ? "would change" : "changed", name, count);
+    return status;
+}
+
+static int topics_alter(struct admin *a)
+{
+    int64_t partitions, factor;
+    struct kp_alter_move_plan_request limits;
+    const char *name = admin_need(a, "topic");
+    if (!name)
+        return ADMIN_USAGE;
+    if (!args_number(&a->args, "partitions", 1, INT32_MAX, 0, &partitions) ||
+        !args_number(&a->args, "replication-factor", 1, INT16_MAX, 0, &factor))
+        return admin_usage(a, "%s", a->args.error);
+    bool configs = args_value(&a->args, "config") || args_value(&a->args, "delete-config");
+    if (!partitions && !configs && !factor)
+        return admin_usage(a, "--partitions, --replication-factor, --config or --delete-config is needed");
+    if (partitions && strcmp(name, TOPIC_CONSUMER_OFFSETS) == 0)
+        return admin_refused(
+            a, "groups would lose their offsets if %s got more partitions; nothing was changed", name);
+    if (partitions && strcmp(name, TOPIC_TRANSACTION_STATE) == 0)
+        return admin_refused(
+            a, "producers would lose their transactions if %s got more partitions; nothing was changed",
+            name);
+    if (partitions && strcmp(name, TOPIC_SHARE_GROUP_STATE) == 0)
+        return admin_refused(
+            a, "share groups would lose their state if %s got more partitions; nothing was changed", name);
+    int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
+    if (status == ADMIN_OK && partitions)
+        status = set_partitions(a, name, (int32_t)partitions);
+    if (status == ADMIN_OK && configs)
+        status = configs_change(a, CONFIG_RESOURCE_TOPIC, name, "config", "delete-config");
+    if (status == ADMIN_OK && factor)
+        return moves_set_factor(a, name, (int32_t)factor);
+    if (status == ADMIN_OK && a->json)
+        status = admin_print_json(
+            json_pack("{s:s, s:b}", "topic", name, "dry_run", args_flag(&a->args, "dry-run")));
+    return status;
+}
+
+static const struct args_option list_options[] = {
+    {"topic", "NAME", "a topic, or a pattern such as 'ord*'; repeatable (default: all)"},
+    NAMES_REGEX_OPTION,
+    {"internal", NULL, "include internal topics"},
+    {"ids", NULL, "show the topic ids"},
+    {"size", NULL, "add sizes to JSON output too"},
+    {0},
+};
+static const struct args_option create_options[] = {
+    {"topic", "NAME", "the topic (required); repeatable"},
+    {"partitions", "N", "number of partitions (default: num.partitions)"},
+    {"replication-factor", "N", "replicas per partition (default: default.replication.factor)"},
+    {"replica-assignment", "LIST", "the brokers of each partition, such as 1:2,2:3"},
+    {"config", "KEY=VALUE", "set a topic config; repeatable"},
+    {"if-not-exists", NULL, "succeed if the topic already exists"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
+static const struct args_option describe_options[] = {
+    {"topic", "NAME", "the topic or a pattern; name several as operands (default: all)"},
+    NAMES_REGEX_OPTION,
+    {"unhealthy", NULL, "show only offline and under-replicated partitions"},
+    {0},
+};
+static const struct args_option delete_options[] = {
+    {"topic", "NAME", "the topic, or a pattern such as 'tmp-*' (required); repeatable"},
+    NAMES_REGEX_OPTION,
+    {"if-exists", NULL, "succeed if the topic does not exist"},
+    {"dry-run", NULL, "show the topics with their records and groups, and delete nothing"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+static const struct args_option alter_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"partitions", "N", "the new, higher number of partitions"},
+    {"replication-factor", "N", "the new number of replicas per partition"},
+    MOVE_OPTIONS,
+    {"config", "KEY=VALUE", "set a topic config; repeatable"},
+    {"delete-config", "KEY", "restore the default; repeatable"},
+    {"dry-run", NULL, "validate the request without changing anything"},
+    {0},
+};
+static const struct args_option offsets_options[] = {
+    {"topic", "NAME", "the topic (required)"},
+    {"at", "TIME",
+     "also show the first offset from this time on, or with max-timestamp the one with the latest time"},
+    {0},
+};
+
+const struct admin_verb topics_verbs[] = {
+    {{.name = "topics list",
+      .positional = "[TOPIC]...",
+      .purpose = "list the topics and their sizes",
+      .options = list_options,
+      .example = "kraft-admin topics list"},
+     topics_list},
+    {{.name = "topics create",
+      .positional = "TOPIC...",
+      .purpose = "create topics",
+      .options = create_options,
+      .example = "kraft-admin topics create orders -p 12 -r 3 -c retention.ms=7d"},
+     topics_create},
+    {{.name = "topics describe",
+      .positional = "[TOPIC]...",
+      .operands_repeat = true,
+      .purpose = "show partitions, replicas and config overrides",
+      .options = describe_options,
+      .example = "kraft-admin topics describe orders"},
+     topics_describe},
+    {{.name = "topics delete",
+      .positional = "TOPIC...",
+      .purpose = "delete topics and their records",
+      .options = delete_options,
+      .flags = ADMIN_DELETES,
+      .example = "kraft-admin topics delete orders"},
+     topics_delete},
+    {{.name = "topics alter",
+      .positional = "TOPIC",
+      .purpose = "add partitions, or change the replication factor or configs",
+      .options = alter_options,
+      .example = "kraft-admin topics alter orders --config retention.ms=1h"},
+     topics_alter},
+    {{.name = "topics offsets",
+      .positional = "TOPIC",
+      .purpose = "show the start and end offset of each partition",
+      .options = offsets_options,
+      .example = "kraft-admin topics offsets orders --output json"},
+     topics_offsets},
+    {.run = NULL},
+};

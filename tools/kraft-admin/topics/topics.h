@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Parts of kraft-admin topics that have files of their own, and what other verbs use of them.
+#ifndef KRAFT_TOOLS_ADMIN_TOPICS_H
+#define KRAFT_TOOLS_ADMIN_TOPICS_H
+
+#include "tools/kraft-admin/session/admin.h"
+
+#define TOPICS_WAIT_MS 30000 // how long the servers may take until all see a change
+
+int topics_delete(struct admin *a);
+int topics_list(struct admin *a);
+int topics_describe(struct admin *a);
+int topics_trim(struct admin *a);
+int topics_offsets(struct admin *a);
+// Like args_each for --topic, but a name that is repeated comes once.
+const char *topics_next_named(const struct admin *a, int *next);
+
+struct kp_create_topics_request_creatable_topic;
+// Adds each --config to the topic. False if one is not KEY=VALUE.
+bool topics_parse_configs(struct admin *a, struct kp_create_topics_request_creatable_topic *t);
+
+// These print only errors, wait for the quota, and give ADMIN_OK or an exit code.
+struct kp_create_topics_request;
+int topics_create_one(struct admin *a, const struct kp_create_topics_request *q, json_t *rows); // adds a row
+int topics_add_partitions(struct admin *a, const char *name, int32_t count, bool validate_only);
+int topics_delete_one(struct admin *a, const char *name);
+
+#define OFFSET_EARLIEST (-2) // timestamps of ListOffsets that mean a place
+#define OFFSET_LATEST (-1)
+#define OFFSET_MAX_TIMESTAMP (-3)
+
+struct partition_offset {
+    int32_t partition; // index
+    int32_t leader;    // broker that was asked; -1: none
+    int16_t error;     // KE_NONE, or why there is no offset
+    int64_t offset;    // the offset
+};
+// Asks the leaders for the offset at `timestamp` of every partition of the topic. `out` is in the arena, in
+// the order of the topic's partitions. ADMIN_OK or an exit code.
+int offsets_of(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
+               int64_t timestamp, bool read_committed, struct partition_offset **out);
+
+// The same without printing. Returns 0 or the last connection error; the rows of other leaders are filled.
+int offsets_try(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
+                int64_t timestamp, bool read_committed, struct partition_offset **out);
+// Prints what an election would do. `topic` NULL: all topics; `only` -1: all partitions.
+int topics_elect_preview(struct admin *a, const char *topic, int32_t only, bool unclean);
+
+#endif

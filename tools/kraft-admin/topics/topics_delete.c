@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin topics delete, and its preview: the records that would go, and the groups that read them.
+#include "core/metadata/topic_name.h"
+#include "core/protocol/gen/delete_topics_request.h"
+#include "core/protocol/gen/delete_topics_response.h"
+#include "tools/kraft-admin/groups/groups.h"
+#include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/topics/topics.h"
+
+#define PREVIEW_MS 5000 // for finding the groups
+
+static const struct {
+    const char *topic, *warning, *loss;
+} internal[] = {
+    {TOPIC_CONSUMER_OFFSETS, "the committed offsets of all groups",
+     "all groups lost their committed offsets and will restart at auto.offset.reset"},
+    {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions",
+     "all transactional ids are lost, and open transactions block "
+     "read_committed consumers until you abort them"},
+    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups",
+     "all share groups lost their delivery state"},
+};
+#define INTERNAL_COUNT (sizeof internal / sizeof *internal)
+
+// ---- preview
+
+// Adds the group to the rows of the topics that it has offsets in or is assigned. False if that is unknown.
+static bool add_reader(struct group_client *g, json_t *rows)
+{
+    json_t *group = NULL;
+    json_t *table = NULL;
+    if (group_lookup(g, &group) != ADMIN_OK ||
+        (g->share ? share_group_offsets(g, &table) : group_committed(g, &table)) != ADMIN_OK)
+        return false;
+    groups_add_owners(table, group);
+    json_t *topics = group_topics(g, table);
+    for (size_t i = 0; i < json_array_size(topics); i++)
+        for (size_t k = 0; k < json_array_size(rows); k++)
+            if (strcmp(field_text(json_array_get(topics, i), "name"),
+                       field_text(json_array_get(rows, k), "topic")) == 0)
+                json_array_append_new(json_object_get(json_array_get(rows, k), "groups"), json_string(g->id));
+    return true;
+}
+
+static bool add_readers(struct admin *a, json_t *rows)
+{
+    struct group_client g;
+    json_t *names = json_array();
+    int64_t deadline = kclient_now_ms() + PREVIEW_MS;
+    bool complete = group_open(&g, a) == ADMIN_OK && groups_list_names(a, names) == ADMIN_OK;
+    for (size_t i = 0; (g.id = names_at(names, i)); i++) {
+        g.coordinator = -1;
+        complete &= kclient_now_ms() < deadline && add_reader(&g, rows);
+        group_release(&g);
+    }
+    json_decref(names);
+    group_close(&g);
+    return complete;
+}
+
+static json_t *preview_row(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic)
+{
+    struct partition_offset *start = NULL;
+    struct partition_offset *end = NULL;
+    json_int_t records = 0;
+    bool partial = false;
+    (void)offsets_try(a, topic, OFFSET_EARLIEST, false, &start);
+    (void)offsets_try(a, topic, OFFSET_LATEST, false, &end);
+    for (int32_t i = 0; i < topic->partitions_count; i++) {
+        bool known = !start[i].error && !end[i].error;
+        records += known ? end[i].offset - start[i].offset : 0;
+        partial |= !known;
+    }
+    return json_pack("{s:o, s:b, s:i, s:I, s:b, s:[]}", "topic", admin_text(topic->name), "dry_run", true,
+                     "partitions", topic->partitions_count, "records", records, "records_partial", partial,
+                     "groups");
+}
+
+static int preview(struct admin *a, const json_t *names)
+{
+    static const struct view view = {
+        .line = "would delete topic {topic}: {records_partial?at least :}{records} record{records#} in "
+                "{partitions} "
+                "partition{partitions#}, read by {groups|no group}{groups_partial? as far as is known:}"};
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    kclient_set_timeout(a->client, PREVIEW_MS < a->timeout_ms ? PREVIEW_MS : a->timeout_ms);
+    for (size_t i = 0; status != ADMIN_UNREACHABLE && i < json_array_size(names); i++) {
+        struct kp_metadata_response m;
+        int rc = admin_find_leaders(a, names_at(names, i), &m);
+        if (rc == 0)
+            json_array_append_new(rows, preview_row(a, &m.topics[0]));
+        else if (rc != ERR_NOTFOUND || !args_flag(&a->args, "if-exists"))
+            status = admin_failed(a, rc);
+        for (size_t k = 0; rc == 0 && k < INTERNAL_COUNT; k++)
+            if (strcmp(names_at(names, i), internal[k].topic) == 0)
+                (void)admin_refused(a, "%s is an internal topic. Deleting it destroys %s.", internal[k].topic,
+                                    internal[k].warning);
+    }
+    a->muted = true;
+    bool partial = json_array_size(rows) > 0 && !add_readers(a, rows);
+    a->muted = false;
+    kclient_set_timeout(a->client, a->timeout_ms);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        json_object_set_new(json_array_get(rows, i), "groups_partial", json_boolean(partial));
+    (void)admin_print(a, rows, &view);
+    return status;
+}
+
+// ---- deletion
+
+static void warn_if_internal(struct admin *a, struct slice topic)
+{
+    for (size_t i = 0; i < INTERNAL_COUNT; i++)
+        if (slice_equal_str(topic, internal[i].topic))
+            (void)admin_refused(a, "warning: %s was an internal topic: %s", internal[i].topic,
+                                internal[i].loss);
+}
+
+// Adds the deleted topics to `rows`. If the quota held some back and is worth waiting for, they stay in `q`.
+static int delete_some(struct admin *a, struct kp_delete_topics_request *q, json_t *rows, int64_t *since_ms)
+{
+    struct kp_delete_topics_response r;
+    int rc = admin_call(a, KP_API_DELETE_TOPICS, q, &r), status = ADMIN_OK;
+    int32_t asked = q->topics_count;
+    q->topics_count = q->topic_names_count = 0;
+    if (rc)
+        return admin_failed(a, rc);
+    bool throttled = false;
+    for (int32_t i = 0; i < r.responses_count; i++)
+        throttled = throttled || r.responses[i].error_code == KE_THROTTLING_QUOTA_EXCEEDED;
+    bool again = throttled && admin_wait_for_quota(a, r.throttle_time_ms, since_ms);
+    for (int32_t i = 0; i < r.responses_count; i++) {
+        const struct kp_delete_topics_response_deletable_topic_result *t = &r.responses[i];
+        if (t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION && args_flag(&a->args, "if-exists"))
+            continue;
+        if (t->error_code == KE_THROTTLING_QUOTA_EXCEEDED && again && q->topics_count < asked) {
+            q->topics[q->topics_count++].name = q->topic_names[q->topic_names_count++] = t->name;
+        } else if (t->error_code) {
+            status = admin_refusal(a, t->name, t->error_code, t->error_message);
+        } else {
+            warn_if_internal(a, t->name);
+            json_array_append_new(rows, json_pack("{s:o}", "topic", admin_text(t->name)));
+        }
+    }
+    return status;
+}
+
+int topics_delete_one(struct admin *a, const char *name)
+{
+    struct kp_delete_topics_request_delete_topic_state topic = {.name = slice_str(name)};
+    struct kp_delete_topics_request q = {.topics = &topic,
+                                         .topics_count = 1,
+                                         .topic_names = &topic.name,
+                                         .topic_names_count = 1,
+                                         .timeout_ms = TOPICS_WAIT_MS};
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    for (int64_t since_ms = 0; q.topics_count > 0;)
+        status = delete_some(a, &q, rows, &since_ms);
+    json_decref(rows);
+    return status;
+}
+
+static int delete_all(struct admin *a, const json_t *names)
+{
+    static const struct view view = {.line = "deleted topic {topic}"};
+    size_t count = json_array_size(names);
+    struct kp_delete_topics_request q;
+    kp_delete_topics_request_init(&q);
+    q.topics = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topics);
+    q.topic_names = arena_zalloc(&a->arena, (count + 1) * sizeof *q.topic_names); // for servers before v6
+    q.topics_count = q.topic_names_count = (int32_t)count;
+    q.timeout_ms = TOPICS_WAIT_MS;
+    for (size_t i = 0; i < count; i++) {
+        kp_delete_topics_request_delete_topic_state_init(&q.topics[i]);
+        q.topics[i].name = q.topic_names[i] = slice_str(names_at(names, i));
+    }
+    json_t *rows = json_array();
+    int status = ADMIN_OK;
+    for (int64_t since_ms = 0; q.topics_count > 0;) {
+        int step = delete_some(a, &q, rows, &since_ms);
+        status = step == ADMIN_OK ? status : step;
+    }
+    if (status == ADMIN_UNREACHABLE && json_array_size(rows) == 0)
+        json_decref(rows);
+    else
+        (void)admin_print(a, rows, &view);
+    return status;
+}
+
+int topics_delete(struct admin *a)
+{
+    json_t *names = NULL;
+    if (!args_flag(&a->args, "topic"))
+        return admin_usage(a, "--topic is needed");
+    int status = names_select(a, NAMES_TOPIC, !args_flag(&a->args, "if-exists"), &names);
+    if (status != ADMIN_OK)
+        return status;
+    return args_flag(&a->args, "dry-run") ? preview(a, names) : delete_all(a, names);
+}
