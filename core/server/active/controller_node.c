@@ -33,7 +33,7 @@ static void op_fail(struct controller_op *op, enum kafka_error error)
 {
     op->committed = false;
     if (error == KE_NOT_CONTROLLER && op->rq && op->rq->embedded_cb)
-        controller_envelope_refuse(op->rq); // the Envelope itself says so, and the broker tries elsewhere
+        request_embedded_refuse(op->rq);
     op->type->fail(op, error);
     op->type->reply(op);
 }

@@ -114,7 +114,5 @@ void controller_node_fence_gone_brokers(struct controller_node *cn);
 void controller_node_check_fitness(struct controller_node *cn); // a heartbeat has reported a handicap
 void controller_node_check_silence(struct controller_node *cn); // a heartbeat has named a silent broker
 void controller_node_drop_watches(struct controller_node *cn);
-void controller_envelope_refuse(
-    struct request *rq); // api_envelope.c: the embedded request met no active controller
 
 #endif

@@ -905,6 +905,7 @@ int request_embedded(struct request_loop *loop, const struct request_listener *l
                      void (*cb)(struct request *rq, void *data), void *data)
 {
     struct request *rq = take(loop);
+    rq->refused = false;
     rq->listener = listener;
     rq->ctx = ctx;
     (void)request_keep_context(rq);

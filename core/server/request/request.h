@@ -205,6 +205,7 @@ struct request {
     bool suspended;            // request_suspend was called
     bool unsupported_version;  // ApiVersions of a version that is not served: answer version 0 with the error
     bool close_after;          // close the connection when this reply has left
+    bool refused;              // request_embedded_refuse was called
     void (*embedded_cb)(struct request *rq,
                         void *data);     // embedded: called with rq->reply complete (no length in front)
     void *embedded_data;                 // for embedded_cb
@@ -319,5 +320,12 @@ void request_watch_drop(struct request_watch *w);                     // takes i
 int request_embedded(struct request_loop *loop, const struct request_listener *listener,
                      const struct request_context *ctx, struct slice bytes,
                      void (*cb)(struct request *rq, void *data), void *data);
+
+// Call before the reply to an embedded request that met no active controller. The Envelope then says
+// NOT_CONTROLLER instead of carrying the reply, and the broker tries elsewhere.
+static inline void request_embedded_refuse(struct request *rq)
+{
+    rq->refused = true;
+}
 
 #endif

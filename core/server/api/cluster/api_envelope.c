@@ -11,13 +11,7 @@
 #include "core/protocol/gen/envelope_request.h"
 #include "core/protocol/gen/envelope_response.h"
 #include "core/base/address.h"
-#include "core/server/active/controller_node_priv.h"
 #include "core/server/request/limits.h"
-
-struct envelope {
-    struct request *outer; // the Envelope
-    bool refused;          // the embedded request met no active controller
-};
 
 static void answer(struct request *rq, struct slice data, enum kafka_error error)
 {
@@ -28,18 +22,11 @@ static void answer(struct request *rq, struct slice data, enum kafka_error error
     REQUEST_REPLY(rq, envelope_response, &out);
 }
 
-void controller_envelope_refuse(struct request *rq)
-{
-    struct envelope *e = rq->embedded_data;
-    e->refused = true;
-}
-
 static void embedded_done(struct request *rq, void *data)
 {
-    struct envelope *e = data;
-    struct request *outer = e->outer;
-    if (e->refused || rq->reply.len == 0) {
-        answer(outer, SLICE_NULL, e->refused ? KE_NOT_CONTROLLER : KE_UNKNOWN_SERVER_ERROR);
+    struct request *outer = data;
+    if (rq->refused || rq->reply.len == 0) {
+        answer(outer, SLICE_NULL, rq->refused ? KE_NOT_CONTROLLER : KE_UNKNOWN_SERVER_ERROR);
         return;
     }
     if (rq->reply.len + FORWARD_FRAME_BYTES > FORWARDED_ANSWER_BYTES_MAX) {
@@ -96,9 +83,7 @@ static void handle_on_controller(struct request *rq)
         answer(rq, SLICE_NULL, KE_INVALID_REQUEST); // nothing but what brokers forward
         return;
     }
-    struct envelope *e = arena_zalloc(&rq->arena, sizeof *e);
-    e->outer = rq;
-    int err = request_embedded(rq->loop, rq->listener, &ctx, in->request_data, embedded_done, e);
+    int err = request_embedded(rq->loop, rq->listener, &ctx, in->request_data, embedded_done, rq);
     if (err != 0)
         answer(rq, SLICE_NULL, err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_INVALID_REQUEST);
 }

@@ -86,7 +86,7 @@ static void upgrade_done(void *data, int err, const char *why)
     if (err == ERR_NOTLEADER || err == ERR_CANCELED) {
         fail(op, KE_NOT_CONTROLLER);
         if (op->rq->embedded_cb)
-            controller_envelope_refuse(op->rq);
+            request_embedded_refuse(op->rq);
     } else if (err != 0) {
         refuse(op, KE_INVALID_UPDATE_VERSION,
                arena_printf(op->arena, "kraft.version was not raised, but any other features were: %s", why));

@@ -113,7 +113,7 @@ static void handle_on_controller(struct request *rq)
     struct quorum_description *d = arena_alloc(&rq->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
     if (!active && rq->embedded_cb)
-        controller_envelope_refuse(rq);
+        request_embedded_refuse(rq);
     out.topics = arena_alloc(&rq->arena, sizeof *out.topics);
     kp_describe_quorum_response_topic_data_init(out.topics);
     out.topics_count = 1;

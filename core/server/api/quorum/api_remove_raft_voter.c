@@ -15,7 +15,7 @@ static void answer(struct request *rq, enum kafka_error error, struct slice why)
     out.error_code = (int16_t)error;
     out.error_message = error == KE_NONE ? SLICE_NULL : why;
     if (error == KE_NOT_CONTROLLER && rq->embedded_cb)
-        controller_envelope_refuse(rq);
+        request_embedded_refuse(rq);
     REQUEST_REPLY(rq, remove_raft_voter_response, &out);
 }
 

@@ -28,7 +28,7 @@ static void handle_on_controller(struct request *rq)
         return;
     struct kp_transfer_quorum_leader_response out = {.error_code = (int16_t)transfer(rq, in)};
     if (out.error_code == KE_NOT_CONTROLLER && rq->embedded_cb)
-        controller_envelope_refuse(rq);
+        request_embedded_refuse(rq);
     REQUEST_REPLY(rq, transfer_quorum_leader_response, &out);
 }
 
