@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Kraft: one static library a room, then the programs in tools/ and the tests.
 project('kraft', 'c',
-  version: '0.3.0',
+  version: '0.4.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
   default_options: ['c_std=gnu17', 'warning_level=2', 'werror=true', 'b_ndebug=false',
@@ -14,7 +14,6 @@ add_project_arguments(cc.get_supported_arguments([
     '-Wno-unused-parameter', '-Wno-format-nonliteral', '-fno-strict-aliasing', '-D_GNU_SOURCE',
     '-fvisibility=hidden',
   ]), language: 'c')
-add_project_arguments('-DKRAFT_VERSION="@0@"'.format(meson.project_version()), language: 'c')
 if host_machine.cpu_family() == 'x86_64'
   add_project_arguments('-msse4.2', language: 'c')
 elif host_machine.cpu_family() == 'aarch64' and cc.get_define('__ARM_FEATURE_CRC32') == ''

@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "core/base/mem.h"
+#include "core/base/version.h"
 #include "net/curl_library.h"
 
 #define POLL_MS 50

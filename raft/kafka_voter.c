@@ -10,6 +10,7 @@
 #include "raft/kafka_voter.h"
 
 #include "core/base/backoff.h"
+#include "core/base/version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+configure_file(input: 'version.h.in', output: 'version.h', configuration: {'VERSION': meson.project_version()})
 base_lib = static_library('base', files(
     'address.c',
     'arena.c',

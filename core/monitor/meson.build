@@ -64,7 +64,6 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'viewer_login.c',
     'viewer_session.c',
   ),
-  c_args: ['-DKRAFT_VERSION="@0@"'.format(meson.project_version())],
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [server_dep, decode_dep, jansson_dep])

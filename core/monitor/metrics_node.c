@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // /metrics, and its part about the process, the disks and the state of the node.
 #include "core/base/chunk.h"
+#include "core/base/version.h"
 #include "core/monitor/exposition.h"
 #include "core/monitor/restart_check.h"
 #include "core/security/tls_provider.h"

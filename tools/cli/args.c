@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/base/spelling.h"
 #include "core/base/strbuf.h"
+#include "core/base/version.h"
 #include "tools/cli/completion.h"
 #include "tools/cli/help.h"
 #include "tools/cli/operands.h"

@@ -5,6 +5,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "core/base/version.h"
+
 static void print_escaped(FILE *out, const char *text, size_t len)
 {
     for (size_t i = 0; i < len; i++) {

@@ -13,6 +13,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "core/base/version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/errors.h"

@@ -17,6 +17,7 @@
 #include "core/base/list.h"
 #include "core/base/loggers.h"
 #include "core/base/mem.h"
+#include "core/base/version.h"
 #include "core/config/server_config.h"
 #include "core/config/thread_plan.h"
 #include "core/server/server.h"

@@ -6,6 +6,7 @@
 #include "core/base/bytes.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
+#include "core/base/version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"
 #include "core/protocol/gen/apis.h"

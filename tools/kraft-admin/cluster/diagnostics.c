@@ -2,6 +2,7 @@
 // kraft-admin diagnostics: collects the answers of the commands that only read into one JSON document.
 #include <stdlib.h>
 
+#include "core/base/version.h"
 #include "tools/kraft-admin/session/group_client.h"
 
 #define WORDS_MAX 8 // of a command line below

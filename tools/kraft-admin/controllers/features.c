@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "core/base/version.h"
 #include "core/metadata/metadata_version.h"
 #include "core/protocol/gen/api_versions_request.h"
 #include "core/protocol/gen/api_versions_response.h"

@@ -2,6 +2,7 @@
 // Asks an Apache Kafka cluster about its nodes, quorum, topics and groups, and judges the answers.
 #include <stdlib.h>
 
+#include "core/base/version.h"
 #include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/metadata_version.h"
