@@ -5,20 +5,11 @@
 #include "core/base/spelling.h"
 #include "core/config/table.h"
 
-static const struct config_table *const tables[] = {
-    &config__broker_groups, &config__broker_http,   &config__broker_listeners,   &config__broker_log,
-    &config__broker_node,   &config__broker_quorum, &config__broker_replication, &config__broker_security,
-    &config__broker_share,  &config__broker_store,  &config__broker_tiered,      &config__broker_transactions,
-    &config__topic,         &config__group,         &config__client_metrics,     &config__quota_client,
-    &config__quota_ip,
-};
-#define TABLE_COUNT (sizeof tables / sizeof(const struct config_table *))
-
 size_t config_key_count(enum config_kind kind)
 {
     size_t count = 0;
-    for (size_t i = 0; i < TABLE_COUNT; i++) {
-        count += tables[i]->keys[0].kind == kind ? tables[i]->count : 0;
+    for (size_t i = 0; i < config__table_count; i++) {
+        count += config__tables[i]->keys[0].kind == kind ? config__tables[i]->count : 0;
     }
     return count;
 }
@@ -42,8 +33,8 @@ const struct config_key *config_key_next(enum config_kind kind, const struct con
 {
     struct slice name = slice_str(previous ? previous->name : "");
     const struct config_key *next = NULL;
-    for (size_t i = 0; i < TABLE_COUNT; i++) {
-        const struct config_table *t = tables[i];
+    for (size_t i = 0; i < config__table_count; i++) {
+        const struct config_table *t = config__tables[i];
         size_t at = t->keys[0].kind == kind ? upper_bound(t, name) : t->count;
         if (at < t->count &&
             (!next || slice_compare(slice_str(t->keys[at].name), slice_str(next->name)) < 0)) {
@@ -55,8 +46,8 @@ const struct config_key *config_key_next(enum config_kind kind, const struct con
 
 static const struct config_key *find_exact(enum config_kind kind, struct slice name)
 {
-    for (size_t i = 0; i < TABLE_COUNT; i++) {
-        const struct config_table *t = tables[i];
+    for (size_t i = 0; i < config__table_count; i++) {
+        const struct config_table *t = config__tables[i];
         size_t at = t->keys[0].kind == kind ? upper_bound(t, name) : 0;
         if (at > 0 && slice_equal(name, slice_str(t->keys[at - 1].name))) {
             return &t->keys[at - 1];

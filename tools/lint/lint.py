@@ -244,12 +244,12 @@ def main():
                 text = f.read()
             if text.strip():
                 lint.file(path, text)
-    if opts.gen:
-        gen = os.path.join(opts.gen, 'core', 'protocol', 'gen')
+    for folder in ('core/protocol/gen', 'core/config') if opts.gen else ():
+        gen = os.path.join(opts.gen, folder)
         for name in sorted(os.listdir(gen)) if os.path.isdir(gen) else []:
             if name.endswith(('.c', '.h')) and os.path.getctime(os.path.join(gen, name)) >= passed:
                 with open(os.path.join(gen, name), encoding='utf-8', errors='replace') as f:
-                    lint.file('core/protocol/gen/' + name, f.read(), generated=True)
+                    lint.file(f'{folder}/{name}', f.read(), generated=True)
     for note in lint.notes:
         print('note: ' + note)
     for finding in lint.findings:
