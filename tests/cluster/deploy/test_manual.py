@@ -16,7 +16,7 @@ TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
 INDEX = DOCS / 'README.md'
 MANUAL = [TOP / 'README.md', *sorted(DOCS.glob('**/*.md'))]
-GUIDE_WORDS_MAX, MANUAL_WORDS_MAX = 30_000, 70_000
+PAGE_WORDS_MAX = 1500
 LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
 
 
@@ -55,11 +55,12 @@ def test_the_pages_and_headings_that_released_programs_name_exist():
     assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named
 
 
-def test_the_manual_keeps_its_word_limits():
-    def words(pages):
-        return sum(len(page.read_text().split()) for page in pages)
-    assert words(guide()) <= GUIDE_WORDS_MAX
-    assert words(MANUAL) <= MANUAL_WORDS_MAX
+def test_no_page_of_the_guide_outgrows_one_task():
+    """Only prose counts, so that no page has to pay for its examples and tables."""
+    def words(page):
+        text = re.sub(r'```.*?```', '', page.read_text(), flags=re.S)
+        return len(re.sub(r'^\|.*', '', text, flags=re.M).split())
+    assert {page.name: words(page) for page in guide() if words(page) > PAGE_WORDS_MAX} == {}
 
 
 def test_the_guide_names_no_source_file():
