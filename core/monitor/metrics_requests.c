@@ -82,7 +82,7 @@ static void write_counts(struct exposition *e, const struct kind *kinds)
 {
     exposition_family(e, REQUEST_METRICS "requests_total", "Requests that have ended.");
     for (const struct kind *k = kinds; k; k = k->next) {
-        int newest = request_table[k->id < REQUEST_APIS_MAX ? k->id : KP_API_FETCH]->version_max;
+        int newest = request_table[k->id < REQUEST_APIS_MAX ? k->id : KP_API_FETCH].schema->max_stable;
         for (int v = 0; v < STATS_VERSIONS; v++)
             if (k->versions[v] > 0 || (v == newest && is_data_path(k)))
                 exposition_sample(e, exposition_number_label(e, k->label, "version", v), k->versions[v]);

@@ -161,7 +161,6 @@ def apis_header(apis):
         "    int16_t flexible_from; // first flexible version; 32767: none",
         "    uint8_t listeners;     // KP_LISTENER_ bits",
         "    bool forwarded;        // a broker forwards it to the active controller",
-        "    bool cluster_action;   // server to server: needs ClusterAction on the cluster",
         "};",
         "",
         "extern const struct kp_api_info kp_apis[KP_API_SLOTS]; // by KP_API_SLOT; see `name`",

@@ -73,7 +73,6 @@ class Api:
         self.flexible = ANY
         self.listeners = []
         self.forwarded = False
-        self.cluster_action = False
 
 
 def snake(name: str) -> str:
@@ -138,7 +137,7 @@ def parse_head(words, where):
     words = list(words)
     while words:
         word = words.pop(0)
-        if word in ("removed", "forwarded", "cluster-action"):
+        if word in ("removed", "forwarded"):
             head[word] = True
         elif word == "listeners":
             while words and words[0] in ("broker", "controller"):
@@ -197,7 +196,7 @@ class File:
                 api.versions = head["versions"]
                 api.stable = api.versions[1] if head["stable"] is None else head["stable"]
                 api.flexible, api.listeners = head["flexible"], head["listeners"]
-            api.forwarded, api.cluster_action = "forwarded" in head, "cluster-action" in head
+            api.forwarded = "forwarded" in head
             self.apis.append(api)
             self.api_head = (words[1], head, self.take_comment() or self.purpose)
         elif kind in ("request", "response"):

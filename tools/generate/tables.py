@@ -253,7 +253,7 @@ def lookup_source(messages, apis, names):
         listeners = " | ".join(f"KP_LISTENER_{name.upper()}" for name in a.listeners) or "0"
         out.append(
             f'    [KP_API_SLOT({a.key})] = {{"{a.name}", {a.key}, {a.versions[0]}, {a.versions[1]}, {a.stable}, {a.flexible}, '
-            f"{listeners}, {str(a.forwarded).lower()}, {str(a.cluster_action).lower()}}},"
+            f"{listeners}, {str(a.forwarded).lower()}}},"
         )
     out += ["};", ""]
     return "\n".join(out)

@@ -160,7 +160,7 @@ static struct audit_line request_line(struct controller_op *op)
 void controller_audit_prepare(struct controller_op *op, const struct record_list *records)
 {
     op->audit_count = 0;
-    if (!op->rq || (op->rq->api->flags & REQUEST_CLUSTER_ACTION) || records->count == 0)
+    if (!op->rq || (op->rq->api->flags & REQUEST_BETWEEN_NODES) || records->count == 0)
         return;
     op->audit = arena_alloc(op->arena, records->count * sizeof *op->audit);
     for (uint32_t i = 0; i < records->count && op->rq->api_key != KP_API_ALTER_MOVE_PLAN; i++) {

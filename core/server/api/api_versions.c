@@ -25,16 +25,19 @@ static void list_apis(struct request *rq, struct kp_api_versions_response *out, 
 {
     out->api_keys = arena_alloc(&rq->arena, REQUEST_APIS_MAX * sizeof *out->api_keys);
     for (int slot = 0; slot < (extensions ? KP_API_SLOTS : KP_API_COUNT); slot++) {
-        const struct request_api *api = request_table[slot];
-        bool served = api != NULL && (rq->listener->controller ? api->on_controller : api->on_broker) != NULL;
-        if (!served || (only_self && api->key != KP_API_API_VERSIONS)) {
+        const struct request_api *api = &request_table[slot];
+        bool served = (rq->listener->controller ? api->on_controller : api->on_broker) != NULL;
+        if (!served || (only_self && api->schema->key != KP_API_API_VERSIONS)) {
             continue;
         }
         struct kp_api_versions_response_api_version *v = &out->api_keys[out->api_keys_count++];
         kp_api_versions_response_api_version_init(v);
-        v->api_key = (int16_t)api->key;
-        v->min_version = api->advertised_min;
-        v->max_version = api->version_max;
+        v->api_key = api->schema->key;
+        v->min_version = api->schema->min_version;
+        v->max_version = api->schema->max_stable;
+        if (v->api_key == KP_API_PRODUCE) {
+            v->min_version = 0; // not served, but old librdkafka decides its features by it (KAFKA-18659)
+        }
     }
 }
 
@@ -111,7 +114,7 @@ static int16_t judge(struct request *rq, const struct kp_api_versions_request *i
     return KE_NONE;
 }
 
-static void handle(struct request *rq)
+void api_api_versions(struct request *rq)
 {
     struct kp_api_versions_response out;
     kp_api_versions_response_init(&out);
@@ -143,9 +146,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, api_versions_response, &out);
 }
-
-const struct request_api api_api_versions = {.key = KP_API_API_VERSIONS,
-                                             .version_min = 0,
-                                             .version_max = KP_API_VERSIONS_REQUEST_MAX_VERSION,
-                                             .on_broker = handle,
-                                             .on_controller = handle};

@@ -5,11 +5,12 @@
 #define KRAFT_SERVER_CONTROLLER_API_H
 
 #include "core/server/active/controller_node.h"
+#include "core/server/api/api.h"
 #include "core/server/controller_client/forward.h"
 
 // `reply`, the operation type and `handle_on_controller` of the API whose messages are kp_<message>_request
 // and _response; the file defines `decide` and `fail` before.
-#define CONTROLLER_API(message)                                                                              \
+#define CONTROLLER_API_OPERATION(message)                                                                    \
     static void reply(struct controller_op *op)                                                              \
     {                                                                                                        \
         REQUEST_REPLY(op->rq, message##_response, (const struct kp_##message##_response *)op->out);          \
@@ -22,7 +23,15 @@
             controller_node_handle(rq, &op_type, in, sizeof(struct kp_##message##_response));                \
     }
 
-// `deny` of an API whose response has error codes per item, after CONTROLLER_API.
+// The same, where `handle_on_controller` is all that the handler api_<message> does.
+#define CONTROLLER_API(message)                                                                              \
+    CONTROLLER_API_OPERATION(message)                                                                        \
+    void api_##message(struct request *rq)                                                                   \
+    {                                                                                                        \
+        handle_on_controller(rq);                                                                            \
+    }
+
+// api_<message>_deny of an API whose response has error codes per item, after either of the above.
 #define CONTROLLER_API_DENY(message)                                                                         \
     static void refuse_with(struct request *rq, enum kafka_error error)                                      \
     {                                                                                                        \
@@ -35,7 +44,7 @@
             reply(&op);                                                                                      \
         }                                                                                                    \
     }                                                                                                        \
-    static void deny(struct request *rq)                                                                     \
+    void api_##message##_deny(struct request *rq)                                                            \
     {                                                                                                        \
         refuse_with(rq, KE_CLUSTER_AUTHORIZATION_FAILED);                                                    \
     }

@@ -70,7 +70,7 @@ static void refresh(struct quota_meter *m, const struct request *rq, const struc
 // Before a login, every client is ANONYMOUS and would share that user's quota.
 static bool is_exempt(const struct request *rq)
 {
-    if (rq->api->flags & REQUEST_CLUSTER_ACTION)
+    if (rq->api->flags & REQUEST_BETWEEN_NODES)
         return authorize_quiet(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
     return rq->api_key == KP_API_API_VERSIONS || rq->api_key == KP_API_SASL_HANDSHAKE ||
            rq->api_key == KP_API_SASL_AUTHENTICATE;

@@ -480,8 +480,8 @@ static int read_header(struct request *rq, struct slice frame)
     rq->version = h.request_api_version;
     rq->correlation_id = h.correlation_id;
     rq->client_id = h.client_id;
-    rq->api = err == 0 ? request_table[KP_API_SLOT(rq->api_key)] : NULL;
-    return err == 0 && rq->api == NULL ? ERR_UNSUPPORTED : err;
+    rq->api = err == 0 ? &request_table[KP_API_SLOT(rq->api_key)] : NULL;
+    return err;
 }
 
 static request_handler *find_handler(struct request *rq)
@@ -490,7 +490,7 @@ static request_handler *find_handler(struct request *rq)
     if (handle == NULL || (rq->listener->controller && rq->listener->controller_node == NULL)) {
         return NULL; // not served here, or the controller half has stopped
     }
-    if (rq->version < rq->api->version_min || rq->version > rq->api->version_max) {
+    if (rq->version < rq->api->schema->min_version || rq->version > rq->api->schema->max_stable) {
         if (rq->api_key != KP_API_API_VERSIONS) {
             return NULL;
         }
@@ -522,7 +522,7 @@ static int start(struct request *rq, struct slice frame)
     if (rq->listener->guard != NULL) {
         handle = rq->listener->guard(rq, handle);
     }
-    if (rq->listener->controller && (rq->api->flags & REQUEST_CLUSTER_ACTION) != 0 &&
+    if (rq->listener->controller && (rq->api->flags & REQUEST_BETWEEN_NODES) != 0 &&
         handle == rq->api->on_controller) {
         request_from_peer(rq);
     }
@@ -581,7 +581,8 @@ static __attribute__((cold, noinline)) void log_refusal(const struct request_con
     const struct kp_api_info *info = kp_api_find(rq->api_key);
     char served[sizeof "-32768..-32768"] = "none";
     if (rq->api != NULL && (rq->listener->controller ? rq->api->on_controller : rq->api->on_broker) != NULL) {
-        (void)snprintf(served, sizeof served, "%d..%d", rq->api->version_min, rq->api->version_max);
+        (void)snprintf(served, sizeof served, "%d..%d", rq->api->schema->min_version,
+                       rq->api->schema->max_stable);
     }
     log_write(c->loop->log, stopping ? LOG_LEVEL_DEBUG : LOG_LEVEL_WARN, "request",
               "request refused, connection closed",

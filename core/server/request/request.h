@@ -30,6 +30,7 @@
 #include "core/base/rope.h"
 #include "core/base/slice.h"
 #include "core/base/types.h"
+#include "core/security/acl.h"
 #include "core/security/context.h"
 #include "core/protocol/header.h"
 #include "core/server/request/limits.h"
@@ -50,7 +51,9 @@ enum request_flags {
     REQUEST_IN_PLACE =
         2, // decode from the frame itself: slices are valid until the end of the turn only.
            // Without it the frame is copied into the request's arena, slices live as long as the request
-    REQUEST_CLUSTER_ACTION = 4, // server to server only
+    // Nodes send it to each other. A broker exempts a caller with CLUSTER_ACTION from the request quota. A
+    // controller treats the connection as a peer's (request_from_peer) and writes no audit lines.
+    REQUEST_BETWEEN_NODES = 4,
     REQUEST_LEAN =
         8, // a large arena is not pooled, because the client's next request would hold it while it waits
 };
@@ -58,22 +61,28 @@ enum request_flags {
 typedef void request_handler(struct request *rq);
 typedef request_handler *request_guard(struct request *rq, request_handler *handler); // see api/access.h
 
-// One API: what we serve of it, and where. Defined in the API's own file; core/server/api/request_table.c
-// lists them. Not served on a listener (handler NULL) means not advertised there.
-struct request_api {
-    int16_t key;                    // enum kp_api
-    int16_t version_min;            // lowest version that is served
-    int16_t version_max;            // highest version that is served
-    int16_t advertised_min;         // lowest version in ApiVersions; below version_min for Produce only
-    uint8_t flags;                  // enum request_flags
-    request_handler *on_broker;     // on a broker listener
-    request_handler *on_controller; // on a controller listener
-    // Replies to a caller who lacks the CLUSTER right of api_list.h. NULL: with a top-level error code.
-    request_handler *deny;
+// Who may call an API on a node with an authorizer.
+enum request_access {
+    REQUEST_ACCESS_CLUSTER,      // those with a right on the cluster
+    REQUEST_ACCESS_PER_RESOURCE, // the handler decides for each resource
+    REQUEST_ACCESS_OPEN,         // everybody
 };
 
-#define REQUEST_APIS_MAX 128                                            // slots of the table
-extern const struct request_api *const request_table[REQUEST_APIS_MAX]; // by KP_API_SLOT; NULL: not served
+// One API: a row of core/server/api/api_list.h. Not served on a listener (handler NULL) means not advertised
+// there.
+struct request_api {
+    const struct kp_api_info *schema; // versions min_version to max_stable are served; NULL without a row
+    request_handler *on_broker;       // on a broker listener
+    request_handler *on_controller;   // on a controller listener
+    request_handler *deny; // replies to a caller without the cluster right; NULL: with a top-level error code
+    enum request_access access;
+    // The right on the cluster. REQUEST_ACCESS_PER_RESOURCE needs it only until the ACLs are loaded.
+    enum acl_operation operation;
+    uint8_t flags; // enum request_flags
+};
+
+#define REQUEST_APIS_MAX 128                                     // slots of the table
+extern const struct request_api request_table[REQUEST_APIS_MAX]; // by KP_API_SLOT
 
 // A Kafka listener: what its connections may ask for. Made once, before node_listen; constant afterwards.
 struct request_listener {

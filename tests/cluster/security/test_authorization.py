@@ -9,6 +9,7 @@ from pathlib import Path
 
 import guarded
 import kraft
+import messages
 import pytest
 import quorum
 import wire
@@ -24,7 +25,7 @@ QUORUM_MAGIC, HELLO, REFUSED = b'\xf0KRF', 1, 3
 @pytest.fixture(scope='module')
 def node():
     with kraft.Cluster() as cluster:
-        node = guarded.Node(cluster, ['nobody', 'peer', 'operator', 'remote'])
+        node = guarded.Node(cluster, ['nobody', 'peer', 'operator', 'remote', 'administrator'])
         node.topic_id = node.create_topic('secret')
         node.create_group('secret', 'secret')
         node.create_transactional_id('secret')
@@ -63,6 +64,28 @@ def test_every_served_api_refuses_a_user_without_rights(node, listener):
                     unchecked.append((api, version, answer))
     assert not unchecked
     assert log_of(node.server).count(' audit: ') == changes
+
+
+@pytest.mark.parametrize('listener', ['broker', 'controller'])
+def test_no_other_right_replaces_cluster_action(node, listener):
+    """Kafka marks three more APIs as cluster actions, but lets administrators call them."""
+    marked = {api['name'] for api in messages.apis().values() if api['cluster_action']}
+    served = node.served(listener)
+    between_nodes = (marked - {'DescribeQuorum', 'UpdateFeatures', 'WriteTxnMarkers'}) & served.keys()
+    assert between_nodes
+    for operation in 'alter', 'alter-configs', 'create', 'idempotent-write':  # these imply the two rights to describe
+        node.allow('administrator', operation, '--cluster')
+    with node.connect('administrator', listener) as connection:
+        for api in sorted(between_nodes):
+            version = served[api][-1]
+            answer = connection.ask(api, version, guarded.complete(api, version, {}, {'string': 'secret'}))
+            assert set(guarded.error_codes(answer)) & guarded.DENIALS, api
+
+
+@pytest.mark.parametrize('listener', ['broker', 'controller'])
+def test_each_api_is_served_on_the_listeners_of_its_schema(node, listener):
+    served = node.served('broker') | node.served('controller')
+    assert node.served(listener).keys() == {api for api in served if listener in guarded.APIS[api].listeners}
 
 
 def test_lists_of_all_topics_hide_those_without_rights(node):

@@ -32,7 +32,7 @@ static const char *obstacle(struct request *rq, const struct kp_act_for_client_r
     return NULL;
 }
 
-static void handle(struct request *rq)
+void api_act_for_client(struct request *rq)
 {
     const struct kp_act_for_client_request *in = REQUEST_DECODE(rq, act_for_client_request);
     if (!in)
@@ -44,6 +44,3 @@ static void handle(struct request *rq)
         out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
     REQUEST_REPLY(rq, act_for_client_response, &out);
 }
-
-const struct request_api api_act_for_client = {
-    .key = KP_API_ACT_FOR_CLIENT, .flags = REQUEST_CLUSTER_ACTION, .on_broker = handle};

@@ -8,11 +8,3 @@
 CONTROLLER_API_DECIDE(assign_replicas_to_dirs, controller_assign_replicas_to_dirs)
 CONTROLLER_API_FAIL(assign_replicas_to_dirs)
 CONTROLLER_API(assign_replicas_to_dirs)
-
-const struct request_api api_assign_replicas_to_dirs = {.key = KP_API_ASSIGN_REPLICAS_TO_DIRS,
-                                                        .version_min = 0,
-                                                        .version_max = 0,
-                                                        .advertised_min = 0,
-                                                        .flags = REQUEST_CLUSTER_ACTION,
-
-                                                        .on_controller = handle_on_controller};

@@ -20,7 +20,7 @@ static int16_t park(struct request *rq, const struct kp_await_probe_request *in)
     return failure_detector_park(b->detector, rq, in->broker_id, in->broker_epoch);
 }
 
-static void handle(struct request *rq)
+void api_await_probe(struct request *rq)
 {
     const struct kp_await_probe_request *in = REQUEST_DECODE(rq, await_probe_request);
     if (!in)
@@ -31,6 +31,3 @@ static void handle(struct request *rq)
     if (out.error_code != KE_NONE)
         REQUEST_REPLY(rq, await_probe_response, &out);
 }
-
-const struct request_api api_await_probe = {
-    .key = KP_API_AWAIT_PROBE, .flags = REQUEST_CLUSTER_ACTION, .on_broker = handle};

@@ -25,7 +25,7 @@ static void reply(struct controller_op *op)
 // Most change nothing and come all the time: an old leader may answer one that its successor would refuse.
 static const struct controller_op_type op_type = {"broker_heartbeat", decide, fail, reply, true};
 
-static void handle_on_controller(struct request *rq)
+void api_broker_heartbeat(struct request *rq)
 {
     struct kp_broker_heartbeat_request *in = REQUEST_DECODE(rq, broker_heartbeat_request);
     struct controller_node *cn = rq->listener->controller_node;
@@ -37,10 +37,3 @@ static void handle_on_controller(struct request *rq)
     controller_node_watch_broker(cn, rq, in->broker_id, in->broker_epoch);
     controller_node_handle(rq, &op_type, in, sizeof(struct kp_broker_heartbeat_response));
 }
-
-const struct request_api api_broker_heartbeat = {.key = KP_API_BROKER_HEARTBEAT,
-                                                 .version_min = 0,
-                                                 .version_max = 2,
-                                                 .advertised_min = 0,
-                                                 .flags = REQUEST_CLUSTER_ACTION,
-                                                 .on_controller = handle_on_controller};

@@ -353,13 +353,10 @@ static void handle_cb(void *data, struct rope *body)
     request_reply_end(data, err);
 }
 
-static void handle(struct request *rq)
+void api_describe_broker_stats(struct request *rq)
 {
     const struct kp_describe_broker_stats_request *in = REQUEST_DECODE(rq, describe_broker_stats_request);
     struct kp_describe_broker_stats_response busy = {.error_code = KE_BROKER_NOT_AVAILABLE};
     if (in && !broker_stats_collect(request_broker(rq), in, rq->loop->loop, rq, handle_cb))
         REQUEST_REPLY(rq, describe_broker_stats_response, &busy);
 }
-
-const struct request_api api_describe_broker_stats = {
-    .key = KP_API_DESCRIBE_BROKER_STATS, .flags = REQUEST_CLUSTER_ACTION, .on_broker = handle};

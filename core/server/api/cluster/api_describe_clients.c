@@ -52,7 +52,7 @@ static void counted_cb(struct client_census *c)
     request_post(LIST_ENTRY(c, struct description, census)->rq, reply_cb);
 }
 
-static void handle(struct request *rq)
+void api_describe_clients(struct request *rq)
 {
     struct broker *b = request_broker(rq);
     const struct kp_describe_clients_request *in = REQUEST_DECODE(rq, describe_clients_request);
@@ -68,5 +68,3 @@ static void handle(struct request *rq)
     arena_init(&d->arena);
     client_census_start(&d->census);
 }
-
-const struct request_api api_describe_clients = {.key = KP_API_DESCRIBE_CLIENTS, .on_broker = handle};

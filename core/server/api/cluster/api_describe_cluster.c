@@ -80,7 +80,7 @@ static void name_broken_links(struct request *rq, struct kp_describe_cluster_res
         kp_tag_add(&out->unknown_tags, KP_TAG_BROKEN_LINKS, links, &rq->arena);
 }
 
-static void handle_broker(struct request *rq)
+void api_describe_cluster_on_broker(struct request *rq)
 {
     struct kp_describe_cluster_response out;
     struct kp_describe_cluster_request *in = begin(rq, &out);
@@ -157,7 +157,7 @@ static bool may_describe_controllers(const struct request *rq)
            authorize(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
-static void handle_controller(struct request *rq)
+void api_describe_cluster(struct request *rq)
 {
     struct kp_describe_cluster_response out;
     struct kp_describe_cluster_request *in = begin(rq, &out);
@@ -185,9 +185,3 @@ static void handle_controller(struct request *rq)
         kp_tag_add(&out.unknown_tags, KP_TAG_OBSERVER, SLICE_LIT(""), &rq->arena);
     REQUEST_REPLY(rq, describe_cluster_response, &out);
 }
-
-const struct request_api api_describe_cluster = {.key = KP_API_DESCRIBE_CLUSTER,
-                                                 .version_min = 0,
-                                                 .version_max = KP_DESCRIBE_CLUSTER_REQUEST_MAX_VERSION,
-                                                 .on_broker = handle_broker,
-                                                 .on_controller = handle_controller};

@@ -40,7 +40,7 @@ static void describe(struct request *rq, struct partition *p, struct kp_describe
     }
 }
 
-static void handle(struct request *rq)
+void api_describe_followers(struct request *rq)
 {
     struct kp_describe_followers_request *in = REQUEST_DECODE(rq, describe_followers_request);
     if (!in)
@@ -53,5 +53,3 @@ static void handle(struct request *rq)
     partition_unref(p);
     REQUEST_REPLY(rq, describe_followers_response, &out);
 }
-
-const struct request_api api_describe_followers = {.key = KP_API_DESCRIBE_FOLLOWERS, .on_broker = handle};

@@ -179,7 +179,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
     }
 }
 
-static void handle(struct request *rq)
+void api_describe_log_dirs(struct request *rq)
 {
     struct kp_describe_log_dirs_request *in = REQUEST_DECODE(rq, describe_log_dirs_request);
     if (in == NULL) {
@@ -202,9 +202,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, describe_log_dirs_response, &out);
 }
-
-const struct request_api api_describe_log_dirs = {.key = KP_API_DESCRIBE_LOG_DIRS,
-                                                  .version_min = KP_DESCRIBE_LOG_DIRS_REQUEST_MIN_VERSION,
-                                                  .version_max = KP_DESCRIBE_LOG_DIRS_REQUEST_MAX_VERSION,
-                                                  .advertised_min = KP_DESCRIBE_LOG_DIRS_REQUEST_MIN_VERSION,
-                                                  .on_broker = handle};

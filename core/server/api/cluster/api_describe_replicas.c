@@ -35,7 +35,7 @@ static void describe_last_known(struct request *rq, const struct kp_describe_rep
     REQUEST_REPLY(rq, describe_replicas_response, &out);
 }
 
-static void handle_on_broker(struct request *rq)
+void api_describe_replicas_on_broker(struct request *rq)
 {
     struct kp_describe_replicas_request *in = REQUEST_DECODE(rq, describe_replicas_request);
     if (in && in->last_known)
@@ -43,8 +43,3 @@ static void handle_on_broker(struct request *rq)
     else if (in)
         forward_decoded(rq);
 }
-
-const struct request_api api_describe_replicas = {.key = KP_API_DESCRIBE_REPLICAS,
-                                                  .version_max = 0,
-                                                  .on_broker = handle_on_broker,
-                                                  .on_controller = handle_on_controller};

@@ -67,7 +67,7 @@ static void collect_cb(struct node_job *j)
     mem_free(l);
 }
 
-static void handle(struct request *rq)
+void api_describe_share_windows(struct request *rq)
 {
     const struct kp_describe_share_windows_request *in = REQUEST_DECODE(rq, describe_share_windows_request);
     if (!in)
@@ -91,6 +91,3 @@ static void handle(struct request *rq)
     arena_init(&l->arena);
     node_pool_run(b->pool_stats, &l->job);
 }
-
-const struct request_api api_describe_share_windows = {.key = KP_API_DESCRIBE_SHARE_WINDOWS,
-                                                       .on_broker = handle};

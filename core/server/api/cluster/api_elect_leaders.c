@@ -58,14 +58,14 @@ static void reply(struct controller_op *op)
 
 static const struct controller_op_type op_type = {"elect_leaders", decide, fail, reply, false};
 
-static void handle_on_controller(struct request *rq)
+void api_elect_leaders(struct request *rq)
 {
     const struct kp_elect_leaders_request *in = REQUEST_DECODE(rq, elect_leaders_request);
     if (in)
         controller_node_handle(rq, &op_type, in, sizeof(struct election));
 }
 
-static void deny(struct request *rq)
+void api_elect_leaders_deny(struct request *rq)
 {
     const struct kp_elect_leaders_request *in = REQUEST_DECODE(rq, elect_leaders_request);
     if (!in)
@@ -90,11 +90,3 @@ static void deny(struct request *rq)
     }
     REQUEST_REPLY(rq, elect_leaders_response, &out);
 }
-
-const struct request_api api_elect_leaders = {.key = KP_API_ELECT_LEADERS,
-                                              .version_min = 0,
-                                              .version_max = 2,
-                                              .advertised_min = 0,
-                                              .on_broker = forward_handler,
-                                              .on_controller = handle_on_controller,
-                                              .deny = deny};

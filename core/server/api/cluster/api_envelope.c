@@ -66,7 +66,7 @@ static bool read_address(struct request *rq, struct slice bytes, struct request_
     return true;
 }
 
-static void handle_on_controller(struct request *rq)
+void api_envelope(struct request *rq)
 {
     struct kp_envelope_request *in = REQUEST_DECODE(rq, envelope_request);
     if (!in)
@@ -87,10 +87,3 @@ static void handle_on_controller(struct request *rq)
     if (err != 0)
         answer(rq, SLICE_NULL, err == ERR_UNSUPPORTED ? KE_UNSUPPORTED_VERSION : KE_INVALID_REQUEST);
 }
-
-const struct request_api api_envelope = {.key = KP_API_ENVELOPE,
-                                         .version_min = 0,
-                                         .version_max = 0,
-                                         .advertised_min = 0,
-                                         .flags = REQUEST_CLUSTER_ACTION,
-                                         .on_controller = handle_on_controller};

@@ -151,7 +151,7 @@ static struct node_pool *pool_of(const struct broker *b)
     return b->pool_long;
 }
 
-static void handle(struct request *rq)
+void api_manage_set_aside(struct request *rq)
 {
     struct kp_manage_set_aside_request *in = REQUEST_DECODE(rq, manage_set_aside_request);
     if (!in)
@@ -169,5 +169,3 @@ static void handle(struct request *rq)
     (void)request_keep_context(rq); // for the audit lines
     node_pool_run(pool_of(op->broker), &op->job);
 }
-
-const struct request_api api_manage_set_aside = {.key = KP_API_MANAGE_SET_ASIDE, .on_broker = handle};

@@ -9,8 +9,3 @@
 CONTROLLER_API_DECIDE(report_logs, controller_report_logs)
 CONTROLLER_API_FAIL(report_logs)
 CONTROLLER_API(report_logs)
-
-const struct request_api api_report_logs = {.key = KP_API_REPORT_LOGS,
-                                            .version_max = 0,
-                                            .flags = REQUEST_CLUSTER_ACTION,
-                                            .on_controller = handle_on_controller};

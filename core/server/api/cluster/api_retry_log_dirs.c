@@ -86,7 +86,7 @@ static void probe_done(struct node_job *j)
     REQUEST_REPLY(r->rq, retry_log_dirs_response, &r->out);
 }
 
-static void handle(struct request *rq)
+void api_retry_log_dirs(struct request *rq)
 {
     struct kp_retry_log_dirs_request *in = REQUEST_DECODE(rq, retry_log_dirs_request);
     if (!in)
@@ -99,5 +99,3 @@ static void handle(struct request *rq)
     (void)request_keep_context(rq); // for the audit line
     node_pool_run(r->broker->pool_long, &r->job);
 }
-
-const struct request_api api_retry_log_dirs = {.key = KP_API_RETRY_LOG_DIRS, .on_broker = handle};

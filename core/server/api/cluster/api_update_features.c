@@ -126,17 +126,10 @@ static void reply(struct controller_op *op)
     try_upgrade(&u->waiter);
 }
 
-static void handle_on_controller(struct request *rq)
+void api_update_features(struct request *rq)
 {
     static const struct controller_op_type type = {"update_features", decide, fail, reply, false};
     struct kp_update_features_request *in = REQUEST_DECODE(rq, update_features_request);
     if (in)
         controller_node_handle(rq, &type, in, sizeof(struct kp_update_features_response));
 }
-
-const struct request_api api_update_features = {.key = KP_API_UPDATE_FEATURES,
-                                                .version_min = 0,
-                                                .version_max = 2,
-                                                .advertised_min = 0,
-                                                .on_broker = forward_handler,
-                                                .on_controller = handle_on_controller};

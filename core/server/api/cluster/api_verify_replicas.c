@@ -144,7 +144,7 @@ static int16_t refusal(struct request *rq, const struct kp_verify_replicas_reque
     return KE_NONE;
 }
 
-static void handle(struct request *rq)
+void api_verify_replicas(struct request *rq)
 {
     const struct kp_verify_replicas_request *in = REQUEST_DECODE(rq, verify_replicas_request);
     if (!in)
@@ -163,5 +163,3 @@ static void handle(struct request *rq)
         REQUEST_REPLY(rq, verify_replicas_response,
                       &(struct kp_verify_replicas_response){.error_code = error});
 }
-
-const struct request_api api_verify_replicas = {.key = KP_API_VERIFY_REPLICAS, .on_broker = handle};

@@ -183,7 +183,7 @@ static void reply(struct controller_op *op)
     finish(op->rq, out);
 }
 
-static void handle_on_controller(struct request *rq)
+void api_alter_configs(struct request *rq)
 {
     static const struct controller_op_type type = {
         .name = "alter_configs", .decide = decide, .fail = fail, .reply = reply};
@@ -206,7 +206,7 @@ static void forwarded(struct request *rq, int16_t error, struct slice answer, vo
     finish(rq, &decided);
 }
 
-static void handle_on_broker(struct request *rq)
+void api_incremental_alter_configs_on_broker(struct request *rq)
 {
     size_t header = rq->frame.len - kp_reader_left(&rq->reader);
     struct altering *a = begin(rq);
@@ -225,16 +225,3 @@ static void handle_on_broker(struct request *rq)
     else
         forward_bytes(request_broker(rq)->forwarder, rq, slice_of(frame, size), forwarded, NULL);
 }
-
-const struct request_api api_alter_configs = {
-    .key = KP_API_ALTER_CONFIGS,
-    .version_max = 2,
-    .on_broker = forward_handler,
-    .on_controller = handle_on_controller,
-};
-const struct request_api api_incremental_alter_configs = {
-    .key = KP_API_INCREMENTAL_ALTER_CONFIGS,
-    .version_max = 1,
-    .on_broker = handle_on_broker,
-    .on_controller = handle_on_controller,
-};

@@ -271,19 +271,12 @@ static void answer(struct request *rq, const struct server_config *config)
     describe_more(rq);
 }
 
-static void handle_on_broker(struct request *rq)
+void api_describe_configs_on_broker(struct request *rq)
 {
     answer(rq, request_broker(rq)->config);
 }
 
-static void handle_on_controller(struct request *rq)
+void api_describe_configs(struct request *rq)
 {
     answer(rq, controller_node_config(rq->listener->controller_node));
 }
-
-const struct request_api api_describe_configs = {.key = KP_API_DESCRIBE_CONFIGS,
-                                                 .version_min = 1,
-                                                 .version_max = 4,
-                                                 .advertised_min = 1,
-                                                 .on_broker = handle_on_broker,
-                                                 .on_controller = handle_on_controller};

@@ -54,7 +54,7 @@ static void list(struct request *rq, struct listing *l)
         add(l, CONFIG_RESOURCE_TOPIC, topic_name(t));
 }
 
-static void handle(struct request *rq)
+void api_list_config_resources(struct request *rq)
 {
     const struct kp_list_config_resources_request *in = REQUEST_DECODE(rq, list_config_resources_request);
     if (!in)
@@ -73,10 +73,3 @@ static void handle(struct request *rq)
     REQUEST_REPLY(rq, list_config_resources_response, &l.out);
     mem_free(l.out.config_resources);
 }
-
-const struct request_api api_list_config_resources = {
-    .key = KP_API_LIST_CONFIG_RESOURCES,
-    .version_min = KP_LIST_CONFIG_RESOURCES_REQUEST_MIN_VERSION,
-    .version_max = KP_LIST_CONFIG_RESOURCES_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

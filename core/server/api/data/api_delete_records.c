@@ -157,7 +157,7 @@ static bool deferred(struct request *rq, const struct kp_delete_records_request 
     return preload_defer(&logs);
 }
 
-static void handle(struct request *rq)
+void api_delete_records(struct request *rq)
 {
     struct kp_delete_records_request *in = REQUEST_DECODE(rq, delete_records_request);
     if (in == NULL || deferred(rq, in)) {
@@ -191,8 +191,3 @@ static void handle(struct request *rq)
     op->job = (struct node_job){.work = persist, .done = persist_cb, .loop = rq->loop->loop};
     node_pool_run(request_broker(rq)->pool_short, &op->job);
 }
-
-const struct request_api api_delete_records = {.key = KP_API_DELETE_RECORDS,
-                                               .version_min = 0,
-                                               .version_max = KP_DELETE_RECORDS_REQUEST_MAX_VERSION,
-                                               .on_broker = handle};

@@ -351,7 +351,7 @@ static bool reserve_slots(struct fetch_op *op)
     return true;
 }
 
-static void handle(struct request *rq)
+void api_fetch(struct request *rq)
 {
     struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
     if (in == NULL || !request_has_room(rq, count_partitions(in), SLOT_BYTES)) {
@@ -434,10 +434,3 @@ static void handle(struct request *rq)
     rq->interrupt = op->replica >= 0 ? interrupt : NULL;
     try_fetch(op, false);
 }
-
-const struct request_api api_fetch = {.key = KP_API_FETCH,
-                                      .version_min = KP_FETCH_REQUEST_MIN_VERSION,
-                                      .version_max = KP_FETCH_REQUEST_MAX_VERSION,
-                                      .advertised_min = KP_FETCH_REQUEST_MIN_VERSION,
-                                      .on_broker = handle,
-                                      .on_controller = fetch_metadata_handle};

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // FetchSnapshot (59): pieces of a snapshot of the metadata log (KIP-630).
 #include "core/server/active/controller_node.h"
+#include "core/server/api/api.h"
 
 #include "core/protocol/gen/fetch_snapshot_request.h"
 #include "core/protocol/gen/fetch_snapshot_response.h"
@@ -41,7 +42,7 @@ static enum kafka_error read_piece(struct quorum *q, const asked_partition *in, 
     return KE_NONE;
 }
 
-static void handle_on_controller(struct request *rq)
+void api_fetch_snapshot(struct request *rq)
 {
     struct kp_fetch_snapshot_request *in = REQUEST_DECODE(rq, fetch_snapshot_request);
     if (!in)
@@ -84,9 +85,3 @@ static void handle_on_controller(struct request *rq)
     REQUEST_REPLY(rq, fetch_snapshot_response, &out);
     rope_clear(&bytes);
 }
-
-const struct request_api api_fetch_snapshot = {.key = KP_API_FETCH_SNAPSHOT,
-                                               .version_min = 0,
-                                               .version_max = 1,
-                                               .advertised_min = 0,
-                                               .on_controller = handle_on_controller};

@@ -218,7 +218,7 @@ static bool deferred(struct request *rq, const struct kp_list_offsets_request *i
     return preload_defer(&logs);
 }
 
-static void handle(struct request *rq)
+void api_list_offsets(struct request *rq)
 {
     struct kp_list_offsets_request *in = REQUEST_DECODE(rq, list_offsets_request);
     if (in == NULL || deferred(rq, in)) {
@@ -264,9 +264,3 @@ static void handle(struct request *rq)
     op->job = (struct node_job){.work = search_all, .done = searched, .loop = rq->loop->loop};
     node_pool_run(request_broker(rq)->pool_read, &op->job);
 }
-
-const struct request_api api_list_offsets = {.key = KP_API_LIST_OFFSETS,
-                                             .version_min = KP_LIST_OFFSETS_REQUEST_MIN_VERSION,
-                                             .version_max = KP_LIST_OFFSETS_REQUEST_MAX_VERSION,
-                                             .advertised_min = KP_LIST_OFFSETS_REQUEST_MIN_VERSION,
-                                             .on_broker = handle};

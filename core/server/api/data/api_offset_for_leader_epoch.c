@@ -37,7 +37,7 @@ static bool deferred(struct request *rq, const struct kp_offset_for_leader_epoch
     return preload_defer(&logs);
 }
 
-static void handle(struct request *rq)
+void api_offset_for_leader_epoch(struct request *rq)
 {
     struct kp_offset_for_leader_epoch_request *in = REQUEST_DECODE(rq, offset_for_leader_epoch_request);
     if (in == NULL || deferred(rq, in)) {
@@ -60,10 +60,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, offset_for_leader_epoch_response, &out);
 }
-
-const struct request_api api_offset_for_leader_epoch = {
-    .key = KP_API_OFFSET_FOR_LEADER_EPOCH,
-    .version_min = KP_OFFSET_FOR_LEADER_EPOCH_REQUEST_MIN_VERSION,
-    .version_max = KP_OFFSET_FOR_LEADER_EPOCH_REQUEST_MAX_VERSION,
-    .advertised_min = KP_OFFSET_FOR_LEADER_EPOCH_REQUEST_MIN_VERSION,
-    .on_broker = handle};

@@ -424,7 +424,7 @@ static void submit(struct produce_op *op)
     }
 }
 
-static void handle(struct request *rq)
+void api_produce(struct request *rq)
 {
     struct kp_produce_request *in = REQUEST_DECODE(rq, produce_request);
     if (in == NULL) {
@@ -470,11 +470,3 @@ static void handle(struct request *rq)
         keep_names(op);
     }
 }
-
-const struct request_api api_produce = {.key = KP_API_PRODUCE,
-                                        .version_min = KP_PRODUCE_REQUEST_MIN_VERSION,
-                                        .version_max = KP_PRODUCE_REQUEST_MAX_VERSION,
-                                        .advertised_min =
-                                            0, // KAFKA-18659: old librdkafka decides its features by it
-                                        .flags = REQUEST_PIPELINED | REQUEST_IN_PLACE,
-                                        .on_broker = handle};

@@ -38,7 +38,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_alter_share_group_offsets(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -47,10 +47,3 @@ static void handle(struct request *rq)
     (void)request_keep_context(rq); // for the audit line
     share_group_api_submit(rq, &op, in->group_id, ACL_READ);
 }
-
-const struct request_api api_alter_share_group_offsets = {
-    .key = KP_API_ALTER_SHARE_GROUP_OFFSETS,
-    .version_min = KP_ALTER_SHARE_GROUP_OFFSETS_REQUEST_MIN_VERSION,
-    .version_max = KP_ALTER_SHARE_GROUP_OFFSETS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

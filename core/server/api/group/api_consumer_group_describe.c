@@ -38,7 +38,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_consumer_group_describe(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -62,10 +62,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(b->groups, rq, &op, items, out->groups_count);
 }
-
-const struct request_api api_consumer_group_describe = {
-    .key = KP_API_CONSUMER_GROUP_DESCRIBE,
-    .version_min = KP_CONSUMER_GROUP_DESCRIBE_REQUEST_MIN_VERSION,
-    .version_max = KP_CONSUMER_GROUP_DESCRIBE_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -46,7 +46,7 @@ static void drop_repeats(struct kp_delete_groups_request *in)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_delete_groups(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -62,10 +62,3 @@ static void handle(struct request *rq)
     if (items)
         coordinator_submit(request_broker(rq)->groups, rq, &op, items, in->groups_names_count);
 }
-
-const struct request_api api_delete_groups = {
-    .key = KP_API_DELETE_GROUPS,
-    .version_min = KP_DELETE_GROUPS_REQUEST_MIN_VERSION,
-    .version_max = KP_DELETE_GROUPS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

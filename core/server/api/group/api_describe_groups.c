@@ -35,7 +35,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_describe_groups(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -54,10 +54,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(request_broker(rq)->groups, rq, &op, items, out->groups_count);
 }
-
-const struct request_api api_describe_groups = {
-    .key = KP_API_DESCRIBE_GROUPS,
-    .version_min = KP_DESCRIBE_GROUPS_REQUEST_MIN_VERSION,
-    .version_max = KP_DESCRIBE_GROUPS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -218,7 +218,7 @@ static bool has_room_for_named(struct request *rq, const struct kp_describe_shar
     return request_has_room(rq, partitions, sizeof(partition_answer));
 }
 
-static void handle(struct request *rq)
+void api_describe_share_group_offsets(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -254,10 +254,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(request_broker(rq)->groups, rq, &op, items, d->listed_count);
 }
-
-const struct request_api api_describe_share_group_offsets = {
-    .key = KP_API_DESCRIBE_SHARE_GROUP_OFFSETS,
-    .version_min = KP_DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST_MIN_VERSION,
-    .version_max = KP_DESCRIBE_SHARE_GROUP_OFFSETS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

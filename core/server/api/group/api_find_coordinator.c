@@ -153,7 +153,7 @@ static bool may_look_up_any(const struct lookup *l)
     return false;
 }
 
-static void handle(struct request *rq)
+void api_find_coordinator(struct request *rq)
 {
     const struct kp_find_coordinator_request *in = REQUEST_DECODE(rq, find_coordinator_request);
     if (!in || !request_has_room(rq, (size_t)in->coordinator_keys_count, 4 * sizeof(answer)))
@@ -170,10 +170,3 @@ static void handle(struct request *rq)
     else
         reply(l);
 }
-
-const struct request_api api_find_coordinator = {
-    .key = KP_API_FIND_COORDINATOR,
-    .version_min = KP_FIND_COORDINATOR_REQUEST_MIN_VERSION,
-    .version_max = KP_FIND_COORDINATOR_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

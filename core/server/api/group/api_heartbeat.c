@@ -22,7 +22,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_heartbeat(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -30,10 +30,3 @@ static void handle(struct request *rq)
     struct kp_heartbeat_request *in = x->in;
     group_api_submit(rq, &op, in->group_id, ACL_READ, group_api_check_id(in->group_id));
 }
-
-const struct request_api api_heartbeat = {
-    .key = KP_API_HEARTBEAT,
-    .version_min = KP_HEARTBEAT_REQUEST_MIN_VERSION,
-    .version_max = KP_HEARTBEAT_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -30,7 +30,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_join_group(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -40,10 +40,3 @@ static void handle(struct request *rq)
     out->member_id = in->member_id;
     group_api_submit(rq, &op, in->group_id, ACL_READ, group_api_check_id(in->group_id));
 }
-
-const struct request_api api_join_group = {
-    .key = KP_API_JOIN_GROUP,
-    .version_min = KP_JOIN_GROUP_REQUEST_MIN_VERSION,
-    .version_max = KP_JOIN_GROUP_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -43,7 +43,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_list_groups(struct request *rq)
 {
     const struct kp_list_groups_request *in = REQUEST_DECODE(rq, list_groups_request);
     if (!in)
@@ -59,10 +59,3 @@ static void handle(struct request *rq)
         items[i].partition = i;
     coordinator_submit(groups, rq, &op, items, count);
 }
-
-const struct request_api api_list_groups = {
-    .key = KP_API_LIST_GROUPS,
-    .version_min = KP_LIST_GROUPS_REQUEST_MIN_VERSION,
-    .version_max = KP_LIST_GROUPS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -79,7 +79,7 @@ static void reply_outside(struct request *rq, const struct coordinator_item *ite
 
 static const struct coordinator_op outside_op = {.writes = true, .run = run_outside, .reply = reply_outside};
 
-static void handle(struct request *rq)
+void api_offset_commit(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -105,11 +105,3 @@ static void handle(struct request *rq)
     }
     group_api_submit(rq, outside ? &outside_op : &op, in->group_id, ACL_READ, KE_NONE);
 }
-
-const struct request_api api_offset_commit = {
-    .key = KP_API_OFFSET_COMMIT,
-    .version_min = KP_OFFSET_COMMIT_REQUEST_MIN_VERSION,
-    .advertised_min = KP_OFFSET_COMMIT_REQUEST_MIN_VERSION,
-    .version_max = KP_OFFSET_COMMIT_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

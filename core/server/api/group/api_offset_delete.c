@@ -37,7 +37,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_offset_delete(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -57,10 +57,3 @@ static void handle(struct request *rq)
     (void)request_keep_context(rq); // for the audit line
     group_api_submit(rq, &op, in->group_id, ACL_DELETE, group_api_check_id(in->group_id));
 }
-
-const struct request_api api_offset_delete = {
-    .key = KP_API_OFFSET_DELETE,
-    .version_min = KP_OFFSET_DELETE_REQUEST_MIN_VERSION,
-    .version_max = KP_OFFSET_DELETE_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -101,7 +101,7 @@ static void batch_single(struct arena *arena, struct kp_offset_fetch_request *in
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_offset_fetch(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -129,11 +129,3 @@ static void handle(struct request *rq)
         out->groups[i].group_id = ids[i];
     coordinator_submit(request_broker(rq)->groups, rq, &op, items, out->groups_count);
 }
-
-const struct request_api api_offset_fetch = {
-    .key = KP_API_OFFSET_FETCH,
-    .version_min = KP_OFFSET_FETCH_REQUEST_MIN_VERSION,
-    .advertised_min = KP_OFFSET_FETCH_REQUEST_MIN_VERSION,
-    .version_max = KP_OFFSET_FETCH_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -36,7 +36,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_share_group_describe(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -56,11 +56,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(request_broker(rq)->groups, rq, &op, items, out->groups_count);
 }
-
-const struct request_api api_share_group_describe = {
-    .key = KP_API_SHARE_GROUP_DESCRIBE,
-    .version_min = KP_SHARE_GROUP_DESCRIBE_REQUEST_MIN_VERSION,
-    .advertised_min = KP_SHARE_GROUP_DESCRIBE_REQUEST_MIN_VERSION,
-    .version_max = KP_SHARE_GROUP_DESCRIBE_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -22,7 +22,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_share_group_heartbeat(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -38,11 +38,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(request_broker(rq)->groups, rq, &op, item, 1);
 }
-
-const struct request_api api_share_group_heartbeat = {
-    .key = KP_API_SHARE_GROUP_HEARTBEAT,
-    .version_min = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MIN_VERSION,
-    .advertised_min = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MIN_VERSION,
-    .version_max = KP_SHARE_GROUP_HEARTBEAT_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -47,7 +47,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_streams_group_heartbeat(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -69,10 +69,3 @@ static void handle(struct request *rq)
     }
     coordinator_submit(b->groups, rq, &op, item, 1);
 }
-
-const struct request_api api_streams_group_heartbeat = {
-    .key = KP_API_STREAMS_GROUP_HEARTBEAT,
-    .version_min = KP_STREAMS_GROUP_HEARTBEAT_REQUEST_MIN_VERSION,
-    .version_max = KP_STREAMS_GROUP_HEARTBEAT_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -4,7 +4,7 @@
 #include "core/protocol/gen/streams_group_topology_description_update_response.h"
 #include "core/server/api/group/group_api.h"
 
-static void handle(struct request *rq)
+void api_streams_group_topology_description_update(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -20,10 +20,3 @@ static void handle(struct request *rq)
     out->throttle_time_ms = rq->throttle_ms;
     group_api_reply(rq);
 }
-
-const struct request_api api_streams_group_topology_description_update = {
-    .key = KP_API_STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE,
-    .version_min = KP_STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE_REQUEST_MIN_VERSION,
-    .version_max = KP_STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

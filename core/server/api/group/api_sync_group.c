@@ -27,7 +27,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_sync_group(struct request *rq)
 {
     struct exchange *x = group_api_begin(rq);
     if (!x)
@@ -39,10 +39,3 @@ static void handle(struct request *rq)
         error = KE_INCONSISTENT_GROUP_PROTOCOL;
     group_api_submit(rq, &op, in->group_id, ACL_READ, error);
 }
-
-const struct request_api api_sync_group = {
-    .key = KP_API_SYNC_GROUP,
-    .version_min = KP_SYNC_GROUP_REQUEST_MIN_VERSION,
-    .version_max = KP_SYNC_GROUP_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

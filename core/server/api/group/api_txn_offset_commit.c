@@ -167,7 +167,7 @@ static bool defer_for_verification(struct request *rq, struct txn_commit *c)
     return txn_verify_defer(c->verification);
 }
 
-static void handle(struct request *rq)
+void api_txn_offset_commit(struct request *rq)
 {
     struct coordinator *groups = request_broker(rq)->groups;
     struct txn_commit *c = rq->state;
@@ -188,10 +188,3 @@ static void handle(struct request *rq)
     if (!defer_for_verification(rq, c))
         coordinator_submit(groups, rq, &op, &c->item, 1);
 }
-
-const struct request_api api_txn_offset_commit = {
-    .key = KP_API_TXN_OFFSET_COMMIT,
-    .version_min = KP_TXN_OFFSET_COMMIT_REQUEST_MIN_VERSION,
-    .version_max = KP_TXN_OFFSET_COMMIT_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

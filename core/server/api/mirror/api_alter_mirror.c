@@ -40,6 +40,3 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 
 CONTROLLER_API_FAIL(alter_mirror)
 CONTROLLER_API(alter_mirror)
-
-const struct request_api api_alter_mirror = {
-    .key = KP_API_ALTER_MIRROR, .on_broker = forward_handler, .on_controller = handle_on_controller};

@@ -9,6 +9,3 @@
 CONTROLLER_API_DECIDE(commit_mirror, controller_commit_mirror)
 CONTROLLER_API_FAIL(commit_mirror)
 CONTROLLER_API(commit_mirror)
-
-const struct request_api api_commit_mirror = {
-    .key = KP_API_COMMIT_MIRROR, .flags = REQUEST_CLUSTER_ACTION, .on_controller = handle_on_controller};

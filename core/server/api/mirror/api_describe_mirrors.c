@@ -33,7 +33,7 @@ static void describe_cb(struct node_task *t)
     node_loop_post(d->rq->loop->loop, t);
 }
 
-static void handle(struct request *rq)
+void api_describe_mirrors(struct request *rq)
 {
     const struct kp_describe_mirrors_request *in = REQUEST_DECODE(rq, describe_mirrors_request);
     const struct image *image = request_image(rq);
@@ -48,5 +48,3 @@ static void handle(struct request *rq)
                               .name = arena_dup_slice(&rq->arena, in->name)};
     node_loop_post(mirror_service_loop(d->service), &d->task);
 }
-
-const struct request_api api_describe_mirrors = {.key = KP_API_DESCRIBE_MIRRORS, .on_broker = handle};

@@ -9,6 +9,3 @@
 CONTROLLER_API_DECIDE(alter_autopilot, controller_alter_autopilot)
 CONTROLLER_API_FAIL(alter_autopilot)
 CONTROLLER_API(alter_autopilot)
-
-const struct request_api api_alter_autopilot = {
-    .key = KP_API_ALTER_AUTOPILOT, .on_broker = forward_handler, .on_controller = handle_on_controller};

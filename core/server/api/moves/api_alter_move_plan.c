@@ -9,8 +9,3 @@
 CONTROLLER_API_DECIDE(alter_move_plan, controller_alter_plan)
 CONTROLLER_API_FAIL(alter_move_plan)
 CONTROLLER_API(alter_move_plan)
-
-const struct request_api api_alter_move_plan = {.key = KP_API_ALTER_MOVE_PLAN,
-                                                .version_max = 0,
-                                                .on_broker = forward_handler,
-                                                .on_controller = handle_on_controller};

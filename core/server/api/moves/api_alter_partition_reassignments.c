@@ -10,7 +10,7 @@ CONTROLLER_API_DECIDE(alter_partition_reassignments, controller_alter_reassignme
 CONTROLLER_API_FAIL(alter_partition_reassignments)
 CONTROLLER_API(alter_partition_reassignments)
 
-static void deny(struct request *rq)
+void api_alter_partition_reassignments_deny(struct request *rq)
 {
     const struct kp_alter_partition_reassignments_request *in =
         REQUEST_DECODE(rq, alter_partition_reassignments_request);
@@ -34,9 +34,3 @@ static void deny(struct request *rq)
     }
     REQUEST_REPLY(rq, alter_partition_reassignments_response, &out);
 }
-
-const struct request_api api_alter_partition_reassignments = {.key = KP_API_ALTER_PARTITION_REASSIGNMENTS,
-                                                              .version_max = 1,
-                                                              .on_broker = forward_handler,
-                                                              .on_controller = handle_on_controller,
-                                                              .deny = deny};

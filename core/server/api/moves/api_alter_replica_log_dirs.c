@@ -105,20 +105,12 @@ static void answer(struct request *rq, bool denied)
     REQUEST_REPLY(rq, alter_replica_log_dirs_response, &out);
 }
 
-static void handle(struct request *rq)
+void api_alter_replica_log_dirs(struct request *rq)
 {
     answer(rq, false);
 }
 
-static void deny(struct request *rq)
+void api_alter_replica_log_dirs_deny(struct request *rq)
 {
     answer(rq, true);
 }
-
-const struct request_api api_alter_replica_log_dirs = {
-    .key = KP_API_ALTER_REPLICA_LOG_DIRS,
-    .version_min = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MIN_VERSION,
-    .version_max = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MAX_VERSION,
-    .advertised_min = KP_ALTER_REPLICA_LOG_DIRS_REQUEST_MIN_VERSION,
-    .on_broker = handle,
-    .deny = deny};

@@ -12,6 +12,3 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 
 CONTROLLER_API_FAIL(describe_autopilot)
 CONTROLLER_API(describe_autopilot)
-
-const struct request_api api_describe_autopilot = {
-    .key = KP_API_DESCRIBE_AUTOPILOT, .on_broker = forward_handler, .on_controller = handle_on_controller};

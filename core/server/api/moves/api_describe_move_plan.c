@@ -9,8 +9,3 @@
 CONTROLLER_API_DECIDE(describe_move_plan, controller_describe_plan)
 CONTROLLER_API_FAIL(describe_move_plan)
 CONTROLLER_API(describe_move_plan)
-
-const struct request_api api_describe_move_plan = {.key = KP_API_DESCRIBE_MOVE_PLAN,
-                                                   .version_max = 0,
-                                                   .on_broker = forward_handler,
-                                                   .on_controller = handle_on_controller};

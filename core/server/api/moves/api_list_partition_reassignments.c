@@ -9,8 +9,3 @@
 CONTROLLER_API_DECIDE(list_partition_reassignments, controller_list_reassignments)
 CONTROLLER_API_FAIL(list_partition_reassignments)
 CONTROLLER_API(list_partition_reassignments)
-
-const struct request_api api_list_partition_reassignments = {.key = KP_API_LIST_PARTITION_REASSIGNMENTS,
-                                                             .version_max = 0,
-                                                             .on_broker = forward_handler,
-                                                             .on_controller = handle_on_controller};

@@ -21,12 +21,9 @@ static void reply(struct controller_op *op)
 // Like a heartbeat, it comes too often to confirm the leadership for it.
 static const struct controller_op_type op_type = {"report_load", decide, fail, reply, true};
 
-static void handle_on_controller(struct request *rq)
+void api_report_load(struct request *rq)
 {
     struct kp_report_load_request *in = REQUEST_DECODE(rq, report_load_request);
     if (in)
         controller_node_handle(rq, &op_type, in, sizeof(struct kp_report_load_response));
 }
-
-const struct request_api api_report_load = {
-    .key = KP_API_REPORT_LOAD, .flags = REQUEST_CLUSTER_ACTION, .on_controller = handle_on_controller};

@@ -25,7 +25,7 @@ static void change_done(void *data, int err, const char *why)
     answer(rq, quorum_change_error(err, CHANGE_ADD), slice_str(why));
 }
 
-static void handle_on_controller(struct request *rq)
+void api_add_raft_voter(struct request *rq)
 {
     struct kp_add_raft_voter_request *in = REQUEST_DECODE(rq, add_raft_voter_request);
     if (!in)
@@ -58,10 +58,3 @@ static void handle_on_controller(struct request *rq)
     audit_change(rq->loop->log, rq->ctx, "voter addition requested", "voter=%d", in->voter_id);
     quorum_add_voter(controller_node_quorum(cn), &voter, change_done, rq);
 }
-
-const struct request_api api_add_raft_voter = {.key = KP_API_ADD_RAFT_VOTER,
-                                               .version_min = 0,
-                                               .version_max = 1,
-                                               .advertised_min = 0,
-                                               .on_broker = forward_handler,
-                                               .on_controller = handle_on_controller};

@@ -6,7 +6,7 @@
 #include "core/protocol/gen/begin_quorum_epoch_response.h"
 #include "core/server/api/controller_api.h"
 
-static void handle_on_controller(struct request *rq)
+void api_begin_quorum_epoch(struct request *rq)
 {
     struct kp_begin_quorum_epoch_request *in = REQUEST_DECODE(rq, begin_quorum_epoch_request);
     if (!in)
@@ -33,6 +33,3 @@ static void handle_on_controller(struct request *rq)
     }
     REQUEST_REPLY(rq, begin_quorum_epoch_response, &out);
 }
-
-const struct request_api api_begin_quorum_epoch = {
-    .key = KP_API_BEGIN_QUORUM_EPOCH, .version_max = 1, .on_controller = handle_on_controller};

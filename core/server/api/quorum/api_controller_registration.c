@@ -8,11 +8,3 @@
 CONTROLLER_API_DECIDE(controller_registration, controller_register_controller)
 CONTROLLER_API_FAIL(controller_registration)
 CONTROLLER_API(controller_registration)
-
-const struct request_api api_controller_registration = {.key = KP_API_CONTROLLER_REGISTRATION,
-                                                        .version_min = 0,
-                                                        .version_max = 0,
-                                                        .advertised_min = 0,
-                                                        .flags = REQUEST_CLUSTER_ACTION,
-
-                                                        .on_controller = handle_on_controller};

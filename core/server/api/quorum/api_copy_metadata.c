@@ -6,7 +6,7 @@
 #include "core/server/api/api.h"
 #include "core/server/request/copy_source.h"
 
-static void handle(struct request *rq)
+void api_copy_metadata(struct request *rq)
 {
     struct kp_copy_metadata_request *in = REQUEST_DECODE(rq, copy_metadata_request);
     if (!in)
@@ -27,6 +27,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, copy_metadata_response, &out);
 }
-
-const struct request_api api_copy_metadata = {
-    .key = KP_API_COPY_METADATA, .on_broker = handle, .on_controller = handle};

@@ -99,7 +99,7 @@ static void fill_nodes(const struct quorum_description *d, struct kp_describe_qu
     }
 }
 
-static void handle_on_controller(struct request *rq)
+void api_describe_quorum(struct request *rq)
 {
     struct kp_describe_quorum_request *in = REQUEST_DECODE(rq, describe_quorum_request);
     if (!in)
@@ -140,10 +140,3 @@ static void handle_on_controller(struct request *rq)
     }
     REQUEST_REPLY(rq, describe_quorum_response, &out);
 }
-
-const struct request_api api_describe_quorum = {.key = KP_API_DESCRIBE_QUORUM,
-                                                .version_min = 0,
-                                                .version_max = 2,
-                                                .advertised_min = 0,
-                                                .on_broker = forward_handler,
-                                                .on_controller = handle_on_controller};

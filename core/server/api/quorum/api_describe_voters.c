@@ -52,7 +52,7 @@ static void cancel(struct request *rq)
     request_abandon(rq);
 }
 
-static void handle(struct request *rq)
+void api_describe_voters(struct request *rq)
 {
     struct kp_describe_voters_request *in = REQUEST_DECODE(rq, describe_voters_request);
     if (!in)
@@ -70,6 +70,3 @@ static void handle(struct request *rq)
         rq->cancel = cancel;
     }
 }
-
-const struct request_api api_describe_voters = {
-    .key = KP_API_DESCRIBE_VOTERS, .on_broker = handle, .on_controller = handle};

@@ -4,7 +4,7 @@
 #include "core/protocol/gen/end_quorum_epoch_response.h"
 #include "core/server/api/controller_api.h"
 
-static void handle_on_controller(struct request *rq)
+void api_end_quorum_epoch(struct request *rq)
 {
     struct kp_end_quorum_epoch_request *in = REQUEST_DECODE(rq, end_quorum_epoch_request);
     if (!in)
@@ -31,6 +31,3 @@ static void handle_on_controller(struct request *rq)
     }
     REQUEST_REPLY(rq, end_quorum_epoch_response, &out);
 }
-
-const struct request_api api_end_quorum_epoch = {
-    .key = KP_API_END_QUORUM_EPOCH, .version_max = 1, .on_controller = handle_on_controller};

@@ -30,7 +30,7 @@ static enum kafka_error observe(struct request *rq, const struct kp_observe_quor
     return KE_NONE;
 }
 
-static void handle_on_controller(struct request *rq)
+void api_observe_quorum(struct request *rq)
 {
     struct kp_observe_quorum_request *in = REQUEST_DECODE(rq, observe_quorum_request);
     if (!in)
@@ -40,6 +40,3 @@ static void handle_on_controller(struct request *rq)
     out.error_code = (int16_t)observe(rq, in, &out);
     REQUEST_REPLY(rq, observe_quorum_response, &out);
 }
-
-const struct request_api api_observe_quorum = {
-    .key = KP_API_OBSERVE_QUORUM, .flags = REQUEST_CLUSTER_ACTION, .on_controller = handle_on_controller};

@@ -25,7 +25,7 @@ static void change_done(void *data, int err, const char *why)
     answer(rq, quorum_change_error(err, CHANGE_REMOVE), slice_str(why));
 }
 
-static void handle_on_controller(struct request *rq)
+void api_remove_raft_voter(struct request *rq)
 {
     struct kp_remove_raft_voter_request *in = REQUEST_DECODE(rq, remove_raft_voter_request);
     if (!in)
@@ -46,10 +46,3 @@ static void handle_on_controller(struct request *rq)
     audit_change(rq->loop->log, rq->ctx, "voter removal requested", "voter=%d", in->voter_id);
     quorum_remove_voter(controller_node_quorum(cn), in->voter_id, in->voter_directory_id, change_done, rq);
 }
-
-const struct request_api api_remove_raft_voter = {.key = KP_API_REMOVE_RAFT_VOTER,
-                                                  .version_min = 0,
-                                                  .version_max = 0,
-                                                  .advertised_min = 0,
-                                                  .on_broker = forward_handler,
-                                                  .on_controller = handle_on_controller};

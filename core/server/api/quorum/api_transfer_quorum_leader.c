@@ -21,7 +21,7 @@ static enum kafka_error transfer(struct request *rq, const struct kp_transfer_qu
     return quorum_change_error(quorum_transfer_leadership(quorum, in->voter_id), CHANGE_UPDATE);
 }
 
-static void handle_on_controller(struct request *rq)
+void api_transfer_quorum_leader(struct request *rq)
 {
     struct kp_transfer_quorum_leader_request *in = REQUEST_DECODE(rq, transfer_quorum_leader_request);
     if (!in)
@@ -31,7 +31,3 @@ static void handle_on_controller(struct request *rq)
         request_embedded_refuse(rq);
     REQUEST_REPLY(rq, transfer_quorum_leader_response, &out);
 }
-
-const struct request_api api_transfer_quorum_leader = {.key = KP_API_TRANSFER_QUORUM_LEADER,
-                                                       .on_broker = forward_handler,
-                                                       .on_controller = handle_on_controller};

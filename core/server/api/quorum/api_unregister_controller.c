@@ -25,10 +25,3 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 
 CONTROLLER_API_FAIL(unregister_controller)
 CONTROLLER_API(unregister_controller)
-
-const struct request_api api_unregister_controller = {.key = KP_API_UNREGISTER_CONTROLLER,
-                                                      .version_min = 0,
-                                                      .version_max = 0,
-                                                      .advertised_min = 0,
-                                                      .on_broker = forward_handler,
-                                                      .on_controller = handle_on_controller};

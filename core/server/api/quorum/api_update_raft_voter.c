@@ -36,7 +36,7 @@ static enum kafka_error check_epoch(leader_epoch theirs, leader_epoch ours)
     return theirs < ours ? KE_FENCED_LEADER_EPOCH : KE_UNKNOWN_LEADER_EPOCH;
 }
 
-static void handle_on_controller(struct request *rq)
+void api_update_raft_voter(struct request *rq)
 {
     struct kp_update_raft_voter_request *in = REQUEST_DECODE(rq, update_raft_voter_request);
     if (!in)
@@ -69,10 +69,3 @@ static void handle_on_controller(struct request *rq)
     }
     quorum_update_voter(controller_node_quorum(cn), &voter, change_done, rq);
 }
-
-const struct request_api api_update_raft_voter = {.key = KP_API_UPDATE_RAFT_VOTER,
-                                                  .version_min = 0,
-                                                  .version_max = 0,
-                                                  .advertised_min = 0,
-                                                  .flags = REQUEST_CLUSTER_ACTION,
-                                                  .on_controller = handle_on_controller};

@@ -7,7 +7,7 @@
 #include "core/protocol/gen/vote_response.h"
 #include "core/server/api/controller_api.h"
 
-static void handle_on_controller(struct request *rq)
+void api_vote(struct request *rq)
 {
     struct kp_vote_request *in = REQUEST_DECODE(rq, vote_request);
     if (!in)
@@ -34,6 +34,3 @@ static void handle_on_controller(struct request *rq)
     }
     REQUEST_REPLY(rq, vote_response, &out);
 }
-
-const struct request_api api_vote = {
-    .key = KP_API_VOTE, .version_max = 2, .on_controller = handle_on_controller};

@@ -12,11 +12,3 @@ static void fail(struct controller_op *op, enum kafka_error error)
 CONTROLLER_API_DECIDE(alter_client_quotas, controller_alter_quotas)
 CONTROLLER_API(alter_client_quotas)
 CONTROLLER_API_DENY(alter_client_quotas)
-
-const struct request_api api_alter_client_quotas = {
-    .key = KP_API_ALTER_CLIENT_QUOTAS,
-    .version_max = KP_ALTER_CLIENT_QUOTAS_REQUEST_MAX_VERSION,
-    .on_broker = forward_handler,
-    .on_controller = handle_on_controller,
-    .deny = deny,
-};

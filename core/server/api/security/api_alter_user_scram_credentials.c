@@ -12,8 +12,3 @@ static void fail(struct controller_op *op, enum kafka_error error)
 CONTROLLER_API_DECIDE(alter_user_scram_credentials, controller_alter_scram)
 CONTROLLER_API(alter_user_scram_credentials)
 CONTROLLER_API_DENY(alter_user_scram_credentials)
-
-const struct request_api api_alter_user_scram_credentials = {.key = KP_API_ALTER_USER_SCRAM_CREDENTIALS,
-                                                             .on_broker = forward_handler,
-                                                             .on_controller = handle_on_controller,
-                                                             .deny = deny};

@@ -17,23 +17,13 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 CONTROLLER_API_DECIDE(create_acls, controller_create_acls)
-CONTROLLER_API(create_acls)
+CONTROLLER_API_OPERATION(create_acls)
 CONTROLLER_API_DENY(create_acls)
 
-static void handle(struct request *rq)
+void api_create_acls(struct request *rq)
 {
     if (rq->ctx->authorizer)
         handle_on_controller(rq);
     else
         refuse_with(rq, KE_SECURITY_DISABLED);
 }
-
-const struct request_api api_create_acls = {
-    .key = KP_API_CREATE_ACLS,
-    .version_min = KP_CREATE_ACLS_REQUEST_MIN_VERSION,
-    .version_max = KP_CREATE_ACLS_REQUEST_MAX_VERSION,
-    .advertised_min = KP_CREATE_ACLS_REQUEST_MIN_VERSION,
-    .on_broker = forward_handler,
-    .on_controller = handle,
-    .deny = deny,
-};

@@ -76,7 +76,7 @@ static enum kafka_error check(struct request *rq, const create_request *in)
                : KE_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
 }
 
-static void handle(struct request *rq)
+void api_create_delegation_token(struct request *rq)
 {
     static const struct controller_op_type op_type = {"create_delegation_token", decide, fail, reply, false};
     const create_request *in =
@@ -91,12 +91,3 @@ static void handle(struct request *rq)
     else
         token_request_forward(rq);
 }
-
-const struct request_api api_create_delegation_token = {
-    .key = KP_API_CREATE_DELEGATION_TOKEN,
-    .version_min = KP_CREATE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .version_max = KP_CREATE_DELEGATION_TOKEN_REQUEST_MAX_VERSION,
-    .advertised_min = KP_CREATE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .on_broker = handle,
-    .on_controller = handle,
-};

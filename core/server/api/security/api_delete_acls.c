@@ -17,23 +17,13 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 CONTROLLER_API_DECIDE(delete_acls, controller_delete_acls)
-CONTROLLER_API(delete_acls)
+CONTROLLER_API_OPERATION(delete_acls)
 CONTROLLER_API_DENY(delete_acls)
 
-static void handle(struct request *rq)
+void api_delete_acls(struct request *rq)
 {
     if (rq->ctx->authorizer)
         handle_on_controller(rq);
     else
         refuse_with(rq, KE_SECURITY_DISABLED);
 }
-
-const struct request_api api_delete_acls = {
-    .key = KP_API_DELETE_ACLS,
-    .version_min = KP_DELETE_ACLS_REQUEST_MIN_VERSION,
-    .version_max = KP_DELETE_ACLS_REQUEST_MAX_VERSION,
-    .advertised_min = KP_DELETE_ACLS_REQUEST_MIN_VERSION,
-    .on_broker = forward_handler,
-    .on_controller = handle,
-    .deny = deny,
-};

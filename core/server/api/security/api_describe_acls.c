@@ -70,7 +70,7 @@ static void describe(struct request *rq, const struct image_acl *filter,
     }
 }
 
-static void handle(struct request *rq)
+void api_describe_acls(struct request *rq)
 {
     struct kp_describe_acls_request *in = REQUEST_DECODE(rq, describe_acls_request);
     if (!in)
@@ -91,12 +91,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, describe_acls_response, &out);
 }
-
-const struct request_api api_describe_acls = {
-    .key = KP_API_DESCRIBE_ACLS,
-    .version_min = KP_DESCRIBE_ACLS_REQUEST_MIN_VERSION,
-    .version_max = KP_DESCRIBE_ACLS_REQUEST_MAX_VERSION,
-    .advertised_min = KP_DESCRIBE_ACLS_REQUEST_MIN_VERSION,
-    .on_broker = handle,
-    .on_controller = handle,
-};

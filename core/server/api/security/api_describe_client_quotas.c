@@ -76,7 +76,7 @@ static int add_if_matching(const struct image_quota *q, void *data)
     return 0;
 }
 
-static void handle(struct request *rq)
+void api_describe_client_quotas(struct request *rq)
 {
     const struct kp_describe_client_quotas_request *in = REQUEST_DECODE(rq, describe_client_quotas_request);
     if (!in)
@@ -92,16 +92,9 @@ static void handle(struct request *rq)
     REQUEST_REPLY(rq, describe_client_quotas_response, &l.out);
 }
 
-static void deny(struct request *rq)
+void api_describe_client_quotas_deny(struct request *rq)
 {
     struct listing l = {.out.throttle_time_ms = rq->throttle_ms};
     (void)refuse(&l, KE_CLUSTER_AUTHORIZATION_FAILED, NULL);
     REQUEST_REPLY(rq, describe_client_quotas_response, &l.out);
 }
-
-const struct request_api api_describe_client_quotas = {
-    .key = KP_API_DESCRIBE_CLIENT_QUOTAS,
-    .version_max = KP_DESCRIBE_CLIENT_QUOTAS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-    .deny = deny,
-};

@@ -5,6 +5,7 @@
 #include "core/protocol/gen/describe_delegation_token_request.h"
 #include "core/protocol/gen/describe_delegation_token_response.h"
 #include "core/security/authorize.h"
+#include "core/server/api/api.h"
 #include "core/server/api/security/token_request.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;
@@ -73,7 +74,7 @@ static void reply(struct request *rq, const struct selection *s, struct slice se
     REQUEST_REPLY(rq, describe_delegation_token_response, &out);
 }
 
-static void handle(struct request *rq)
+void api_describe_delegation_token(struct request *rq)
 {
     const struct kp_describe_delegation_token_request *in =
         token_request_admit(rq) ? REQUEST_DECODE(rq, describe_delegation_token_request) : NULL;
@@ -100,12 +101,3 @@ static void handle(struct request *rq)
     reply(rq, &s, secret);
     mem_free(s.found);
 }
-
-const struct request_api api_describe_delegation_token = {
-    .key = KP_API_DESCRIBE_DELEGATION_TOKEN,
-    .version_min = KP_DESCRIBE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .version_max = KP_DESCRIBE_DELEGATION_TOKEN_REQUEST_MAX_VERSION,
-    .advertised_min = KP_DESCRIBE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .on_broker = handle,
-    .on_controller = handle,
-};

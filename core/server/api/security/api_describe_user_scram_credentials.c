@@ -85,7 +85,7 @@ static int compare_users(const void *a, const void *b)
     return slice_compare(((const user_result *)a)->user, ((const user_result *)b)->user);
 }
 
-static void handle(struct request *rq)
+void api_describe_user_scram_credentials(struct request *rq)
 {
     const struct image *image = request_image(rq);
     describe_response out;
@@ -113,7 +113,7 @@ static void handle(struct request *rq)
     REQUEST_REPLY(rq, describe_user_scram_credentials_response, &out);
 }
 
-static void deny(struct request *rq)
+void api_describe_user_scram_credentials_deny(struct request *rq)
 {
     describe_response out;
     struct slice check;
@@ -124,8 +124,3 @@ static void deny(struct request *rq)
         out.results[i].error_code = out.error_code;
     REQUEST_REPLY(rq, describe_user_scram_credentials_response, &out);
 }
-
-const struct request_api api_describe_user_scram_credentials = {.key = KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
-                                                                .on_broker = handle,
-                                                                .on_controller = handle,
-                                                                .deny = deny};

@@ -20,9 +20,9 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 }
 
 CONTROLLER_API_FAIL(expire_delegation_token)
-CONTROLLER_API(expire_delegation_token)
+CONTROLLER_API_OPERATION(expire_delegation_token)
 
-static void handle(struct request *rq)
+void api_expire_delegation_token(struct request *rq)
 {
     if (!token_request_admit(rq))
         return;
@@ -31,12 +31,3 @@ static void handle(struct request *rq)
     else if (REQUEST_DECODE(rq, expire_delegation_token_request))
         token_request_forward(rq);
 }
-
-const struct request_api api_expire_delegation_token = {
-    .key = KP_API_EXPIRE_DELEGATION_TOKEN,
-    .version_min = KP_EXPIRE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .version_max = KP_EXPIRE_DELEGATION_TOKEN_REQUEST_MAX_VERSION,
-    .advertised_min = KP_EXPIRE_DELEGATION_TOKEN_REQUEST_MIN_VERSION,
-    .on_broker = handle,
-    .on_controller = handle,
-};

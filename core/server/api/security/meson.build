@@ -12,6 +12,5 @@ server_sources += files(
   'api_describe_user_scram_credentials.c',
   'api_expire_delegation_token.c',
   'api_renew_delegation_token.c',
-  'api_sasl.c',
   'token_request.c',
 )

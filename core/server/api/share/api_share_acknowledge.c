@@ -57,7 +57,7 @@ static struct share_named name_partition(struct arena *arena, struct uuid topic_
     return n;
 }
 
-static void handle(struct request *rq)
+void api_share_acknowledge(struct request *rq)
 {
     const struct kp_share_acknowledge_request *in = REQUEST_DECODE(rq, share_acknowledge_request);
     size_t count = 0;
@@ -79,10 +79,3 @@ static void handle(struct request *rq)
                 name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
     share_op_start(op);
 }
-
-const struct request_api api_share_acknowledge = {.key = KP_API_SHARE_ACKNOWLEDGE,
-                                                  .version_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
-                                                  .version_max = KP_SHARE_ACKNOWLEDGE_REQUEST_MAX_VERSION,
-                                                  .advertised_min = KP_SHARE_ACKNOWLEDGE_REQUEST_MIN_VERSION,
-                                                  .flags = REQUEST_LEAN,
-                                                  .on_broker = handle};

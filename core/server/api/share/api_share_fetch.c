@@ -69,7 +69,7 @@ static struct share_named name_partition(struct arena *arena, struct uuid topic_
     return n;
 }
 
-static void handle(struct request *rq)
+void api_share_fetch(struct request *rq)
 {
     const struct kp_share_fetch_request *in = REQUEST_DECODE(rq, share_fetch_request);
     size_t count = 0;
@@ -92,10 +92,3 @@ static void handle(struct request *rq)
                 name_partition(&rq->arena, in->topics[i].topic_id, &in->topics[i].partitions[k]);
     share_op_start(op);
 }
-
-const struct request_api api_share_fetch = {.key = KP_API_SHARE_FETCH,
-                                            .version_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
-                                            .version_max = KP_SHARE_FETCH_REQUEST_MAX_VERSION,
-                                            .advertised_min = KP_SHARE_FETCH_REQUEST_MIN_VERSION,
-                                            .flags = REQUEST_LEAN,
-                                            .on_broker = handle};

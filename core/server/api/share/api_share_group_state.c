@@ -81,7 +81,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 static const struct coordinator_op writing_op = {.writes = true, .run = run, .reply = reply};
 static const struct coordinator_op reading_op = {.run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_share_group_state(struct request *rq)
 {
     const struct state_request *r = decode(rq);
     if (!r)
@@ -95,7 +95,7 @@ static void handle(struct request *rq)
                        r->list.count);
 }
 
-static void deny(struct request *rq)
+void api_share_group_state_deny(struct request *rq)
 {
     const struct state_request *r = decode(rq);
     if (!r)
@@ -105,15 +105,3 @@ static void deny(struct request *rq)
                "This API needs CLUSTER_ACTION on the cluster.");
     send_response(rq);
 }
-
-#define STATE_API(name, highest_version)                                                                     \
-    {                                                                                                        \
-        .key = KP_API_##name, .version_max = (highest_version), .flags = REQUEST_CLUSTER_ACTION,             \
-        .on_broker = handle, .deny = deny                                                                    \
-    }
-
-const struct request_api api_initialize_share_group_state = STATE_API(INITIALIZE_SHARE_GROUP_STATE, 0);
-const struct request_api api_read_share_group_state = STATE_API(READ_SHARE_GROUP_STATE, 0);
-const struct request_api api_write_share_group_state = STATE_API(WRITE_SHARE_GROUP_STATE, 1);
-const struct request_api api_delete_share_group_state = STATE_API(DELETE_SHARE_GROUP_STATE, 0);
-const struct request_api api_read_share_group_state_summary = STATE_API(READ_SHARE_GROUP_STATE_SUMMARY, 1);

@@ -9,6 +9,3 @@
 CONTROLLER_API_DECIDE(adopt_store, controller_adopt_store)
 CONTROLLER_API_FAIL(adopt_store)
 CONTROLLER_API(adopt_store)
-
-const struct request_api api_adopt_store = {
-    .key = KP_API_ADOPT_STORE, .on_broker = forward_handler, .on_controller = handle_on_controller};

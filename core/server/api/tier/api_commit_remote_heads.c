@@ -10,8 +10,3 @@
 CONTROLLER_API_DECIDE(commit_remote_heads, controller_commit_remote_heads)
 CONTROLLER_API_FAIL(commit_remote_heads)
 CONTROLLER_API(commit_remote_heads)
-
-const struct request_api api_commit_remote_heads = {.key = KP_API_COMMIT_REMOTE_HEADS,
-                                                    .version_max = 0,
-                                                    .flags = REQUEST_CLUSTER_ACTION,
-                                                    .on_controller = handle_on_controller};

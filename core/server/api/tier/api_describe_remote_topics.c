@@ -182,7 +182,7 @@ static void refuse(struct request *rq, int16_t error, const char *message)
     REQUEST_REPLY(rq, describe_remote_topics_response, &out);
 }
 
-static void handle(struct request *rq)
+void api_describe_remote_topics(struct request *rq)
 {
     struct kp_describe_remote_topics_request *in = REQUEST_DECODE(rq, describe_remote_topics_request);
     if (!in)
@@ -218,6 +218,3 @@ static void handle(struct request *rq)
     d->job = (struct node_job){.work = read_first, .done = read_items, .loop = rq->loop->loop};
     node_pool_run(pool, &d->job);
 }
-
-const struct request_api api_describe_remote_topics = {.key = KP_API_DESCRIBE_REMOTE_TOPICS,
-                                                       .on_broker = handle};

@@ -34,7 +34,7 @@ static void describe_done(struct node_job *j)
     image_unref(image);
 }
 
-static void handle(struct request *rq)
+void api_describe_tier(struct request *rq)
 {
     struct broker *b = request_broker(rq);
     const struct kp_describe_tier_request *in = REQUEST_DECODE(rq, describe_tier_request);
@@ -55,5 +55,3 @@ static void handle(struct request *rq)
     d->image = image_ref(request_image(rq));
     node_pool_run(b->pool_stats, &d->job);
 }
-
-const struct request_api api_describe_tier = {.key = KP_API_DESCRIBE_TIER, .on_broker = handle};

@@ -20,6 +20,3 @@ static void decide(struct controller_op *op, struct controller *c, struct record
 
 CONTROLLER_API_FAIL(restore_topic)
 CONTROLLER_API(restore_topic)
-
-const struct request_api api_restore_topic = {
-    .key = KP_API_RESTORE_TOPIC, .on_broker = forward_handler, .on_controller = handle_on_controller};

@@ -61,10 +61,3 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 CONTROLLER_API(create_partitions)
-
-const struct request_api api_create_partitions = {.key = KP_API_CREATE_PARTITIONS,
-                                                  .version_min = 0,
-                                                  .version_max = 3,
-                                                  .advertised_min = 0,
-                                                  .on_broker = forward_handler,
-                                                  .on_controller = handle_on_controller};

@@ -73,10 +73,3 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 CONTROLLER_API(create_topics)
-
-const struct request_api api_create_topics = {.key = KP_API_CREATE_TOPICS,
-                                              .version_min = 2,
-                                              .version_max = 7,
-                                              .advertised_min = 2,
-                                              .on_broker = forward_handler,
-                                              .on_controller = handle_on_controller};

@@ -82,10 +82,3 @@ static void fail(struct controller_op *op, enum kafka_error error)
 }
 
 CONTROLLER_API(delete_topics)
-
-const struct request_api api_delete_topics = {.key = KP_API_DELETE_TOPICS,
-                                              .version_min = 1,
-                                              .version_max = 6,
-                                              .advertised_min = 1,
-                                              .on_broker = forward_handler,
-                                              .on_controller = handle_on_controller};

@@ -123,7 +123,7 @@ static void refuse(struct request *rq, const struct kp_describe_topic_partitions
     REQUEST_REPLY(rq, describe_topic_partitions_response, &out);
 }
 
-static void handle(struct request *rq)
+void api_describe_topic_partitions(struct request *rq)
 {
     struct kp_describe_topic_partitions_request *in = REQUEST_DECODE(rq, describe_topic_partitions_request);
     if (in == NULL) {
@@ -174,9 +174,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, describe_topic_partitions_response, &out);
 }
-
-const struct request_api api_describe_topic_partitions = {
-    .key = KP_API_DESCRIBE_TOPIC_PARTITIONS,
-    .version_min = 0,
-    .version_max = KP_DESCRIBE_TOPIC_PARTITIONS_REQUEST_MAX_VERSION,
-    .on_broker = handle};

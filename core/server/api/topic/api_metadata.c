@@ -324,7 +324,7 @@ static void hold_cb(struct node_timer *t)
     answer(op);
 }
 
-static void handle(struct request *rq)
+void api_metadata(struct request *rq)
 {
     struct kp_metadata_request *in = REQUEST_DECODE(rq, metadata_request);
     if (in == NULL) {
@@ -341,8 +341,3 @@ static void handle(struct request *rq)
     rq->state = op;
     answer(op);
 }
-
-const struct request_api api_metadata = {.key = KP_API_METADATA,
-                                         .version_min = 0,
-                                         .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                         .on_broker = handle};

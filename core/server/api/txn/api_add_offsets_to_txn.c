@@ -22,7 +22,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_add_offsets_to_txn(struct request *rq)
 {
     struct kp_add_offsets_to_txn_request *in = REQUEST_DECODE(rq, add_offsets_to_txn_request);
     if (!in)
@@ -33,10 +33,3 @@ static void handle(struct request *rq)
     rq->state = in;
     txn_api_submit(rq, &op, item);
 }
-
-const struct request_api api_add_offsets_to_txn = {
-    .key = KP_API_ADD_OFFSETS_TO_TXN,
-    .version_min = KP_ADD_OFFSETS_TO_TXN_REQUEST_MIN_VERSION,
-    .version_max = KP_ADD_OFFSETS_TO_TXN_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

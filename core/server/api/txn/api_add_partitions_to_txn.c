@@ -134,7 +134,7 @@ static void submit(struct request *rq, asked_txn *asked, int32_t count)
     coordinator_submit(request_broker(rq)->transactions, rq, writes ? &add_op : &verify_op, items, count);
 }
 
-static void handle(struct request *rq)
+void api_add_partitions_to_txn(struct request *rq)
 {
     const struct kp_add_partitions_to_txn_request *in = REQUEST_DECODE(rq, add_partitions_to_txn_request);
     if (!in)
@@ -154,10 +154,3 @@ static void handle(struct request *rq)
         REQUEST_REPLY(rq, add_partitions_to_txn_response, &out);
     }
 }
-
-const struct request_api api_add_partitions_to_txn = {
-    .key = KP_API_ADD_PARTITIONS_TO_TXN,
-    .version_min = KP_ADD_PARTITIONS_TO_TXN_REQUEST_MIN_VERSION,
-    .version_max = KP_ADD_PARTITIONS_TO_TXN_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -59,7 +59,7 @@ static bool deferred(struct request *rq, const struct kp_describe_producers_requ
     return preload_defer(&logs);
 }
 
-static void handle(struct request *rq)
+void api_describe_producers(struct request *rq)
 {
     struct kp_describe_producers_request *in = REQUEST_DECODE(rq, describe_producers_request);
     if (in == NULL || deferred(rq, in)) {
@@ -85,8 +85,3 @@ static void handle(struct request *rq)
     }
     REQUEST_REPLY(rq, describe_producers_response, &out);
 }
-
-const struct request_api api_describe_producers = {.key = KP_API_DESCRIBE_PRODUCERS,
-                                                   .version_min = 0,
-                                                   .version_max = KP_DESCRIBE_PRODUCERS_REQUEST_MAX_VERSION,
-                                                   .on_broker = handle};

@@ -34,7 +34,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 static const struct coordinator_op op = {.run = run, .reply = reply};
 static const struct coordinator_op confirmed_op = {.run = run_confirmed, .reply = reply};
 
-static void handle(struct request *rq)
+void api_describe_transactions(struct request *rq)
 {
     const struct kp_describe_transactions_request *in = REQUEST_DECODE(rq, describe_transactions_request);
     size_t count = in ? (size_t)in->transactional_ids_count : 0;
@@ -53,10 +53,3 @@ static void handle(struct request *rq)
     coordinator_submit(request_broker(rq)->transactions, rq, confirm ? &confirmed_op : &op, items,
                        in->transactional_ids_count);
 }
-
-const struct request_api api_describe_transactions = {
-    .key = KP_API_DESCRIBE_TRANSACTIONS,
-    .version_min = KP_DESCRIBE_TRANSACTIONS_REQUEST_MIN_VERSION,
-    .version_max = KP_DESCRIBE_TRANSACTIONS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -32,7 +32,7 @@ static void reply(struct request *rq, const struct coordinator_item *items)
 
 static const struct coordinator_op op = {.writes = true, .run = run, .reply = reply};
 
-static void handle(struct request *rq)
+void api_end_txn(struct request *rq)
 {
     const struct kp_end_txn_request *in = REQUEST_DECODE(rq, end_txn_request);
     if (!in)
@@ -43,10 +43,3 @@ static void handle(struct request *rq)
     rq->state = arena_dup(&rq->arena, &e, sizeof e);
     txn_api_submit(rq, &op, txn_api_client_item(rq, in->transactional_id, ACL_WRITE));
 }
-
-const struct request_api api_end_txn = {
-    .key = KP_API_END_TXN,
-    .version_min = KP_END_TXN_REQUEST_MIN_VERSION,
-    .version_max = KP_END_TXN_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -7,7 +7,6 @@
 #include "core/protocol/gen/init_producer_id_response.h"
 #include "core/server/api/txn/txn_api.h"
 
-#define VERSION_MAX 5 // version 6 is not stable
 #define FENCED_FROM 4
 #define NO_PRODUCER (-1) // id and epoch of a producer that has none yet
 
@@ -64,7 +63,7 @@ static int16_t check(struct request *rq, const struct kp_init_producer_id_reques
     return half_an_id ? KE_INVALID_REQUEST : KE_NONE;
 }
 
-static void handle(struct request *rq)
+void api_init_producer_id(struct request *rq)
 {
     struct kp_init_producer_id_request *in = REQUEST_DECODE(rq, init_producer_id_request);
     if (in == NULL) {
@@ -86,6 +85,3 @@ static void handle(struct request *rq)
         b->env.ops->next_producer_id(b, rq->loop->loop, rq, got_id);
     }
 }
-
-const struct request_api api_init_producer_id = {
-    .key = KP_API_INIT_PRODUCER_ID, .version_min = 0, .version_max = VERSION_MAX, .on_broker = handle};

@@ -141,7 +141,7 @@ static void read_filter(struct listing *l, const struct kp_list_transactions_req
     }
 }
 
-static void handle(struct request *rq)
+void api_list_transactions(struct request *rq)
 {
     const struct kp_list_transactions_request *in = REQUEST_DECODE(rq, list_transactions_request);
     if (!in || !request_has_room(rq, (size_t)in->producer_id_filters_count, 4 * sizeof(struct hmap_slot)))
@@ -158,10 +158,3 @@ static void handle(struct request *rq)
         items[i].partition = i;
     coordinator_submit(transactions, rq, &op, items, count);
 }
-
-const struct request_api api_list_transactions = {
-    .key = KP_API_LIST_TRANSACTIONS,
-    .version_min = KP_LIST_TRANSACTIONS_REQUEST_MIN_VERSION,
-    .version_max = KP_LIST_TRANSACTIONS_REQUEST_MAX_VERSION,
-    .on_broker = handle,
-};

@@ -96,7 +96,7 @@ static void audit(struct request *rq, const struct kp_write_txn_markers_request 
     }
 }
 
-static void handle(struct request *rq)
+void api_write_txn_markers(struct request *rq)
 {
     const struct kp_write_txn_markers_request *in = REQUEST_DECODE(rq, write_txn_markers_request);
     if (!in)
@@ -124,12 +124,3 @@ static void handle(struct request *rq)
     if (all->outstanding == 0)
         reply(rq);
 }
-
-const struct request_api api_write_txn_markers = {
-    .key = KP_API_WRITE_TXN_MARKERS,
-    .version_min = KP_WRITE_TXN_MARKERS_REQUEST_MIN_VERSION,
-    .version_max = KP_WRITE_TXN_MARKERS_REQUEST_MAX_VERSION,
-    .advertised_min = KP_WRITE_TXN_MARKERS_REQUEST_MIN_VERSION,
-    .flags = REQUEST_CLUSTER_ACTION,
-    .on_broker = handle,
-};

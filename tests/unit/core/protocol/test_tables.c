@@ -44,7 +44,6 @@ static void the_api_table_is_the_reference_table(void **state)
         assert_int_equal(api->max_version, number(row, "max"));
         assert_int_equal(api->max_stable, number(row, "max_stable"));
         assert_int_equal(api->forwarded, json_is_true(json_object_get(row, "forwardable")));
-        assert_int_equal(api->cluster_action, json_is_true(json_object_get(row, "cluster_action")));
         assert_int_equal(api->listeners, listeners_of(row));
         size_t i;
         json_t *h;
