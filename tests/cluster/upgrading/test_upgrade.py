@@ -17,14 +17,19 @@ import kraft
 import monitoring
 import quorum
 import replicated
+import sasl
+import sites
 import steady_load
+import test_tokens
 import verifying
 import wire
 from kraft import start_all
-from releases import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
+from releases import FIRST_RELEASE, FOURTH_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
 
 STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
 STORED_THIRD = STORED.with_name(f'kraft-{THIRD_RELEASE}')
+STORED_FOURTH = STORED.with_name(f'kraft-{FOURTH_RELEASE}')
+FOURTH_LEVEL = 4  # of 0.3.0 in the upgrade gate
 ELR = 'eligible.leader.replicas.version=1'
 
 
@@ -46,8 +51,8 @@ def read(bootstrap, starts):
     return records
 
 
-def unpack(cluster, name, folder=STORED):
-    subprocess.run(['tar', '-C', cluster.root, '-xf', folder / f'{name}.tar.zst'], check=True)
+def unpack(cluster, name, folder=STORED, options=()):
+    subprocess.run(['tar', '-C', cluster.root, *options, '-xf', folder / f'{name}.tar.zst'], check=True)
     for number, home in enumerate(sorted(Path(cluster.root, name).glob('node*')), 1):
         node = cluster.add(number, port=17100 + number if name in ('trio', 'state') else None)  # their ports are fixed
         text = (home / 'server.properties').read_text().replace('@DIR@', str(home))
@@ -79,13 +84,8 @@ def committed_offsets(bootstrap, group):
     return sorted([p.topic, p.partition, p.offset] for p in answer.topic_partitions)
 
 
-@pytest.mark.skipif(not STORED_THIRD.is_dir(), reason=f'{STORED_THIRD} is missing; set KRAFT_SHARED')
-@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
-def test_a_later_releases_directories_open_whole(cluster, release):
-    stored = STORED.with_name(f'kraft-{release}')
-    unpack(cluster, 'state', stored)
-    start_all(cluster.nodes)
-    brokers = replicated.Brokers(cluster.nodes)
+def assert_serves_state(brokers, stored):
+    """The cluster shows what the folder's state.json lists, and its own topics take writes."""
     expected = json.loads((stored / 'state.json').read_text())
 
     def admin(*args):
@@ -102,7 +102,8 @@ def test_a_later_releases_directories_open_whole(cluster, release):
             rows = list({row[2]: row for row in rows}.values())
         assert len(rows) == count, topic
         assert hashlib.sha256(repr(sorted(rows)).encode()).hexdigest()[:32] == digest, topic
-        brokers.produce(topic, wire.batch(records=wire.record(0, b'v', b'k')))
+        if topic != 'mirrored':
+            brokers.produce(topic, wire.batch(records=wire.record(0, b'v', b'k')))
     assert {group: committed_offsets(brokers.bootstrap, group) for group in expected['offsets']} == expected['offsets']
     assert all(f'"{word}"' in admin('acls', 'list') for acl in expected['acls'] for word in acl)
     assert all(f'"{user}"' in admin('users', 'list') for user in expected['users'])
@@ -113,15 +114,51 @@ def test_a_later_releases_directories_open_whole(cluster, release):
 
 
 @pytest.mark.skipif(not STORED_THIRD.is_dir(), reason=f'{STORED_THIRD} is missing; set KRAFT_SHARED')
-def test_the_third_releases_options_and_routes_are_still_there(cluster):
-    surface = json.loads((STORED_THIRD / 'surface.json').read_text())
+@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
+def test_a_later_releases_directories_open_whole(cluster, release):
+    stored = STORED.with_name(f'kraft-{release}')
+    unpack(cluster, 'state', stored)
+    start_all(cluster.nodes)
+    assert_serves_state(replicated.Brokers(cluster.nodes), stored)
+
+
+def ask(site, *command):
+    return json.loads(site.admin(*command, '--output', 'json').stdout)
+
+
+@pytest.mark.skipif(not STORED_FOURTH.is_dir(), reason=f'{STORED_FOURTH} is missing; set KRAFT_SHARED')
+@pytest.mark.parametrize('attributes', ['xattrs', 'no-xattrs'])
+def test_the_directories_of_0_3_open_whole(cluster, attributes):
+    unpack(cluster, 'state', STORED_FOURTH, [f'--{attributes}'])
+    if attributes == 'xattrs' and not any(os.listxattr(path) for path in Path(cluster.root).rglob('*.log')):
+        pytest.skip(f'{cluster.root} does not keep extended attributes')
+    start_all(cluster.nodes)
+    site = sites.Site(cluster.nodes)
+    assert_serves_state(site, STORED_FOURTH)
+    autopilot, mirror = ask(site, 'autopilot'), ask(site, 'mirror', 'status', 'site')
+    assert (autopilot['mode'], autopilot['pinned']) == ('advise', ['plain'])
+    assert (mirror['state'], [row['topic'] for row in mirror['topics']]) == ('paused', ['mirrored'])
+    assert site.try_to_write('mirrored') == wire.POLICY_VIOLATION
+
+
+@pytest.mark.skipif(not STORED_FOURTH.is_dir(), reason=f'{STORED_FOURTH} is missing; set KRAFT_SHARED')
+def test_everything_that_0_3_offered_is_still_there(cluster):
+    """Its list includes all that 0.2.0 offered."""
+    surface = json.loads((STORED_FOURTH / 'surface.json').read_text())
+    offered = {}
     for command in (name for name in surface if name.startswith('kraft-')):
         program, *words = command.split()
         text = subprocess.run([kraft.tool(program), *words, '--help'], capture_output=True, text=True, check=True).stdout
-        assert not set(surface[command]) - set(re.findall(r'--?[\w-]+', text)), command
+        offered[command] = re.findall(r'--?[\w-]+', text)
     node = monitoring.single(cluster)
     kraft.admin(node.address, 'topics', 'create', 't')
-    assert not [route for route in surface['routes'] if monitoring.status(node.http_port, route) == 404]
+    monitoring.commit([node], 'g', 't', 0)
+    for kind, name in ('broker', '1'), ('topic', 't'), ('group', 'g'):
+        offered[f'{kind} keys'] = [row['key'] for row in ask(sites.Site([node]), 'configs', 'describe', f'--{kind}', name, '--all')]
+    offered['api versions'] = [f'{key} v{version}' for key, low, high in kraft.api_versions(node.port) for version in range(low, high + 1)]
+    offered['routes'] = [route for route in surface['routes'] if monitoring.status(node.http_port, route) not in (None, 404)]
+    offered['metrics'] = re.findall(r'^# TYPE (\S+)', monitoring.request(node.http_port, '/metrics').text, re.M)
+    assert [(kind, name) for kind, names in surface.items() for name in names if name not in offered[kind]] == []
 
 
 def test_a_removed_controller_can_be_unregistered(cluster):
@@ -249,30 +286,34 @@ def wait_in_sync(brokers):
             brokers.wait_isr(topic, [1, 2, 3], index)
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(600)
-@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
-def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
-    previous = release_tools(release, 'KRAFT_PREVIOUS_TOOLS' if release == SECOND_RELEASE else 'KRAFT_0_2_TOOLS')
+def format_three(cluster, monkeypatch, tools, extra=None):
+    """Three combined nodes that the programs in `tools` have formatted and will run."""
     settings = {**replicated.SETTINGS, 'min.insync.replicas': 2, 'group.initial.rebalance.delay.ms': 0,
-                'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3}
+                'offsets.topic.num.partitions': 3, 'transaction.state.log.num.partitions': 3, **(extra or {})}
     with monkeypatch.context() as patch:
-        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
-        nodes, _ = quorum.build(cluster, 3, combined=True, extra=settings)
+        patch.setattr(kraft, 'tool', lambda name: str(tools / name))
+        return quorum.build(cluster, 3, combined=True, extra=settings)[0]
+
+
+def start_three(nodes):
     start_all(nodes)
-    brokers = replicated.Brokers(nodes)
     kraft.wait_for('complete list of brokers', lambda: all(len(kraft.live_brokers(node.port)) == 3 for node in nodes))
+    return sites.Site(nodes)
+
+
+def restart_under_load(brokers, steps, after_restart=lambda step: None):
+    """Restarts nodes, given as (id, program), under a producer, two groups and transactions, which must lose nothing."""
     for topic in 'events', 'ledger':
         brokers.create_topic(topic, [[1, 2, 3], [2, 3, 1], [3, 1, 2]])
     ledger = confluent_kafka.Producer({'bootstrap.servers': brokers.bootstrap, 'transactional.id': 'ledger', 'log_level': 0})
     ledger.init_transactions(60)
-    old, new, committed = previous / 'kraft-server', kraft.tool('kraft-server'), []
+    committed = []
 
     with contextlib.ExitStack() as stack:
         members = [stack.enter_context(GroupMember(brokers.bootstrap, protocol)) for protocol in ('classic', 'consumer')]
         with steady_load.Load(brokers, {'enable.idempotence': True}) as load:
-            # The first node goes back once. Each restart happens inside a transaction, and every other one commits.
-            for step, (node, program) in enumerate([(1, new), (1, old), (1, new), (2, new), (3, new)]):
+            # Each restart happens inside a transaction, and every other one commits.
+            for step, (node, program) in enumerate(steps):
                 load.wait_for_more()
                 for member in members:
                     member.wait_for(len(load.acked))
@@ -288,6 +329,7 @@ def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
                     committed.append(b'%d' % step)
                 else:
                     ledger.abort_transaction(60)
+                after_restart(step)
             load.wait_for_more()
         assert load.producer.flush(60) == 0 and not load.errors
         for member in members:
@@ -303,6 +345,102 @@ def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
         assert sorted(member.records) == sorted(load.acked)
         assert sorted(member.assignments) == [0, 1, 2], 'the group lost its member'
         assert committed_offsets(brokers.bootstrap, group) == ends
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
+def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
+    """The first node goes back once."""
+    previous = release_tools(release, 'KRAFT_PREVIOUS_TOOLS' if release == SECOND_RELEASE else 'KRAFT_0_2_TOOLS')
+    old, new = previous / 'kraft-server', kraft.tool('kraft-server')
+    brokers = start_three(format_three(cluster, monkeypatch, previous))
+    restart_under_load(brokers, [(1, new), (1, old), (1, new), (2, new), (3, new)])
+
+
+def gate_level(node):
+    """The lowest release level of the registered brokers and controllers, in this node's metadata log."""
+    records = [json.loads(line) for line in quorum.dump(node).splitlines()]
+    registrations = [record['data'] for record in records if record['type'] in ('RegisterBrokerRecord', 'RegisterControllerRecord')]
+    return min(feature['maxSupportedVersion'] for data in registrations for feature in data['features'] if feature['name'] == 'kraft.release')
+
+
+def feature_levels(site):
+    return {row['feature']: row['level'] for row in ask(site, 'features', 'describe')}
+
+
+def make_active(site, node):
+    def is_active():
+        site.admin('quorum', 'transfer', '--to', str(node.id), check=False)
+        return quorum.wait_leader(node, 60) == node.id
+    sites.until(f'node {node.id} as the active controller', is_active)
+
+
+def assert_each_leads_one(site, topic):
+    def balanced():
+        site.admin('topics', 'elect', topic, check=False)
+        return sorted(partition.leader for partition in replicated.partitions(site[1], topic)) == [1, 2, 3]
+    sites.until(f'a leader of {topic} on each node', balanced)
+
+
+def accepts_token(node, token):
+    with test_tokens.log_in(node, token) as client:
+        return client.error == wire.NONE and client.is_served()
+
+
+@pytest.fixture
+def source():
+    with kraft.Cluster() as cluster:
+        yield cluster
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
+    """Tokens, a mirror and the autopilot work after every restart, whichever release has the active controller."""
+    previous = release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')
+    old, new = previous / 'kraft-server', kraft.tool('kraft-server')
+    with monkeypatch.context() as patch:
+        patch.setattr(kraft, 'tool', lambda name: str(previous / name))
+        east = sites.Site([source.single(extra=sites.SINGLE)])
+    nodes = format_three(cluster, monkeypatch, previous, {**test_tokens.SETTINGS, 'delegation.token.secret.key': 'key'})
+    west = start_three([sasl.add_listeners(node, {}, SASL='SASL_PLAINTEXT') for node in nodes])
+    east.create_topic('copy', [[1]] * 3)
+    west.mirror('copy', east, '--replication-factor', '3')
+    west.wait_topic('copy')
+    west.admin('autopilot', 'mode', 'advise')
+    west.admin('autopilot', 'pin', 'copy')
+    levels, tokens, pinned = feature_levels(west), [test_tokens.create(west[1], 'alice')], ['copy']
+
+    def change_under(controller):
+        make_active(west, controller)
+        autopilot = ask(west, 'autopilot')
+        assert (autopilot['mode'], sorted(autopilot['pinned'])) == ('advise', sorted(pinned))
+        pinned.append(f'pinned-{len(pinned)}')
+        west.create_topic(pinned[-1], [[1, 2, 3]])
+        west.admin('autopilot', 'pin', pinned[-1])
+        west.admin('mirror', 'pause', 'copy')
+        west.admin('mirror', 'resume', 'copy')
+        tokens.append(test_tokens.create(controller, 'alice'))
+
+    def after_restart(step):
+        if step == 1:  # so that brokers of each release copy from a source of the other
+            restart_as(east[1], new)
+        for topic in 'events', 'copy':
+            assert_each_leads_one(west, topic)
+        upgraded = all(node.program == new for node in nodes)
+        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > FOURTH_LEVEL) == upgraded)
+        for controller in {node.program: node for node in nodes}.values():
+            change_under(controller)
+        for node in nodes:
+            sites.until(f'logins with every token on node {node.id}', lambda node=node: all(accepts_token(node, token) for token in tokens))
+        for index in range(3):
+            east.write('copy', b'%d' % step, partition=index)
+        sites.wait_equal(east, west, 'copy', 3)
+        assert west.try_to_write('copy') == wire.POLICY_VIOLATION
+        assert feature_levels(west) == levels
+
+    restart_under_load(west, [(1, new), (2, new), (3, new), (1, old), (2, old), (3, old)], after_restart)
 
 
 @pytest.mark.slow
