@@ -48,7 +48,7 @@ static bool valid_isr(const struct image_partition *p, const struct proposed *is
 // A leader that has a damaged log names another in-sync replica to lead.
 static bool is_hand_over(const struct image_partition *p, const proposal *in, const struct proposed *isr)
 {
-    return !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HAND_OVER)) && isr->count == 1 &&
+    return kp_tag_get_proposal_flags(&in->unknown_tags).hand_over && isr->count == 1 &&
            isr->ids[0] != p->leader && partition_in_isr(p, isr->ids[0]);
 }
 
@@ -66,7 +66,7 @@ static bool may_take_over(struct controller *c, const struct image_topic *t, con
 {
     struct partition_change b;
     partition_change__init(&b, c, t, in->partition_index, topic_partition(t, in->partition_index));
-    return slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_HEARD_WITHIN)) &&
+    return !kp_tag_get_proposal_flags(&in->unknown_tags).heard_within &&
            leader_fitness_handicap(&b, id) <= leader_fitness_handicap(&b, b.p->leader);
 }
 
@@ -146,8 +146,8 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
         err = KE_INELIGIBLE_REPLICA;
     // After a refusal the leader stops waiting for the proposed member. A delayed copy of the proposal must
     // not admit that member once it is eligible again, so an empty change raises the partition epoch.
-    bool refuses_retry = err == KE_INELIGIBLE_REPLICA &&
-                         !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPEATED_PROPOSAL));
+    bool refuses_retry =
+        err == KE_INELIGIBLE_REPLICA && kp_tag_get_proposal_flags(&in->unknown_tags).repeated;
     if ((err == KE_NONE || refuses_retry) && records->count >= CONTROLLER_RECORDS_MAX)
         err = KE_INVALID_UPDATE_VERSION; // asked again with the next request
     else if (refuses_retry)
@@ -200,7 +200,7 @@ void controller_alter_partition(struct controller *c, const struct kp_alter_part
             else if (controller__seen(&seen,
                                       reassignment__key(c->arena, asked->topic_id, v->partition_index)))
                 v->error_code = KE_INVALID_REQUEST;
-            else if (!slice_is_null(kp_tag_get(&asked->partitions[k].unknown_tags, KP_TAG_INTACT)))
+            else if (kp_tag_get_proposal_flags(&asked->partitions[k].unknown_tags).intact)
                 take_intact_report(c, in->broker_id, t, &asked->partitions[k], records);
             else
                 alter(c, in->broker_id, t, &asked->partitions[k], version, v, records);

@@ -4,7 +4,6 @@
 // One node id, one live process. A registration under an id whose process still has a session is refused,
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
 // disk has the directories but no such evidence. A process that has been replaced never gets the id back.
-#include "core/base/bytes.h"
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
@@ -181,7 +180,7 @@ static struct refusal check_duplicate(struct controller *c, const struct kp_brok
         return NO_REFUSAL;
     struct controller_session *session = controller_session_of(c->sessions, old->id, old->epoch);
     // A registration with the same directories and endpoints may be a late request of a dead predecessor.
-    bool replaced = !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN)) &&
+    bool replaced = kp_tag_has(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN) &&
                     in->previous_broker_epoch < old->epoch &&
                     !(same_dirs(old, in) && same_endpoints(old, in));
     if (!replaced && is_vacant(c, in, old, session))
@@ -321,10 +320,9 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
-    uint8_t defaults[KP_TOPIC_DEFAULTS_BYTES];
-    bytes_store_be32(defaults, (uint32_t)c->opts->num_partitions);
-    bytes_store_be32(defaults + 4, (uint32_t)c->opts->replication_factor);
-    kp_tag_add(&out->unknown_tags, KP_TAG_TOPIC_DEFAULTS, slice_of(defaults, sizeof defaults), c->arena);
+    struct kp_topic_defaults defaults = {.num_partitions = c->opts->num_partitions,
+                                         .replication_factor = c->opts->replication_factor};
+    kp_tag_add_topic_defaults(&out->unknown_tags, defaults, c->arena);
 }
 
 void controller_unregister_broker(struct controller *c, const struct kp_unregister_broker_request *in,

@@ -3,7 +3,6 @@
 #include "core/controller/controller_logs.h"
 
 #include "core/base/broker_list.h"
-#include "core/base/bytes.h"
 #include "core/controller/best_log.h"
 #include "core/controller/lost_logs.h"
 #include "core/protocol/gen/broker_registration_request.h"
@@ -159,10 +158,10 @@ void controller_report_logs(struct controller *c, const struct kp_report_logs_re
 // directory is not known may be in any of them.
 static bool is_old_copy(struct slice marks, struct uuid dir, broker_epoch previous)
 {
-    for (size_t at = 0; at + KP_CLEAN_MARK_BYTES <= marks.len; at += KP_CLEAN_MARK_BYTES) {
-        broker_epoch epoch = (broker_epoch)bytes_load_be64(marks.data + at + sizeof dir);
-        if (epoch >= 0 && epoch < previous &&
-            (uuid_is_reserved(dir) || memcmp(marks.data + at, &dir, sizeof dir) == 0))
+    struct uuid marked;
+    broker_epoch epoch;
+    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
+        if (epoch >= 0 && epoch < previous && (uuid_is_reserved(dir) || uuid_equal(marked, dir)))
             return true;
     }
     return false;

@@ -11,11 +11,7 @@
 
 void leader_fitness_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)
 {
-    struct slice ids = kp_tag_get(tags, KP_TAG_FULL_DIRS);
-    size_t count = ids.len / sizeof(struct uuid);
-    session->full_dirs_count = count < SESSION_FULL_DIRS_MAX ? (uint32_t)count : SESSION_FULL_DIRS_MAX;
-    if (count > 0)
-        memcpy(session->full_dirs, ids.data, session->full_dirs_count * sizeof(struct uuid));
+    session->full_dirs_count = kp_tag_get_full_dirs(tags, session->full_dirs, SESSION_FULL_DIRS_MAX);
 }
 
 static struct controller_session *session_of(const struct controller *c, const struct image_broker *b)

@@ -3,18 +3,13 @@
 #include "core/controller/silent_brokers.h"
 
 #include "core/base/broker_list.h"
-#include "core/base/bytes.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lost_logs.h"
 #include "core/protocol/kraft_tags.h"
 
 void silent_brokers_note_heartbeat(struct controller_session *session, const struct kp_unknown_tags *tags)
 {
-    struct slice ids = kp_tag_get(tags, KP_TAG_SILENT_BROKERS);
-    size_t count = ids.len / sizeof(int32_t);
-    session->missed_count = count < SESSION_MISSED_MAX ? (uint32_t)count : SESSION_MISSED_MAX;
-    for (uint32_t i = 0; i < session->missed_count; i++)
-        session->missed[i] = (broker_id)bytes_load_be32(ids.data + i * sizeof(int32_t));
+    session->missed_count = kp_tag_get_silent_brokers(tags, session->missed, SESSION_MISSED_MAX);
     if (session->attendance == ATTENDANCE_MISSING)
         session->attendance = ATTENDANCE_ASKED;
 }

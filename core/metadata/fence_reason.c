@@ -18,6 +18,9 @@ const char *fence_reason_name(enum fence_reason reason)
     return names[reason];
 }
 
+// KP_TAG_FENCE_REASON. A value of another length counts as absent.
+//   0  uint8  enum fence_reason; FENCE_NONE is not written
+
 enum fence_reason fence_reason_read(const struct kp_unknown_tags *tags)
 {
     struct slice value = kp_tag_get(tags, KP_TAG_FENCE_REASON);

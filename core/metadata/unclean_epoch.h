@@ -7,6 +7,9 @@
 #include "core/base/types.h"
 #include "core/protocol/kraft_tags.h"
 
+// KP_TAG_UNCLEAN_EPOCH. A value of another length counts as absent.
+//   0  int32  image_partition.unclean_epoch, big-endian
+
 static inline leader_epoch unclean_epoch_of(const struct kp_unknown_tags *tags, leader_epoch otherwise)
 {
     struct slice value = kp_tag_get(tags, KP_TAG_UNCLEAN_EPOCH);

@@ -1,77 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tagged fields that Kraft adds to Kafka's messages. Other clients and brokers skip them.
+//
+// A tag whose value has a layout has one writer and one reader, and nothing else packs or unpacks it.
+// kraft_tags.c gives each layout to the byte. A reader accepts any bytes. A writer copies the value into the
+// arena and puts the tag first, so add the tags of a struct in descending order.
 #ifndef KRAFT_PROTOCOL_KRAFT_TAGS_H
 #define KRAFT_PROTOCOL_KRAFT_TAGS_H
 
+#include "core/base/types.h"
 #include "core/protocol/codec.h"
+
+// ---- text and other plain bytes ----
 
 // DescribeLogDirs response, per partition: why its last compaction failed, as UTF-8.
 #define KP_TAG_UNCLEANABLE_REASON 10000
-// DescribeLogDirs response, per directory: the index of an earlier one on the same file system (int32).
-#define KP_TAG_SAME_FILE_SYSTEM 10000
-// Fetch request of a follower: its wall clock in milliseconds (int64).
-#define KP_TAG_WALL_CLOCK 10001
-// Fetch request of a follower: the partitions that its disk had no room for, each as topic id and index
-// (int32).
-#define KP_TAG_FULL_PARTITIONS 10010
-#define KP_FULL_PARTITION_BYTES 20
-// DescribeLogDirs response, per directory: it is full. Empty.
-#define KP_TAG_DIR_FULL 10010
-// ListOffsets request, per partition: a search by time ignores records below this offset (int64).
-#define KP_TAG_SEARCH_FROM_OFFSET 10000
-// AlterPartition request, per partition: an earlier copy of this proposal may still arrive (one byte, 1).
-#define KP_TAG_REPEATED_PROPOSAL 10000
-// BrokerRegistration request: for each log directory its id (16 bytes) and the broker epoch in its clean mark
-// (int64; -1: it had none).
-#define KP_TAG_CLEAN_MARKS 10000
-#define KP_CLEAN_MARK_BYTES 24
-// BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`. Empty.
-#define KP_TAG_REGISTERS_AGAIN 10001
 // BrokerRegistration response that refuses: waiting will not free the id. Says who holds it, as UTF-8.
 #define KP_TAG_ID_TAKEN 10000
-// BrokerRegistration response: the controller's num.partitions and default.replication.factor (int32 each).
-#define KP_TAG_TOPIC_DEFAULTS 10001
-#define KP_TOPIC_DEFAULTS_BYTES 8
-// BrokerHeartbeat request: the ids (int32 each) of the brokers that are silent towards the sender.
-#define KP_TAG_SILENT_BROKERS 10000
-// BrokerHeartbeat request: the ids (16 bytes each) of the sender's log directories that are full.
-#define KP_TAG_FULL_DIRS 10010
-// RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: enum fence_reason (one byte).
-#define KP_TAG_FENCE_REASON 10000
-// PartitionRecord and PartitionChangeRecord: image_partition.unclean_epoch (int32).
-#define KP_TAG_UNCLEAN_EPOCH 10000
-// AlterPartition request, per partition: the one member of the proposed ISR is to lead, and the ISR stays as
-// it is (one byte, 1).
-#define KP_TAG_HAND_OVER 10002
-// AlterPartition request, per partition, from release 0.2.0: the hand-over is for silent followers (int32).
-#define KP_TAG_HEARD_WITHIN 10003
-// AlterPartition request, per partition, from any replica and with an empty ISR: it has verified its log, so
-// a reassignment may remove other replicas (one byte, 1).
-#define KP_TAG_INTACT 10020
-// Fetch request: a replica repairs itself (one byte, 1; or 2 for the bytes of a damaged range as they are).
-// Its response, per partition: the state of the log, see core/replica/repair_rules.h.
-#define KP_TAG_REPAIR 10002
-// Fetch response to a follower, per partition with records: struct log_purge as int64 and uint32.
-#define KP_TAG_PURGED 10000
-#define KP_TAG_PURGED_BYTES 12
-// Fetch request of a mirror: it wants KP_TAG_PURGED too, followed by delete.retention.ms (int64). Empty.
-#define KP_TAG_MIRROR 10030
-#define KP_TAG_PURGED_MIRROR_BYTES 20
 // DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
 #define KP_TAG_CONTROLLER_LISTENER 10000
-// DescribeCluster response of a controller that follows the quorum without being a voter. Empty.
-#define KP_TAG_OBSERVER 10010
 // DescribeCluster response: a ReachReport with the broken links between the nodes, if there are any.
 #define KP_TAG_BROKEN_LINKS 10011
-// DescribeTransactions request for one id: a coordinator that may have been deposed must not answer. Empty.
-#define KP_TAG_CONFIRM 10000
 // WriteShareGroupState request and response, per topic: its group id, in a request for several groups.
 #define KP_TAG_SHARE_GROUP 10000
-// DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or
-// nothing. Its response, per credential: whether the key is that one (one byte, 0 or 1), then the salt.
-#define KP_TAG_SCRAM_CHECK 10000
+// DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or empty.
+#define KP_TAG_SCRAM_KEY 10000
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
+
+void kp_tag_add(struct kp_unknown_tags *tags, uint32_t tag, struct slice value, struct arena *arena);
 
 // The value of a tag; null if it is absent.
 static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32_t tag)
@@ -82,12 +38,139 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
     return SLICE_NULL;
 }
 
-// Copies `value` into the arena. Add the tags of a struct in descending order.
-static inline void kp_tag_add(struct kp_unknown_tags *tags, uint32_t tag, struct slice value,
-                              struct arena *arena)
+// ---- flags: written empty, and set whatever their value ----
+
+// DescribeLogDirs response, per directory: it is full.
+#define KP_TAG_DIR_FULL 10010
+// BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`.
+#define KP_TAG_REGISTERS_AGAIN 10001
+// Fetch request of a mirror: it wants KP_TAG_PURGED too, with delete.retention.ms.
+#define KP_TAG_MIRROR 10030
+// DescribeCluster response of a controller that follows the quorum without being a voter.
+#define KP_TAG_OBSERVER 10010
+// DescribeTransactions request for one id: a coordinator that may have been deposed must not answer.
+#define KP_TAG_CONFIRM 10000
+
+void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena);
+
+static inline bool kp_tag_has(const struct kp_unknown_tags *tags, uint32_t tag)
 {
-    struct kp_unknown_tag added = {tags->first, tag, arena_dup_slice(arena, value)};
-    tags->first = arena_dup(arena, &added, sizeof added);
+    return !slice_is_null(kp_tag_get(tags, tag));
 }
+
+// ---- Fetch ----
+
+// Request of a follower: its wall clock. The reader returns false if it is not told.
+#define KP_TAG_WALL_CLOCK 10001
+void kp_tag_add_wall_clock(struct kp_unknown_tags *tags, time_ms now, struct arena *arena);
+bool kp_tag_get_wall_clock(const struct kp_unknown_tags *tags, time_ms *now);
+
+// Request of a follower: the partitions that its disk had no room for. The reader takes the next one off
+// `rest`, which begins as the tag's value, and returns false at the end.
+#define KP_TAG_FULL_PARTITIONS 10010
+struct kp_full_partition {
+    struct uuid topic_id;
+    partition_id index;
+};
+void kp_tag_add_full_partitions(struct kp_unknown_tags *tags, const struct kp_full_partition *partitions,
+                                size_t count, struct arena *arena);
+bool kp_tag_next_full_partition(struct slice *rest, struct kp_full_partition *out);
+
+// Request of a replica that repairs itself.
+#define KP_TAG_REPAIR 10002
+enum kp_repair {
+    KP_REPAIR_NONE,      // the tag is absent
+    KP_REPAIR_VERIFIED,  // it wants intact batches
+    KP_REPAIR_UNVERIFIED // it also wants the bytes of a damaged range as they are
+};
+void kp_tag_add_repair(struct kp_unknown_tags *tags, enum kp_repair repair, struct arena *arena);
+enum kp_repair kp_tag_get_repair(const struct kp_unknown_tags *tags);
+
+// Response to a follower or a mirror, per partition with records: what compaction has purged (log_purge.h).
+#define KP_TAG_PURGED 10000
+struct kp_purged {
+    log_offset below;            // -1 if it is not told
+    uint32_t count;              // of purges
+    bool has_retention;          // only a mirror is told the next field
+    int64_t delete_retention_ms; // of the topic
+};
+void kp_tag_add_purged(struct kp_unknown_tags *tags, struct kp_purged purged, struct arena *arena);
+struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags);
+
+// ---- AlterPartition request, per partition ----
+
+#define KP_TAG_REPEATED_PROPOSAL 10000
+#define KP_TAG_HAND_OVER 10002
+#define KP_TAG_HEARD_WITHIN 10003
+#define KP_TAG_INTACT 10020
+struct kp_proposal_flags {
+    bool repeated;     // an earlier copy of this proposal may still arrive
+    bool hand_over;    // the one member of the proposed ISR is to lead, and the ISR stays as it is
+    bool heard_within; // the hand-over is for silent followers; only release 0.2.0 writes it
+    bool intact; // from any replica, with an empty ISR: it has verified its log, so a move may remove others
+};
+void kp_tag_add_proposal_flags(struct kp_unknown_tags *tags, struct kp_proposal_flags flags,
+                               struct arena *arena);
+struct kp_proposal_flags kp_tag_get_proposal_flags(const struct kp_unknown_tags *tags);
+
+// ---- BrokerRegistration and BrokerHeartbeat ----
+
+// Registration request: the broker epoch in the clean mark of each log directory; -1 if it had none. The
+// reader works like that of KP_TAG_FULL_PARTITIONS.
+#define KP_TAG_CLEAN_MARKS 10000
+void kp_tag_add_clean_marks(struct kp_unknown_tags *tags, const struct uuid *dirs, const broker_epoch *epochs,
+                            size_t count, struct arena *arena);
+bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *epoch);
+
+// Registration response: the controller's defaults for topics. The reader returns false if they are not told.
+#define KP_TAG_TOPIC_DEFAULTS 10001
+struct kp_topic_defaults {
+    int32_t num_partitions;
+    int32_t replication_factor;
+};
+void kp_tag_add_topic_defaults(struct kp_unknown_tags *tags, struct kp_topic_defaults defaults,
+                               struct arena *arena);
+bool kp_tag_get_topic_defaults(const struct kp_unknown_tags *tags, struct kp_topic_defaults *out);
+
+// Heartbeat request: the brokers that are silent towards the sender, and its log directories that are full.
+// The readers store up to `max` ids and return how many.
+#define KP_TAG_SILENT_BROKERS 10000
+void kp_tag_add_silent_brokers(struct kp_unknown_tags *tags, const broker_id *ids, uint32_t count,
+                               struct arena *arena);
+uint32_t kp_tag_get_silent_brokers(const struct kp_unknown_tags *tags, broker_id *ids, uint32_t max);
+#define KP_TAG_FULL_DIRS 10010
+void kp_tag_add_full_dirs(struct kp_unknown_tags *tags, const struct uuid *ids, uint32_t count,
+                          struct arena *arena);
+uint32_t kp_tag_get_full_dirs(const struct kp_unknown_tags *tags, struct uuid *ids, uint32_t max);
+
+// ---- requests of the tools ----
+
+// DescribeLogDirs response, per directory: the index of an earlier one on the same file system; -1 if absent.
+#define KP_TAG_SAME_FILE_SYSTEM 10000
+void kp_tag_add_same_file_system(struct kp_unknown_tags *tags, uint32_t index, struct arena *arena);
+int64_t kp_tag_get_same_file_system(const struct kp_unknown_tags *tags);
+
+// ListOffsets request, per partition: a search by time ignores records below this offset; 0 if absent.
+#define KP_TAG_SEARCH_FROM_OFFSET 10000
+void kp_tag_add_search_from_offset(struct kp_unknown_tags *tags, log_offset from, struct arena *arena);
+log_offset kp_tag_get_search_from_offset(const struct kp_unknown_tags *tags);
+
+// DescribeUserScramCredentials response to KP_TAG_SCRAM_KEY, per credential.
+#define KP_TAG_SCRAM_CHECK 10000
+struct kp_scram_check {
+    bool matches;      // the key of the request is the credential's
+    struct slice salt; // of the credential; null if the broker does not compare keys
+};
+void kp_tag_add_scram_check(struct kp_unknown_tags *tags, struct kp_scram_check check, struct arena *arena);
+struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags);
+
+// ---- values of higher layers, whose writer, reader and layout are in the named file ----
+
+// Fetch response to KP_TAG_REPAIR, per partition: core/replica/repair_rules.c.
+#define KP_TAG_REPAIR_SOURCE 10002
+// RegisterBrokerRecord and BrokerRegistrationChangeRecord that fence: core/metadata/fence_reason.c.
+#define KP_TAG_FENCE_REASON 10000
+// PartitionRecord and PartitionChangeRecord: core/metadata/unclean_epoch.h.
+#define KP_TAG_UNCLEAN_EPOCH 10000
 
 #endif

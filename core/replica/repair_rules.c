@@ -17,9 +17,9 @@
 #include "core/base/backoff.h"
 #include "core/base/bytes.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/record/batch.h"
 
-#define SOURCE_STATE_REST_AT 17 // the state of release 0.2 ends here
 #define BACKOFF_MS_MIN 500U
 #define BACKOFF_MS_MAX 30000U
 
@@ -179,18 +179,30 @@ uint32_t repair_backoff_ms(unsigned failures)
     return (uint32_t)backoff_ms(BACKOFF_MS_MIN, BACKOFF_MS_MAX, failures);
 }
 
-void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES])
+// KP_TAG_REPAIR_SOURCE, big-endian. A shorter value counts as absent, and later releases may append fields.
+//   0  int64  purged_below
+//   8  int64  first_stored
+//   16 int8   1 if damaged, else 0
+//   17 int8   enum repair_rest; absent in Kraft 0.2
+#define SOURCE_STATE_REST_AT 17
+#define SOURCE_STATE_BYTES 18
+
+void repair_source_state_write(const struct repair_source_state *s, struct kp_unknown_tags *tags,
+                               struct arena *arena)
 {
+    uint8_t out[SOURCE_STATE_BYTES];
     bytes_store_be64(out, (uint64_t)s->purged_below);
     bytes_store_be64(out + 8, (uint64_t)s->first_stored);
     out[16] = s->damaged;
     out[SOURCE_STATE_REST_AT] = (uint8_t)s->rest;
+    kp_tag_add(tags, KP_TAG_REPAIR_SOURCE, slice_of(out, sizeof out), arena);
 }
 
-struct repair_source_state repair_source_state_decode(struct slice tag)
+struct repair_source_state repair_source_state_read(const struct kp_unknown_tags *tags)
 {
+    struct slice tag = kp_tag_get(tags, KP_TAG_REPAIR_SOURCE);
     if (tag.len < SOURCE_STATE_REST_AT)
-        return (struct repair_source_state){.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1};
+        return REPAIR_SOURCE_UNKNOWN;
     return (struct repair_source_state){
         .purged_below = (log_offset)bytes_load_be64(tag.data),
         .first_stored = (log_offset)bytes_load_be64(tag.data + 8),

@@ -7,6 +7,9 @@
 #include "core/base/slice.h"
 #include "core/base/types.h"
 
+struct arena;
+struct kp_unknown_tags;
+
 #define REPAIR_FETCH_BYTES_MAX (1 << 20) // of one response, unless a single batch is larger
 #define REPAIR_PURGED_UNKNOWN INT64_MAX  // a source that does not say may have purged anything
 
@@ -33,6 +36,8 @@ struct repair_source_state {
     bool damaged;            // it knows of damage in its own log
     enum repair_rest rest;   // REPAIR_REST_UNTOLD from Apache Kafka and Kraft 0.2
 };
+#define REPAIR_SOURCE_UNKNOWN                                                                                \
+    ((struct repair_source_state){.purged_below = REPAIR_PURGED_UNKNOWN, .first_stored = -1})
 
 // One partition of a Fetch response. Nothing in it is trusted.
 struct repair_response {
@@ -40,7 +45,7 @@ struct repair_response {
     bool diverged;                    // the source does not have repair_range.last_epoch up to `next`
     log_offset high_watermark;        // the source's
     log_offset log_start;             // the source's
-    struct repair_source_state state; // from KP_TAG_REPAIR
+    struct repair_source_state state; // from KP_TAG_REPAIR_SOURCE
     struct slice records;             // batches; the last one may be incomplete
 };
 
@@ -80,14 +85,9 @@ int32_t repair_fetch_bytes(const struct repair_range *range, uint64_t bytes);
 // The pause after `failures` (1 or more) attempts in a row that left damage behind.
 uint32_t repair_backoff_ms(unsigned failures);
 
-// The value of KP_TAG_REPAIR in a Fetch response, big-endian:
-//   0  int64  purged_below
-//   8  int64  first_stored
-//   16 int8   1 if damaged, else 0
-//   17 int8   enum repair_rest; absent in Kraft 0.2
-// Later releases may append fields.
-#define REPAIR_SOURCE_STATE_BYTES 18
-void repair_source_state_encode(const struct repair_source_state *s, uint8_t out[REPAIR_SOURCE_STATE_BYTES]);
-struct repair_source_state repair_source_state_decode(struct slice tag); // all unknown if it is absent
+// The state in the tags of a partition of a Fetch response. Without the tag, it is REPAIR_SOURCE_UNKNOWN.
+void repair_source_state_write(const struct repair_source_state *s, struct kp_unknown_tags *tags,
+                               struct arena *arena);
+struct repair_source_state repair_source_state_read(const struct kp_unknown_tags *tags);
 
 #endif

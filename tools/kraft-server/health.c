@@ -31,7 +31,7 @@ static int judge(const struct kp_describe_cluster_response *answer, enum role ro
 {
     if (answer->error_code != KE_NONE)
         return err_set(msg, ERR_INVALID, "DescribeCluster failed with error %d", answer->error_code);
-    if (role == ROLE_CONTROLLER && !slice_is_null(kp_tag_get(&answer->unknown_tags, KP_TAG_OBSERVER)))
+    if (role == ROLE_CONTROLLER && kp_tag_has(&answer->unknown_tags, KP_TAG_OBSERVER))
         return err_set(msg, ERR_NOTFOUND, "it is not a voter; its log names the command that makes it one");
     if (role == ROLE_CONTROLLER)
         return answer->controller_id >= 0 ? 0

@@ -3,7 +3,6 @@
 #include "core/server/controller_client/broker_lifecycle.h"
 
 #include "core/base/assert.h"
-#include "core/base/bytes.h"
 #include "core/base/logline.h"
 #include "core/base/mem.h"
 #include "core/controller/sessions.h"
@@ -62,18 +61,6 @@ static void later(struct broker_lifecycle *lc, uint32_t ms)
 }
 
 // ---- registration ---------------------------------------------------------------------------------------
-static struct slice clean_marks(const struct broker_lifecycle_opts *opts, struct arena *arena)
-{
-    size_t size = (size_t)opts->log_dirs_count * KP_CLEAN_MARK_BYTES;
-    uint8_t *marks = arena_alloc(arena, size + 1);
-    for (size_t i = 0; i < opts->log_dirs_count; i++) {
-        uint8_t *mark = marks + i * KP_CLEAN_MARK_BYTES;
-        memcpy(mark, &opts->log_dirs[i], sizeof(struct uuid));
-        bytes_store_be64(mark + sizeof(struct uuid), (uint64_t)opts->dir_epochs[i]);
-    }
-    return slice_of(marks, size);
-}
-
 static int encode_registration(struct channel_request *r, int16_t version, struct arena *arena,
                                struct rope *out)
 {
@@ -107,9 +94,10 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     q.log_dirs = arena_dup(arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
     if (lc->ever_registered)
-        kp_tag_add(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, SLICE_LIT(""), arena);
+        kp_tag_add_flag(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, arena);
     else
-        kp_tag_add(&q.unknown_tags, KP_TAG_CLEAN_MARKS, clean_marks(&lc->opts, arena), arena);
+        kp_tag_add_clean_marks(&q.unknown_tags, lc->opts.log_dirs, lc->opts.dir_epochs,
+                               lc->opts.log_dirs_count, arena);
     lc->in_doubt = true;
     return kp_broker_registration_request_encode(&q, out, version);
 }
@@ -139,14 +127,13 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
     later(lc, RETRY_MS);
 }
 
-static void warn_if_differs(const struct broker_lifecycle *lc, const char *key, int32_t own,
-                            const uint8_t *theirs)
+static void warn_if_differs(const struct broker_lifecycle *lc, const char *key, int32_t own, int32_t theirs)
 {
-    if (own > 0 && own != (int32_t)bytes_load_be32(theirs))
+    if (own > 0 && own != theirs)
         log_warn(
             lc->opts.log, "config",
             "the controller's value differs, and this broker's applies only to automatically created topics",
-            "key=%s broker=%d controller=%d", key, own, (int32_t)bytes_load_be32(theirs));
+            "key=%s broker=%d controller=%d", key, own, theirs);
 }
 
 static enum channel_verdict registration_answer(struct channel_request *r, int err, const void *response,
@@ -160,10 +147,11 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     struct errmsg taken = {""};
     if (error == KE_DUPLICATE_BROKER_REGISTRATION)
         (void)err_set(&taken, 0, SLICE_FMT, SLICE_ARG(kp_tag_get(&a->unknown_tags, KP_TAG_ID_TAKEN)));
-    struct slice defaults = a ? kp_tag_get(&a->unknown_tags, KP_TAG_TOPIC_DEFAULTS) : SLICE_NULL;
-    if (error == KE_NONE && defaults.len == KP_TOPIC_DEFAULTS_BYTES) {
-        warn_if_differs(lc, "num.partitions", lc->opts.num_partitions, defaults.data);
-        warn_if_differs(lc, "default.replication.factor", lc->opts.replication_factor, defaults.data + 4);
+    struct kp_topic_defaults defaults;
+    if (a && error == KE_NONE && kp_tag_get_topic_defaults(&a->unknown_tags, &defaults)) {
+        warn_if_differs(lc, "num.partitions", lc->opts.num_partitions, defaults.num_partitions);
+        warn_if_differs(lc, "default.replication.factor", lc->opts.replication_factor,
+                        defaults.replication_factor);
     }
     if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
@@ -193,20 +181,15 @@ static void name_silent_brokers(struct broker_lifecycle *lc, struct kp_unknown_t
                                 struct arena *arena)
 {
     broker_id ids[SESSION_MISSED_MAX];
-    uint8_t bytes[sizeof ids];
     uint32_t count = lc->opts.list_missed(lc->opts.data, ids, SESSION_MISSED_MAX);
-    for (uint32_t i = 0; i < count; i++)
-        bytes_store_be32(bytes + i * sizeof *ids, (uint32_t)ids[i]);
-    if (count > 0)
-        kp_tag_add(tags, KP_TAG_SILENT_BROKERS, slice_of(bytes, count * sizeof *ids), arena);
+    kp_tag_add_silent_brokers(tags, ids, count, arena);
 }
 
 static void name_full_dirs(struct broker_lifecycle *lc, struct kp_unknown_tags *tags, struct arena *arena)
 {
     struct uuid ids[SESSION_FULL_DIRS_MAX];
     uint32_t count = lc->opts.list_full_dirs(lc->opts.data, ids, SESSION_FULL_DIRS_MAX);
-    if (count > 0)
-        kp_tag_add(tags, KP_TAG_FULL_DIRS, slice_of(ids, count * sizeof *ids), arena);
+    kp_tag_add_full_dirs(tags, ids, count, arena);
 }
 
 static int encode_heartbeat(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)

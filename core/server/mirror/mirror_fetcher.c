@@ -140,7 +140,7 @@ static void build(struct cluster_call *call, void *request, struct arena *arena)
     q->max_bytes = granted < f->bytes_max ? granted + 1 : f->bytes_max;
     q->session_id = f->session_id;
     q->session_epoch = f->session_epoch;
-    kp_tag_add(&q->unknown_tags, KP_TAG_MIRROR, SLICE_LIT(""), arena);
+    kp_tag_add_flag(&q->unknown_tags, KP_TAG_MIRROR, arena);
     node_timer_start(loop_of(f), &f->silence, SILENCE_MS);
 }
 
@@ -162,11 +162,11 @@ static void read_partition(struct source_fetcher *f,
                                 .log_start = p->log_start_offset,
                                 .records = p->records.bytes,
                                 .purged_below = -1};
-    struct slice purge = kp_tag_get(&p->unknown_tags, KP_TAG_PURGED);
-    if (purge.len >= KP_TAG_PURGED_MIRROR_BYTES) {
-        r.purged_below = (log_offset)bytes_load_be64(purge.data);
-        r.purge_count = bytes_load_be32(purge.data + 8);
-        r.delete_retention_ms = (int64_t)bytes_load_be64(purge.data + KP_TAG_PURGED_BYTES);
+    struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
+    if (purged.has_retention) {
+        r.purged_below = purged.below;
+        r.purge_count = purged.count;
+        r.delete_retention_ms = purged.delete_retention_ms;
     }
     copy__take_records(c, &r);
 }

@@ -2,7 +2,6 @@
 // A fetcher's Fetch requests and responses. Within a session (KIP-227) both name only what changed.
 #include "core/server/replication/fetcher.h"
 
-#include "core/base/bytes.h"
 #include "core/config/server_config.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/fetch_request.h"
@@ -27,9 +26,9 @@ struct fetch_builder {
     struct kp_fetch_request_fetch_partition *next_partition; // unused room
     struct kp_fetch_request_fetch_partition defaults;        // copying them is faster than setting them
     int32_t *next_forgotten;                                 // unused room
-    uint8_t *full;            // KP_TAG_FULL_PARTITIONS; NULL until there is one
-    size_t full_bytes;        // of it
-    bool with_high_watermark; // consumers read here, so the leader should report a new one at once
+    struct kp_full_partition *full; // those that the disk had no room for; NULL until there is one
+    size_t full_count;              // of them
+    bool with_high_watermark;       // consumers read here, so the leader should report a new one at once
 };
 
 static void add_partition(struct fetch_builder *b, const struct followed *e)
@@ -73,10 +72,8 @@ static void forget_partition(struct fetch_builder *b, const struct followed *e)
 static void report_full(struct fetch_builder *b, struct followed *e, size_t room)
 {
     if (!b->full)
-        b->full = arena_alloc(&e->fetcher->arena, room * KP_FULL_PARTITION_BYTES);
-    memcpy(b->full + b->full_bytes, &e->key.topic_id, sizeof e->key.topic_id);
-    bytes_store_be32(b->full + b->full_bytes + sizeof e->key.topic_id, (uint32_t)e->key.index);
-    b->full_bytes += KP_FULL_PARTITION_BYTES;
+        b->full = arena_alloc(&e->fetcher->arena, room * sizeof *b->full);
+    b->full[b->full_count++] = (struct kp_full_partition){e->key.topic_id, e->key.index};
     e->disk_full = false;
 }
 
@@ -151,9 +148,7 @@ static void add_clock(struct fetcher *f, struct kp_fetch_request *r)
     mono_us now = node_now(f->loop);
     if (now < f->clock_due && f->session_epoch > 0)
         return;
-    uint8_t wall[sizeof(time_ms)];
-    bytes_store_be64(wall, (uint64_t)node_wall(f->broker->node));
-    kp_tag_add(&r->unknown_tags, KP_TAG_WALL_CLOCK, slice_of(wall, sizeof wall), &f->arena);
+    kp_tag_add_wall_clock(&r->unknown_tags, node_wall(f->broker->node), &f->arena);
     f->clock_due = now + CLOCK_EVERY_US;
 }
 
@@ -172,8 +167,7 @@ void fetcher__send_fetch(struct fetcher *f)
         mark_all_changed(f);
     add_changes(f, &b);
     if (b.full)
-        kp_tag_add(&b.request.unknown_tags, KP_TAG_FULL_PARTITIONS, slice_of(b.full, b.full_bytes),
-                   &f->arena);
+        kp_tag_add_full_partitions(&b.request.unknown_tags, b.full, b.full_count, &f->arena);
     add_clock(f, &b.request);
     struct rope body;
     rope_init(&body);
@@ -196,10 +190,9 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
                                          .diverging_end = p->diverging_epoch.end_offset,
                                          .records = p->records.bytes,
                                          .stock_leader = f->stock_leader};
-    struct slice purge = kp_tag_get(&p->unknown_tags, KP_TAG_PURGED);
-    bool told = purge.len >= KP_TAG_PURGED_BYTES;
-    response.purged_below = told ? (log_offset)bytes_load_be64(purge.data) : -1;
-    response.purge_count = told ? bytes_load_be32(purge.data + 8) : 0;
+    struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
+    response.purged_below = purged.below;
+    response.purge_count = purged.count;
     struct errmsg why;
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);

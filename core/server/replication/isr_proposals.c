@@ -75,12 +75,9 @@ static void fill_partition(partition_request *out, const struct proposal *p, int
     out->leader_epoch = p->epoch;
     out->partition_epoch = p->partition_epoch;
     out->leader_recovery_state = RECOVERY_RECOVERED; // a leader that serves has recovered (KIP-704)
-    if (p->count == 0)
-        kp_tag_add(&out->unknown_tags, KP_TAG_INTACT, SLICE_LIT("\1"), arena);
-    if (p->hands_over)
-        kp_tag_add(&out->unknown_tags, KP_TAG_HAND_OVER, SLICE_LIT("\1"), arena);
-    if (p->repeated)
-        kp_tag_add(&out->unknown_tags, KP_TAG_REPEATED_PROPOSAL, SLICE_LIT("\1"), arena);
+    struct kp_proposal_flags flags = {
+        .repeated = p->repeated, .hand_over = p->hands_over, .intact = p->count == 0};
+    kp_tag_add_proposal_flags(&out->unknown_tags, flags, arena);
     out->new_isr = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr);
     out->new_isr_with_epochs = arena_alloc(arena, (size_t)p->count * sizeof *out->new_isr_with_epochs);
     for (const struct isr_member *m = p->members; m < p->members + p->count; m++) {

@@ -100,8 +100,6 @@ static void send_fetch(struct peer_line *line)
     partition.partition_max_bytes = c->max_bytes;
     struct kp_fetch_request_fetch_topic topic = {
         .topic_id = run->repair->partition->topic_id, .partitions = &partition, .partitions_count = 1};
-    struct kp_unknown_tag tag = {.tag = KP_TAG_REPAIR,
-                                 .bytes = c->unverified ? SLICE_LIT("\2") : SLICE_LIT("\1")};
     struct kp_fetch_request request;
     kp_fetch_request_init(&request);
     request.max_wait_ms = FETCH_WAIT_MS;
@@ -109,18 +107,20 @@ static void send_fetch(struct peer_line *line)
     request.max_bytes = c->max_bytes;
     request.topics = &topic;
     request.topics_count = 1;
-    request.unknown_tags.first = &tag;
+    struct arena arena;
+    arena_init(&arena);
+    kp_tag_add_repair(&request.unknown_tags, c->unverified ? KP_REPAIR_UNVERIFIED : KP_REPAIR_VERIFIED,
+                      &arena);
     peer_line_call(line, KP_API_FETCH, run->version, &request, take_response);
+    arena_fini(&arena);
     peer_line_expect(line, RESPONSE_TIMEOUT_MS);
 }
 
 static void keep_response(struct running *run, const struct kp_fetch_response *in)
 {
     struct repair_response *out = &run->response;
-    *out = (struct repair_response){.error = in->error_code,
-                                    .high_watermark = -1,
-                                    .log_start = -1,
-                                    .state = repair_source_state_decode(SLICE_NULL)};
+    *out = (struct repair_response){
+        .error = in->error_code, .high_watermark = -1, .log_start = -1, .state = REPAIR_SOURCE_UNKNOWN};
     run->answered = true;
     if (in->error_code != KE_NONE || in->responses_count != 1 || in->responses[0].partitions_count != 1)
         return;
@@ -129,7 +129,7 @@ static void keep_response(struct running *run, const struct kp_fetch_response *i
     out->diverged = p->diverging_epoch.epoch >= 0;
     out->high_watermark = p->high_watermark;
     out->log_start = p->log_start_offset;
-    out->state = repair_source_state_decode(kp_tag_get(&p->unknown_tags, KP_TAG_REPAIR));
+    out->state = repair_source_state_read(&p->unknown_tags);
     if (p->records.bytes.len > 0) {
         run->records = mem_alloc(p->records.bytes.len);
         memcpy(run->records, p->records.bytes.data, p->records.bytes.len);

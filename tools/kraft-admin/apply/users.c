@@ -83,7 +83,7 @@ static int describe(struct admin *a, const char *user, struct slice key,
     struct kp_describe_user_scram_credentials_request_user_name only = {.name = slice_str(user)};
     struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = user != NULL};
     if (!slice_is_null(key))
-        kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_CHECK, key, &a->arena);
+        kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, key, &a->arena);
     int rc = admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, r);
     if (rc)
         return admin_failed(a, rc);
@@ -110,8 +110,7 @@ static bool has_password(struct apply *p, const struct credential *c, struct sli
         !apply_check(p, describe(p->a, c->user, slice_of(keys.stored_key, keys.len), &r)))
         return false;
     const listed_credential *now = find_credential(&r, c->user, c->mechanism);
-    struct slice answer = now ? kp_tag_get(&now->unknown_tags, KP_TAG_SCRAM_CHECK) : SLICE_NULL;
-    return answer.len > 0 && answer.data[0] == 1;
+    return now && kp_tag_get_scram_check(&now->unknown_tags).matches;
 }
 
 static int send_credential(struct admin *a, const void *request, bool validate_only)
@@ -141,7 +140,7 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
 {
     int iterations = u->iterations ? u->iterations : now ? now->iterations : SCRAM_ITERATIONS_MIN;
     const struct credential c = {u->name, m, u->password, iterations};
-    struct slice check = now ? kp_tag_get(&now->unknown_tags, KP_TAG_SCRAM_CHECK) : SLICE_NULL;
+    struct slice salt = now ? kp_tag_get_scram_check(&now->unknown_tags).salt : SLICE_NULL;
     if (!u->password) {
         apply_locate(p, u->line);
         (void)apply_check(
@@ -154,9 +153,9 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
     } else if (now->iterations != iterations) {
         add(p, u->line, "change", &c,
             arena_printf(&p->a->arena, ", iterations: %d -> %d", now->iterations, iterations), false);
-    } else if (check.len == 0) {
+    } else if (slice_is_null(salt)) {
         add(p, u->line, "change", &c, ", password set again because this broker cannot compare it", true);
-    } else if (!has_password(p, &c, slice_of(check.data + 1, check.len - 1))) {
+    } else if (!has_password(p, &c, salt)) {
         add(p, u->line, "change", &c, ", new password", false);
     }
 }

@@ -132,7 +132,7 @@ static bool check_broker(struct health *h, broker_id id)
         if (r.results[i].error_code)
             add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id,
                         SLICE_ARG(r.results[i].log_dir));
-        else if (!slice_is_null(kp_tag_get(&r.results[i].unknown_tags, KP_TAG_DIR_FULL)))
+        else if (kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DIR_FULL))
             add_problem(h, "log_dir_full", "broker %d: the disk of " SLICE_FMT " is full", id,
                         SLICE_ARG(r.results[i].log_dir));
     if (rc == 0 && h->may_describe)

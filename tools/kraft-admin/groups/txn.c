@@ -130,7 +130,7 @@ static int abort_open(struct group_client *g)
 static void ask_to_confirm(void *request, struct arena *arena)
 {
     struct kp_describe_transactions_request *q = request;
-    kp_tag_add(&q->unknown_tags, KP_TAG_CONFIRM, SLICE_LIT(""), arena);
+    kp_tag_add_flag(&q->unknown_tags, KP_TAG_CONFIRM, arena);
 }
 
 // Ends the transaction in its producer's name. It can be repeated, and reports how the last one ended.

@@ -2,7 +2,6 @@
 // Tables of partitions, filled with a group's offsets and those of the logs.
 #include <stdlib.h>
 
-#include "core/base/bytes.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -201,11 +200,8 @@ static void fill_request(struct arena *arena, const json_t *rows, const struct o
         kp_list_offsets_request_list_offsets_partition_init(p);
         p->partition_index = (int32_t)field_number(row, "partition");
         p->timestamp = query->timestamp;
-        if (query->from) {
-            uint8_t from[8];
-            bytes_store_be64(from, (uint64_t)field_number(row, query->from));
-            kp_tag_add(&p->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET, slice_of(from, sizeof from), arena);
-        }
+        if (query->from)
+            kp_tag_add_search_from_offset(&p->unknown_tags, field_number(row, query->from), arena);
     }
 }
 

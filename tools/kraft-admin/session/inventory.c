@@ -224,8 +224,8 @@ static bool takes_replicas(const log_dir *dir)
 // The index of the broker's first directory on the same file system.
 static int64_t file_system_of(const struct inventory_broker *b, const log_dir *dir)
 {
-    struct slice first = kp_tag_get(&dir->unknown_tags, KP_TAG_SAME_FILE_SYSTEM);
-    return first.len == 4 ? (int64_t)bytes_load_be32(first.data) : dir - b->dirs.results;
+    int64_t first = kp_tag_get_same_file_system(&dir->unknown_tags);
+    return first >= 0 ? first : dir - b->dirs.results;
 }
 
 static void add_sizes(struct inventory *inv, struct inventory_broker *b, const log_dir *dir)

@@ -14,10 +14,12 @@ CONTROLLER_API_FAIL(broker_heartbeat)
 static void reply(struct controller_op *op)
 {
     const struct kp_broker_heartbeat_request *in = op->in;
-    bool misses = kp_tag_get(&in->unknown_tags, KP_TAG_SILENT_BROKERS).len > 0;
+    broker_id silent;
+    struct uuid full;
+    bool misses = kp_tag_get_silent_brokers(&in->unknown_tags, &silent, 1) > 0;
     if (op->committed && misses)
         controller_node_check_silence(op->node);
-    if (op->committed && (misses || kp_tag_get(&in->unknown_tags, KP_TAG_FULL_DIRS).len > 0))
+    if (op->committed && (misses || kp_tag_get_full_dirs(&in->unknown_tags, &full, 1) > 0))
         controller_node_check_fitness(op->node);
     REQUEST_REPLY(op->rq, broker_heartbeat_response, op->out);
 }

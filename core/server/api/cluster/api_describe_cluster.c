@@ -182,6 +182,6 @@ void api_describe_cluster(struct request *rq)
     show_own_endpoint(rq, &out);
     out.controller_id = rq->listener->controller_id != NULL ? rq->listener->controller_id(rq) : -1;
     if (controller_node_followed_leader(rq->listener->controller_node) >= 0)
-        kp_tag_add(&out.unknown_tags, KP_TAG_OBSERVER, SLICE_LIT(""), &rq->arena);
+        kp_tag_add_flag(&out.unknown_tags, KP_TAG_OBSERVER, &rq->arena);
     REQUEST_REPLY(rq, describe_cluster_response, &out);
 }

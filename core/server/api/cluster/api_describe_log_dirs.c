@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeLogDirs: the log directories of this broker, their space and the partitions in them.
 #include <stdlib.h>
-#include "core/base/bytes.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -126,10 +125,7 @@ static void tag_file_system(struct finding *f, struct broker *b, unsigned index,
         if (replica_manager_dir_is_online(b->replicas, i) &&
             b->vfs->ops->stat(b->vfs, replica_manager_dir_path(b->replicas, i), &other) == 0 &&
             other.fs == own.fs) {
-            uint8_t first[4];
-            bytes_store_be32(first, i);
-            kp_tag_add(&a->unknown_tags, KP_TAG_SAME_FILE_SYSTEM, slice_of(first, sizeof first),
-                       &f->rq->arena);
+            kp_tag_add_same_file_system(&a->unknown_tags, i, &f->rq->arena);
             return;
         }
     }
@@ -146,7 +142,7 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
     }
     a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
     if (log_dir_is_full(dir)) {
-        kp_tag_add(&a->unknown_tags, KP_TAG_DIR_FULL, SLICE_LIT(""), &f->rq->arena);
+        kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_FULL, &f->rq->arena);
     }
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;

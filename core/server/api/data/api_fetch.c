@@ -87,13 +87,10 @@ static void report_answer(const struct fetch_op *op)
 
 static void note_full_partitions(const struct fetch_op *op)
 {
-    struct slice keys = kp_tag_get(&op->in->unknown_tags, KP_TAG_FULL_PARTITIONS);
+    struct slice rest = kp_tag_get(&op->in->unknown_tags, KP_TAG_FULL_PARTITIONS);
     struct wake_list wl = {.count = 0};
-    for (size_t at = 0; at + KP_FULL_PARTITION_BYTES <= keys.len; at += KP_FULL_PARTITION_BYTES) {
-        struct uuid topic;
-        memcpy(&topic, keys.data + at, sizeof topic);
-        struct partition *p =
-            request_partition(op->rq, topic, (partition_id)bytes_load_be32(keys.data + at + sizeof topic));
+    for (struct kp_full_partition full; kp_tag_next_full_partition(&rest, &full);) {
+        struct partition *p = request_partition(op->rq, full.topic_id, full.index);
         if (p != NULL) {
             partition_follower_is_full(p, op->replica, node_wall(op->broker->node), &wl);
         }
@@ -372,21 +369,20 @@ void api_fetch(struct request *rq)
         op->denied = true;
         op->replica = -1; // it must not get a follower's privileged session either
     }
-    struct slice clock = kp_tag_get(&in->unknown_tags, KP_TAG_WALL_CLOCK);
-    if (op->replica >= 0 && clock.len == sizeof(time_ms)) {
-        replica_retention_witness(b->replicas, op->replica, (time_ms)bytes_load_be64(clock.data));
+    time_ms clock;
+    if (op->replica >= 0 && kp_tag_get_wall_clock(&in->unknown_tags, &clock)) {
+        replica_retention_witness(b->replicas, op->replica, clock);
     }
     if (op->replica >= 0) {
         note_full_partitions(op);
     }
-    op->repair = op->replica < 0 && !op->denied &&
-                 !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR)) &&
+    op->repair = op->replica < 0 && !op->denied && kp_tag_get_repair(&in->unknown_tags) != KP_REPAIR_NONE &&
                  authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
     rq->times.follower = op->replica >= 0;
     op->committed = in->isolation_level == 1 && op->replica < 0;
     op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
-    op->mirror = !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_MIRROR));
-    op->unverified = op->repair && slice_equal(kp_tag_get(&in->unknown_tags, KP_TAG_REPAIR), SLICE_LIT("\2"));
+    op->mirror = kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR);
+    op->unverified = op->repair && kp_tag_get_repair(&in->unknown_tags) == KP_REPAIR_UNVERIFIED;
     op->may_redirect = op->any_replica && !op->repair && nearest_replica_applies(b, in->rack_id);
     op->max_bytes = in->max_bytes;
     if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {

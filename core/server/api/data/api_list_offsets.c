@@ -5,7 +5,6 @@
 // the answer follows. Searches that need a download run again after a pause, until the request's timeout.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "core/base/bytes.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -163,8 +162,7 @@ static void take(struct list_op *op, struct slice topic,
         return;
     }
     if (in->timestamp >= 0 || in->timestamp == TIME_MAX_TIMESTAMP) {
-        struct slice tag = kp_tag_get(&in->unknown_tags, KP_TAG_SEARCH_FROM_OFFSET);
-        log_offset from = tag.len == sizeof from ? (log_offset)bytes_load_be64(tag.data) : 0;
+        log_offset from = kp_tag_get_search_from_offset(&in->unknown_tags);
         struct partition_search search = {.timestamp = in->timestamp,
                                           .largest = in->timestamp == TIME_MAX_TIMESTAMP,
                                           .from = from,

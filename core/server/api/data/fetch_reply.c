@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The answer to a fetch: which partitions to tell, their bytes as file ranges or copies, leader hints.
 #include "core/base/assert.h"
-#include "core/base/bytes.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/server/broker/broker.h"
@@ -70,21 +69,18 @@ static void list_aborted(struct request *rq, const struct partition_read *r, par
 // It is read after the records, and compaction only raises what it says about purges.
 static void tell_source_state(struct request *rq, const struct fetch_slot *s, partition_answer *a)
 {
-    uint8_t value[REPAIR_SOURCE_STATE_BYTES];
     struct repair_source_state state = partition_source_state(s->item->partition);
     state.rest = s->read.at_end ? REPAIR_REST_NONE : REPAIR_REST_POSSIBLE;
-    repair_source_state_encode(&state, value);
-    kp_tag_add(&a->unknown_tags, KP_TAG_REPAIR, slice_of(value, sizeof value), &rq->arena);
+    repair_source_state_write(&state, &a->unknown_tags, &rq->arena);
 }
 
 static void tell_purge(struct fetch_op *op, const struct partition_read *r, partition_answer *a)
 {
-    uint8_t value[KP_TAG_PURGED_MIRROR_BYTES];
-    bytes_store_be64(value, (uint64_t)r->purge.below);
-    bytes_store_be32(value + 8, r->purge.count);
-    bytes_store_be64(value + KP_TAG_PURGED_BYTES, (uint64_t)r->delete_retention_ms);
-    kp_tag_add(&a->unknown_tags, KP_TAG_PURGED,
-               slice_of(value, op->mirror ? sizeof value : KP_TAG_PURGED_BYTES), &op->rq->arena);
+    struct kp_purged purged = {.below = r->purge.below,
+                               .count = r->purge.count,
+                               .has_retention = op->mirror,
+                               .delete_retention_ms = r->delete_retention_ms};
+    kp_tag_add_purged(&a->unknown_tags, purged, &op->rq->arena);
 }
 
 static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a, struct leader_hints *hints)

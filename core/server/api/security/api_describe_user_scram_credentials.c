@@ -33,7 +33,7 @@ static bool list_named(struct request *rq, describe_response *out, struct slice 
     size_t count = in && in->users_count > 0 ? (size_t)in->users_count : 0;
     if (!in || !request_has_room(rq, count, sizeof(user_result) + 2 * sizeof(credential_info)))
         return false;
-    *check = kp_tag_get(&in->unknown_tags, KP_TAG_SCRAM_CHECK);
+    *check = kp_tag_get(&in->unknown_tags, KP_TAG_SCRAM_KEY);
     *out = (describe_response){.throttle_time_ms = rq->throttle_ms, .results_count = (int32_t)count};
     out->results = arena_zalloc(&rq->arena, (count + 1) * sizeof *out->results);
     for (size_t i = 0; i < count; i++)
@@ -55,11 +55,8 @@ static credential_info describe_credential(struct request *rq, const struct imag
     credential_info info = {.mechanism = c->mechanism, .iterations = c->iterations};
     if (slice_is_null(check))
         return info;
-    uint8_t *value = arena_alloc(&rq->arena, 1 + c->salt.len);
-    value[0] = scram_equal(check, c->stored_key);
-    if (c->salt.len > 0)
-        memcpy(value + 1, c->salt.data, c->salt.len);
-    kp_tag_add(&info.unknown_tags, KP_TAG_SCRAM_CHECK, slice_of(value, 1 + c->salt.len), &rq->arena);
+    struct kp_scram_check answer = {.matches = scram_equal(check, c->stored_key), .salt = c->salt};
+    kp_tag_add_scram_check(&info.unknown_tags, answer, &rq->arena);
     return info;
 }
 

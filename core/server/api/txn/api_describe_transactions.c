@@ -49,7 +49,7 @@ void api_describe_transactions(struct request *rq)
         items[i] = txn_api_client_item(rq, in->transactional_ids[i], ACL_DESCRIBE);
     }
     rq->state = out;
-    bool confirm = count == 1 && !slice_is_null(kp_tag_get(&in->unknown_tags, KP_TAG_CONFIRM));
+    bool confirm = count == 1 && kp_tag_has(&in->unknown_tags, KP_TAG_CONFIRM);
     coordinator_submit(request_broker(rq)->transactions, rq, confirm ? &confirmed_op : &op, items,
                        in->transactional_ids_count);
 }

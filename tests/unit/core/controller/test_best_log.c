@@ -94,7 +94,7 @@ static struct kp_broker_registration_request *new_process(broker_id id, broker_e
 {
     struct kp_broker_registration_request *in =
         cluster_registration(k, id, 1000 + (uint64_t)image_offset(k->img), NULL);
-    uint8_t mark[KP_CLEAN_MARK_BYTES];
+    uint8_t mark[sizeof(struct uuid) + sizeof(int64_t)];
     memcpy(mark, in->log_dirs, sizeof(struct uuid));
     bytes_store_be64(mark + sizeof(struct uuid), (uint64_t)mark_epoch);
     kp_tag_add(&in->unknown_tags, KP_TAG_CLEAN_MARKS, slice_of(mark, sizeof mark), &k->arena);
@@ -423,7 +423,7 @@ static void an_old_copy_of_one_directory_concerns_only_its_own_logs(void **state
         broker_epoch previous = image_broker(k->img, 3)->epoch;
         struct kp_broker_registration_request *in = cluster_registration(k, 3, 2000 + old, NULL);
         struct uuid dirs[] = {in->log_dirs[0], uuid_number(7000)};
-        uint8_t marks[2][KP_CLEAN_MARK_BYTES];
+        uint8_t marks[2][sizeof(struct uuid) + sizeof(int64_t)];
         for (size_t i = 0; i < 2; i++) {
             memcpy(marks[i], &dirs[i], sizeof dirs[i]);
             bytes_store_be64(marks[i] + sizeof dirs[i], (uint64_t)(previous - (i == old)));

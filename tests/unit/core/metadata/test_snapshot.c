@@ -9,6 +9,7 @@
 
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/unclean_epoch.h"
 #include "tests/unit/core/metadata/history.h"
 
@@ -79,6 +80,39 @@ static void a_snapshot_replays_to_an_equal_image(void **state)
         image_unref(copy);
         history_fini(&h);
     }
+}
+
+#define TAGGED(text) (&(struct kp_unknown_tags){&(struct kp_unknown_tag){NULL, 10000, SLICE_LIT(text)}})
+
+static void the_unclean_epoch_is_stored_as_exactly_four_bytes(void **state)
+{
+    struct kp_unknown_tags tags = {0};
+    struct arena arena;
+    arena_init(&arena);
+    unclean_epoch_add(&tags, -1, &arena);
+    assert_null(tags.first);
+    unclean_epoch_add(&tags, 0x01020304, &arena);
+    assert_true(slice_equal(kp_tag_get(&tags, 10000), SLICE_LIT("\1\2\3\4")));
+    assert_int_equal(unclean_epoch_of(&tags, 9), 0x01020304);
+    assert_int_equal(unclean_epoch_of(TAGGED("\1\2\3"), 9), 9);
+    assert_int_equal(unclean_epoch_of(TAGGED("\1\2\3\4\5"), 9), 9);
+    arena_fini(&arena);
+}
+
+static void the_fence_reason_is_stored_as_exactly_one_known_byte(void **state)
+{
+    struct kp_unknown_tags tags = {0};
+    struct arena arena;
+    arena_init(&arena);
+    fence_reason_write(FENCE_NONE, &tags, &arena);
+    assert_null(tags.first);
+    fence_reason_write(FENCE_RESTARTED, &tags, &arena);
+    assert_true(slice_equal(kp_tag_get(&tags, 10000), SLICE_LIT("\6")));
+    assert_int_equal(fence_reason_read(&tags), FENCE_RESTARTED);
+    assert_int_equal(fence_reason_read(TAGGED("")), FENCE_NONE);
+    assert_int_equal(fence_reason_read(TAGGED("\6\0")), FENCE_NONE);
+    assert_int_equal(fence_reason_read(TAGGED("\xff")), FENCE_NONE);
+    arena_fini(&arena);
 }
 
 static void the_unclean_epoch_outlasts_changes_and_snapshots(void **state)
@@ -186,6 +220,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_replays_to_an_equal_image),
+        cmocka_unit_test(the_unclean_epoch_is_stored_as_exactly_four_bytes),
+        cmocka_unit_test(the_fence_reason_is_stored_as_exactly_one_known_byte),
         cmocka_unit_test(the_unclean_epoch_outlasts_changes_and_snapshots),
         cmocka_unit_test(an_old_image_stays_as_it_was),
         cmocka_unit_test(one_builder_for_many_records_gives_the_same_as_one_each),

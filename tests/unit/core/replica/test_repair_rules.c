@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/record/batch.h"
 #include "core/replica/repair_rules.h"
 
@@ -152,7 +153,7 @@ static void a_last_batch_after_a_gap_waits_for_the_next_fetch(void **state)
 static void a_source_that_may_have_purged_the_range_gives_only_complete_batches(void **state)
 {
     struct scene s;
-    const log_offset marks[] = {11, repair_source_state_decode(SLICE_NULL).purged_below};
+    const log_offset marks[] = {11, repair_source_state_read(&(struct kp_unknown_tags){0}).purged_below};
     for (size_t i = 0; i < 2; i++) {
         init_whole(&s, true);
         s.response.state.purged_below = marks[i];
@@ -205,15 +206,36 @@ static void attempts_slow_down_to_a_limit(void **state)
     assert_int_equal(repair_backoff_ms(UINT32_MAX), 30000);
 }
 
+#define SOURCE_STATE                                                                                         \
+    "\0\0\0\0\0\0\0\5"                                                                                       \
+    "\0\0\0\0\0\0\0\7"                                                                                       \
+    "\1"                                                                                                     \
+    "\2"
+
+static struct repair_source_state state_of(const char *bytes, size_t len)
+{
+    struct kp_unknown_tag tag = {.tag = 10002, .bytes = slice_of(bytes, len)};
+    return repair_source_state_read(&(struct kp_unknown_tags){&tag});
+}
+
+static void the_source_state_has_the_bytes_of_released_nodes(void **state)
+{
+    struct repair_source_state s = {
+        .purged_below = 5, .first_stored = 7, .damaged = true, .rest = REPAIR_REST_NONE};
+    struct kp_unknown_tags tags = {0};
+    struct arena arena;
+    arena_init(&arena);
+    repair_source_state_write(&s, &tags, &arena);
+    assert_true(slice_equal(kp_tag_get(&tags, 10002), SLICE_LIT(SOURCE_STATE)));
+    arena_fini(&arena);
+}
+
 static void the_source_state_survives_appended_fields(void **state)
 {
-    uint8_t tag[REPAIR_SOURCE_STATE_BYTES + 3] = {0};
-    repair_source_state_encode(
-        &(struct repair_source_state){.purged_below = 5, .first_stored = 7, .damaged = true}, tag);
-    struct repair_source_state s = repair_source_state_decode(slice_of(tag, sizeof tag));
-    assert_true(s.purged_below == 5 && s.first_stored == 7 && s.damaged);
-    assert_int_equal(repair_source_state_decode(slice_of(tag, 16)).first_stored, -1);
-    s = repair_source_state_decode(slice_of(tag, 17));
+    struct repair_source_state s = state_of(SOURCE_STATE "new", 21);
+    assert_true(s.purged_below == 5 && s.first_stored == 7 && s.damaged && s.rest == REPAIR_REST_NONE);
+    assert_int_equal(state_of(SOURCE_STATE, 16).first_stored, -1);
+    s = state_of(SOURCE_STATE, 17);
     assert_true(s.first_stored == 7 && s.rest == REPAIR_REST_UNTOLD);
 }
 
@@ -273,6 +295,7 @@ int main(void)
         cmocka_unit_test(attempts_slow_down_to_a_limit),
         cmocka_unit_test(a_survey_reads_past_the_leaders_high_watermark_until_it_is_told_the_end),
         cmocka_unit_test(a_survey_of_an_older_leader_ends_at_its_high_watermark_or_in_a_gap),
+        cmocka_unit_test(the_source_state_has_the_bytes_of_released_nodes),
         cmocka_unit_test(the_source_state_survives_appended_fields),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

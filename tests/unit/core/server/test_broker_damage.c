@@ -403,7 +403,7 @@ static void a_damaged_replica_serves_its_intact_ranges_and_says_that_it_is_damag
     damage(1);
     fetched *r = fetch_tagged(CONSUMER, 4, true);
     assert_int_equal(r->records.bytes.len, 2 * batch_bytes);
-    assert_true(repair_source_state_decode(kp_tag_get(&r->unknown_tags, KP_TAG_REPAIR)).damaged);
+    assert_true(repair_source_state_read(&r->unknown_tags).damaged);
 }
 
 static void a_search_by_time_that_fails_has_the_log_verified(void **state)
@@ -847,8 +847,8 @@ static void a_new_replica_skips_the_survey_only_while_the_leader_has_another_cop
 static void a_repair_fetch_is_told_whether_the_log_has_more(void **state)
 {
     for (log_offset offset = BATCHES - 1; offset <= BATCHES; offset++) {
-        struct slice tag = kp_tag_get(&fetch_tagged(CONSUMER, offset, true)->unknown_tags, KP_TAG_REPAIR);
-        assert_int_equal(repair_source_state_decode(tag).rest,
+        const fetched *r = fetch_tagged(CONSUMER, offset, true);
+        assert_int_equal(repair_source_state_read(&r->unknown_tags).rest,
                          offset < BATCHES ? REPAIR_REST_POSSIBLE : REPAIR_REST_NONE);
     }
 }

@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+// The layouts of Kraft's tagged fields, each with its writer and its reader.
+//
+// Integers are big-endian. A list has no count: its entries fill the value, the reader ignores an incomplete
+// last one, and an empty list is not written unless its layout says so.
+#include "core/protocol/kraft_tags.h"
+
+#include <assert.h>
+
+#include "core/base/bytes.h"
+
+static_assert(sizeof(struct uuid) == 16, "ids are copied as they are");
+
+// Adds a tag and returns its value for the caller to fill.
+static uint8_t *add_value(struct kp_unknown_tags *tags, uint32_t tag, size_t size, struct arena *arena)
+{
+    struct kp_unknown_tag *added = arena_alloc(arena, sizeof *added + size);
+    uint8_t *value = (uint8_t *)(added + 1);
+    *added = (struct kp_unknown_tag){tags->first, tag, slice_of(value, size)};
+    tags->first = added;
+    return value;
+}
+
+// Takes the next entry off a list. NULL: no complete one is left.
+static const uint8_t *take_entry(struct slice *rest, size_t size)
+{
+    if (rest->len < size)
+        return NULL;
+    const uint8_t *entry = rest->data;
+    *rest = slice_of(entry + size, rest->len - size);
+    return entry;
+}
+
+void kp_tag_add(struct kp_unknown_tags *tags, uint32_t tag, struct slice value, struct arena *arena)
+{
+    struct kp_unknown_tag added = {tags->first, tag, arena_dup_slice(arena, value)};
+    tags->first = arena_dup(arena, &added, sizeof added);
+}
+
+void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena)
+{
+    kp_tag_add(tags, tag, SLICE_LIT(""), arena);
+}
+
+// KP_TAG_WALL_CLOCK. A value of another length counts as absent.
+//   0  int64  milliseconds since 1970
+#define WALL_CLOCK_BYTES 8
+
+void kp_tag_add_wall_clock(struct kp_unknown_tags *tags, time_ms now, struct arena *arena)
+{
+    bytes_store_be64(add_value(tags, KP_TAG_WALL_CLOCK, WALL_CLOCK_BYTES, arena), (uint64_t)now);
+}
+
+bool kp_tag_get_wall_clock(const struct kp_unknown_tags *tags, time_ms *now)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_WALL_CLOCK);
+    if (value.len != WALL_CLOCK_BYTES)
+        return false;
+    *now = (time_ms)bytes_load_be64(value.data);
+    return true;
+}
+
+// KP_TAG_FULL_PARTITIONS, a list of:
+//   0  uuid   topic id
+//   16 int32  partition index
+#define FULL_PARTITION_BYTES 20
+
+void kp_tag_add_full_partitions(struct kp_unknown_tags *tags, const struct kp_full_partition *partitions,
+                                size_t count, struct arena *arena)
+{
+    if (count == 0)
+        return;
+    uint8_t *entry = add_value(tags, KP_TAG_FULL_PARTITIONS, count * FULL_PARTITION_BYTES, arena);
+    for (size_t i = 0; i < count; i++, entry += FULL_PARTITION_BYTES) {
+        memcpy(entry, &partitions[i].topic_id, sizeof(struct uuid));
+        bytes_store_be32(entry + 16, (uint32_t)partitions[i].index);
+    }
+}
+
+bool kp_tag_next_full_partition(struct slice *rest, struct kp_full_partition *out)
+{
+    const uint8_t *entry = take_entry(rest, FULL_PARTITION_BYTES);
+    if (entry == NULL)
+        return false;
+    memcpy(&out->topic_id, entry, sizeof(struct uuid));
+    out->index = (partition_id)bytes_load_be32(entry + 16);
+    return true;
+}
+
+// KP_TAG_REPAIR. Any other value, of any length, asks for verified batches.
+//   0  int8  1 verified, 2 unverified
+#define REPAIR_VERIFIED SLICE_LIT("\1")
+#define REPAIR_UNVERIFIED SLICE_LIT("\2")
+
+void kp_tag_add_repair(struct kp_unknown_tags *tags, enum kp_repair repair, struct arena *arena)
+{
+    if (repair != KP_REPAIR_NONE)
+        kp_tag_add(tags, KP_TAG_REPAIR, repair == KP_REPAIR_UNVERIFIED ? REPAIR_UNVERIFIED : REPAIR_VERIFIED,
+                   arena);
+}
+
+enum kp_repair kp_tag_get_repair(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_REPAIR);
+    if (slice_is_null(value))
+        return KP_REPAIR_NONE;
+    return slice_equal(value, REPAIR_UNVERIFIED) ? KP_REPAIR_UNVERIFIED : KP_REPAIR_VERIFIED;
+}
+
+// KP_TAG_PURGED. A shorter value counts as absent, and later releases may append fields.
+//   0  int64   below
+//   8  uint32  count
+//   12 int64   delete.retention.ms; only in the response to KP_TAG_MIRROR
+#define PURGED_BYTES 12
+#define PURGED_WITH_RETENTION_BYTES 20
+
+void kp_tag_add_purged(struct kp_unknown_tags *tags, struct kp_purged purged, struct arena *arena)
+{
+    size_t size = purged.has_retention ? PURGED_WITH_RETENTION_BYTES : PURGED_BYTES;
+    uint8_t *value = add_value(tags, KP_TAG_PURGED, size, arena);
+    bytes_store_be64(value, (uint64_t)purged.below);
+    bytes_store_be32(value + 8, purged.count);
+    if (purged.has_retention)
+        bytes_store_be64(value + 12, (uint64_t)purged.delete_retention_ms);
+}
+
+struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_PURGED);
+    if (value.len < PURGED_BYTES)
+        return (struct kp_purged){.below = -1};
+    bool has_retention = value.len >= PURGED_WITH_RETENTION_BYTES;
+    return (struct kp_purged){.below = (log_offset)bytes_load_be64(value.data),
+                              .count = bytes_load_be32(value.data + 8),
+                              .has_retention = has_retention,
+                              .delete_retention_ms =
+                                  has_retention ? (int64_t)bytes_load_be64(value.data + 12) : 0};
+}
+
+// KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its value, and so is
+// KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
+//   0  int8  1
+#define PROPOSAL_FLAG SLICE_LIT("\1")
+
+void kp_tag_add_proposal_flags(struct kp_unknown_tags *tags, struct kp_proposal_flags flags,
+                               struct arena *arena)
+{
+    if (flags.intact)
+        kp_tag_add(tags, KP_TAG_INTACT, PROPOSAL_FLAG, arena);
+    if (flags.hand_over)
+        kp_tag_add(tags, KP_TAG_HAND_OVER, PROPOSAL_FLAG, arena);
+    if (flags.repeated)
+        kp_tag_add(tags, KP_TAG_REPEATED_PROPOSAL, PROPOSAL_FLAG, arena);
+}
+
+struct kp_proposal_flags kp_tag_get_proposal_flags(const struct kp_unknown_tags *tags)
+{
+    return (struct kp_proposal_flags){.repeated = kp_tag_has(tags, KP_TAG_REPEATED_PROPOSAL),
+                                      .hand_over = kp_tag_has(tags, KP_TAG_HAND_OVER),
+                                      .heard_within = kp_tag_has(tags, KP_TAG_HEARD_WITHIN),
+                                      .intact = kp_tag_has(tags, KP_TAG_INTACT)};
+}
+
+// KP_TAG_CLEAN_MARKS, a list that is written even if it is empty:
+//   0  uuid   directory id
+//   16 int64  broker epoch
+#define CLEAN_MARK_BYTES 24
+
+void kp_tag_add_clean_marks(struct kp_unknown_tags *tags, const struct uuid *dirs, const broker_epoch *epochs,
+                            size_t count, struct arena *arena)
+{
+    uint8_t *entry = add_value(tags, KP_TAG_CLEAN_MARKS, count * CLEAN_MARK_BYTES, arena);
+    for (size_t i = 0; i < count; i++, entry += CLEAN_MARK_BYTES) {
+        memcpy(entry, &dirs[i], sizeof(struct uuid));
+        bytes_store_be64(entry + 16, (uint64_t)epochs[i]);
+    }
+}
+
+bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *epoch)
+{
+    const uint8_t *entry = take_entry(rest, CLEAN_MARK_BYTES);
+    if (entry == NULL)
+        return false;
+    memcpy(dir, entry, sizeof(struct uuid));
+    *epoch = (broker_epoch)bytes_load_be64(entry + 16);
+    return true;
+}
+
+// KP_TAG_TOPIC_DEFAULTS. A value of another length counts as absent.
+//   0  int32  num.partitions
+//   4  int32  default.replication.factor
+#define TOPIC_DEFAULTS_BYTES 8
+
+void kp_tag_add_topic_defaults(struct kp_unknown_tags *tags, struct kp_topic_defaults defaults,
+                               struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_TOPIC_DEFAULTS, TOPIC_DEFAULTS_BYTES, arena);
+    bytes_store_be32(value, (uint32_t)defaults.num_partitions);
+    bytes_store_be32(value + 4, (uint32_t)defaults.replication_factor);
+}
+
+bool kp_tag_get_topic_defaults(const struct kp_unknown_tags *tags, struct kp_topic_defaults *out)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_TOPIC_DEFAULTS);
+    if (value.len != TOPIC_DEFAULTS_BYTES)
+        return false;
+    out->num_partitions = (int32_t)bytes_load_be32(value.data);
+    out->replication_factor = (int32_t)bytes_load_be32(value.data + 4);
+    return true;
+}
+
+// KP_TAG_SILENT_BROKERS, a list of:
+//   0  int32  broker id
+#define SILENT_BROKER_BYTES 4
+
+void kp_tag_add_silent_brokers(struct kp_unknown_tags *tags, const broker_id *ids, uint32_t count,
+                               struct arena *arena)
+{
+    if (count == 0)
+        return;
+    uint8_t *entry = add_value(tags, KP_TAG_SILENT_BROKERS, (size_t)count * SILENT_BROKER_BYTES, arena);
+    for (uint32_t i = 0; i < count; i++, entry += SILENT_BROKER_BYTES)
+        bytes_store_be32(entry, (uint32_t)ids[i]);
+}
+
+uint32_t kp_tag_get_silent_brokers(const struct kp_unknown_tags *tags, broker_id *ids, uint32_t max)
+{
+    struct slice rest = kp_tag_get(tags, KP_TAG_SILENT_BROKERS);
+    uint32_t count = 0;
+    for (const uint8_t *entry; count < max && (entry = take_entry(&rest, SILENT_BROKER_BYTES)) != NULL;)
+        ids[count++] = (broker_id)bytes_load_be32(entry);
+    return count;
+}
+
+// KP_TAG_FULL_DIRS, a list of:
+//   0  uuid  directory id
+
+void kp_tag_add_full_dirs(struct kp_unknown_tags *tags, const struct uuid *ids, uint32_t count,
+                          struct arena *arena)
+{
+    if (count > 0)
+        kp_tag_add(tags, KP_TAG_FULL_DIRS, slice_of(ids, count * sizeof *ids), arena);
+}
+
+uint32_t kp_tag_get_full_dirs(const struct kp_unknown_tags *tags, struct uuid *ids, uint32_t max)
+{
+    struct slice rest = kp_tag_get(tags, KP_TAG_FULL_DIRS);
+    uint32_t count = 0;
+    for (const uint8_t *entry; count < max && (entry = take_entry(&rest, sizeof *ids)) != NULL;)
+        memcpy(&ids[count++], entry, sizeof *ids);
+    return count;
+}
+
+// KP_TAG_SAME_FILE_SYSTEM. A value of another length counts as absent.
+//   0  uint32  index of the directory in the response
+#define SAME_FILE_SYSTEM_BYTES 4
+
+void kp_tag_add_same_file_system(struct kp_unknown_tags *tags, uint32_t index, struct arena *arena)
+{
+    bytes_store_be32(add_value(tags, KP_TAG_SAME_FILE_SYSTEM, SAME_FILE_SYSTEM_BYTES, arena), index);
+}
+
+int64_t kp_tag_get_same_file_system(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_SAME_FILE_SYSTEM);
+    return value.len == SAME_FILE_SYSTEM_BYTES ? (int64_t)bytes_load_be32(value.data) : -1;
+}
+
+// KP_TAG_SEARCH_FROM_OFFSET. A value of another length counts as absent.
+//   0  int64  offset
+#define SEARCH_FROM_OFFSET_BYTES 8
+
+void kp_tag_add_search_from_offset(struct kp_unknown_tags *tags, log_offset from, struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_SEARCH_FROM_OFFSET, SEARCH_FROM_OFFSET_BYTES, arena);
+    bytes_store_be64(value, (uint64_t)from);
+}
+
+log_offset kp_tag_get_search_from_offset(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_SEARCH_FROM_OFFSET);
+    return value.len == SEARCH_FROM_OFFSET_BYTES ? (log_offset)bytes_load_be64(value.data) : 0;
+}
+
+// KP_TAG_SCRAM_CHECK. An empty value counts as absent.
+//   0  int8   1 if the key matches, else 0
+//   1  bytes  the salt, to the end
+
+void kp_tag_add_scram_check(struct kp_unknown_tags *tags, struct kp_scram_check check, struct arena *arena)
+{
+    uint8_t *value = add_value(tags, KP_TAG_SCRAM_CHECK, 1 + check.salt.len, arena);
+    value[0] = check.matches;
+    if (check.salt.len > 0)
+        memcpy(value + 1, check.salt.data, check.salt.len);
+}
+
+struct kp_scram_check kp_tag_get_scram_check(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_SCRAM_CHECK);
+    if (value.len == 0)
+        return (struct kp_scram_check){.salt = SLICE_NULL};
+    return (struct kp_scram_check){.matches = value.data[0] == 1,
+                                   .salt = slice_of(value.data + 1, value.len - 1)};
+}
