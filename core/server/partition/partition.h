@@ -16,6 +16,7 @@
 #include "core/base/uuid.h"
 #include "core/protocol/gen/errors.h"
 #include "core/replica/partition_state.h"
+#include "core/server/partition/reader_kind.h"
 #include "core/server/partition/topic_rules.h"
 #include "core/server/partition/watch.h"
 #include "core/server/partition/write_behind.h"
@@ -127,10 +128,8 @@ struct partition_read_args {
     bool min_one;                         // a first batch above it is given whole
     bool committed;                       // isolation read_committed
     bool any_replica;                     // a follower may answer too (KIP-392)
-    bool repair;                          // for a replica that repairs itself; it reads like a consumer
-    bool mirror;                          // for a mirror, which is told of purges like a follower
-    bool unverified;                      // it wants the remains of a damaged range too (plog_remains_find)
-    broker_id replica;                    // asking follower; -1 a consumer
+    enum reader_kind reader;              // who reads
+    broker_id replica;                    // its id; this and the next two fields are for a follower only
     broker_epoch replica_epoch;           // its broker epoch; -1 unknown
     log_offset replica_log_start;         // its log start
     const struct plog_verified *verified; // from partition_read_ahead; may be NULL or zero
@@ -161,7 +160,7 @@ struct partition_read {
     struct chunk_crcs crcs;       // of that range
     bool remains;                 // it is `range` of a damaged part of the log that is cold
     struct chunk *memory;         // replicas only: `range` lies in it instead of a file; release it
-    bool tells_purge;             // `purge` is set: a follower reads a compacted log
+    bool tells_purge;             // `purge` is set: a replica or a mirror reads a compacted log
     struct log_purge purge;       // at the moment of the read
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none

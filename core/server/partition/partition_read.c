@@ -81,7 +81,7 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
     if (err == ERR_CORRUPT || err == ERR_IO) {
         partition_suspect_locked(p, args->offset, bound);
         refuse(out, partition_damage_error_locked(p));
-        if (args->replica >= 0) // it can help with the repair only below its own high watermark
+        if (args->reader == READER_FOLLOWER) // it can help with the repair only below its own high watermark
             out->high_watermark = p->state.high_watermark;
     } else {
         refuse(out, (int16_t)error_map(err));
@@ -93,12 +93,12 @@ static void refuse_for(struct partition *p, const struct partition_read_args *ar
 static bool is_stuck(struct partition *p, const struct partition_read_args *args, time_ms now)
 {
     struct repeated_read *r = &p->damage.reads[0];
-    for (int32_t i = 0; args->replica >= 0 && i < p->state.others_count; i++) {
+    for (int32_t i = 0; args->reader == READER_FOLLOWER && i < p->state.others_count; i++) {
         if (p->state.others[i].id == args->replica) {
             r = &p->damage.reads[1 + i % (DAMAGE_READERS - 1)];
         }
     }
-    bool replica = args->replica >= 0 || args->repair;
+    bool replica = reader_is_replica(args->reader);
     uint32_t age_ms = (uint32_t)now - r->first_ms;
     if (r->count == 0 || r->offset != args->offset) {
         if (r->count == 0 || replica || age_ms > CONSUMER_SAMPLE_MS) {
@@ -117,7 +117,8 @@ static int find_range(struct partition *p, const struct partition_read_args *arg
                       struct partition_read *out)
 {
     log_offset local_start = plog_start_offset(p->log); // a follower skips segments that were lost
-    out->cold_offset = args->replica >= 0 && args->offset < local_start ? local_start : args->offset;
+    out->cold_offset =
+        args->reader == READER_FOLLOWER && args->offset < local_start ? local_start : args->offset;
     const struct plog_verified *v = partition_read_verified(args);
     struct plog_read_args r = {.offset = out->cold_offset,
                                .bound = out->bound,
@@ -166,8 +167,8 @@ static bool read_remains(struct partition *p, const struct partition_read_args *
         out->range = (struct plog_range){.len = (size_t)copied->end, .next_offset = args->offset};
         return true;
     }
-    out->remains =
-        args->unverified && copied->remains == NULL && plog_remains_find(p->log, args->offset, &out->range);
+    out->remains = args->reader == READER_REPAIR_UNVERIFIED && copied->remains == NULL &&
+                   plog_remains_find(p->log, args->offset, &out->range);
     out->cold = out->remains;
     return out->remains;
 }
@@ -175,8 +176,8 @@ static bool read_remains(struct partition *p, const struct partition_read_args *
 static void read_bytes(struct partition *p, const struct partition_read_args *args, time_ms now,
                        struct partition_read *out)
 {
-    if ((args->max_bytes == 0 && !args->min_one) || (args->replica >= 0 && read_tail(p, args, out)) ||
-        read_remains(p, args, out)) {
+    if ((args->max_bytes == 0 && !args->min_one) ||
+        (args->reader == READER_FOLLOWER && read_tail(p, args, out)) || read_remains(p, args, out)) {
         return;
     }
     int err = find_range(p, args, now, out);
@@ -185,7 +186,7 @@ static void read_bytes(struct partition *p, const struct partition_read_args *ar
         return;
     }
     out->at_end = err == 0 && out->range.len == 0 && args->min_one && !plog_is_damaged(p->log);
-    if (out->at_end && args->replica >= 0 && !args->repair) {
+    if (out->at_end && args->reader == READER_FOLLOWER) {
         plog_range_release(&out->range);
         read_log_end(p, now, out);
         return;
@@ -220,10 +221,11 @@ static void read_from_store(struct partition *p, struct partition_read_args args
 }
 
 // A follower that producers wait for is never throttled.
-static bool is_throttled(const struct partition *p, broker_id replica, time_ms now)
+static bool is_throttled(const struct partition *p, const struct partition_read_args *args, time_ms now)
 {
-    return replica >= 0 && throttled_partitions_has(&p->rules->throttled_leaders, p->index) &&
-           !partition_state_waits_for(&p->state, replica, now);
+    return args->reader == READER_FOLLOWER &&
+           throttled_partitions_has(&p->rules->throttled_leaders, p->index) &&
+           !partition_state_waits_for(&p->state, args->replica, now);
 }
 
 static void read_throttled(struct partition *p, struct partition_read_args args, time_ms now,
@@ -250,7 +252,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     if (args->watch != NULL) {
         list_remove(&args->watch->link); // what this read changes is in its result
     }
-    bool follower = args->replica >= 0;
+    bool follower = args->reader == READER_FOLLOWER;
     out->leader = p->state.leader;
     out->epoch = p->state.epoch;
     int16_t error = partition_check_locked(p, args->current_epoch, follower || !args->any_replica);
@@ -276,9 +278,11 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
     out->high_watermark = p->state.high_watermark;
     out->last_stable = plog_last_stable(p->log, p->state.high_watermark);
     out->log_start = p->state.log_start;
-    out->bound = follower || args->repair ? p->state.log_end
-                 : args->committed        ? out->last_stable
-                                          : out->high_watermark;
+    if (reader_is_replica(args->reader)) {
+        out->bound = p->state.log_end;
+    } else {
+        out->bound = args->committed ? out->last_stable : out->high_watermark;
+    }
     // An offset below the start wins over divergence, but that over one above the end: a log that has more
     // than ours is told where to cut.
     if (args->offset < p->state.log_start) {
@@ -296,7 +300,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->last_stable = follower ? plog_last_stable(p->log, out->high_watermark) : out->last_stable;
         if (args->offset >= out->bound) {
             out->at_end = true;
-        } else if (is_throttled(p, args->replica, now)) {
+        } else if (is_throttled(p, args, now)) {
             read_throttled(p, *args, now, out);
         } else if (!follower && args->offset < partition_local_start_locked(p)) {
             read_from_store(p, *args, now, out);
@@ -304,7 +308,7 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
             read_bytes(p, args, now, out);
         }
     }
-    if ((follower || args->mirror) && out->range.len > 0) {
+    if (args->reader != READER_CONSUMER && out->range.len > 0) {
         out->delete_retention_ms = p->rules->log->delete_retention_ms;
         out->purge = plog_purge_state(p->log);
         out->tells_purge = out->purge.below > 0 || p->rules->log->cleanup_compact;

@@ -149,8 +149,7 @@ static void read_source(struct walk *w)
                                        .max_bytes = READ_BYTES,
                                        .min_one = true,
                                        .verified = &w->verified,
-                                       .replica = -1,
-                                       .replica_epoch = -1};
+                                       .reader = READER_CONSUMER};
     struct partition_read found;
     struct wake_list wakes = {.count = 0};
     partition_read(p, &args, w->batch->now, &found, &wakes);

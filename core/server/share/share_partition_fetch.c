@@ -35,7 +35,7 @@ static void read_log(struct share_partition *sp, const struct share_visit *v, lo
                                        .min_one = true,
                                        .committed = sp->committed,
                                        .verified = &sp->verified,
-                                       .replica = -1};
+                                       .reader = READER_CONSUMER};
     partition_read(sp->partition, &args, v->wall, out, wl);
 }
 

@@ -217,3 +217,11 @@ def test_a_repair_fetch_needs_the_rights_of_a_follower_or_of_a_consumer(cluster)
             return set(guarded.error_codes(guarded.decode('Fetch', 13, connection.exchange('Fetch', 13, request)))) - {wire.NONE}
     assert errors('nobody', repair) == errors('peer', plain) == {29}  # TOPIC_AUTHORIZATION_FAILED
     assert not errors('peer', repair)
+    unverified = repair[:-1] + b'\x02'
+    mirror = plain[:-1] + b'\x01\xae\x4e\x00'  # tag 10030
+    assert errors('nobody', unverified) == errors('nobody', mirror) == errors('peer', mirror) == {29}
+    assert not errors('peer', unverified)
+    node.allow('nobody', 'Read', '--topic', 'secret')
+    assert not errors('nobody', repair) and not errors('nobody', mirror)
+    follower = guarded.encode('Fetch', 13, json.dumps(guarded.complete('Fetch', 13, {'replicaId': 7, 'maxWaitMs': 0, 'topics': [topic]})))
+    assert errors('nobody', follower) == {29}  # the right to read does not help a false follower

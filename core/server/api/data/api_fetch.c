@@ -67,7 +67,7 @@ static bool report_is_due(const struct fetch_op *op, mono_us *due)
 static void report_fetch(const struct fetch_op *op)
 {
     struct fetch_session *s = op->session; // NULL if the fetch is refused
-    if (op->replica < 0 || op->broker->detector == NULL ||
+    if (op->reader != READER_FOLLOWER || op->broker->detector == NULL ||
         (s != NULL && !report_is_due(op, &s->fetch_report_due))) {
         return;
     }
@@ -79,7 +79,7 @@ static void report_fetch(const struct fetch_op *op)
 
 static void report_answer(const struct fetch_op *op)
 {
-    if (op->replica >= 0 && op->broker->detector != NULL &&
+    if (op->reader == READER_FOLLOWER && op->broker->detector != NULL &&
         report_is_due(op, &op->session->answer_report_due)) {
         failure_detector_await_fetch(op->broker->detector, op->replica, now_of(op));
     }
@@ -348,6 +348,60 @@ static bool reserve_slots(struct fetch_op *op)
     return true;
 }
 
+static bool may_replicate(const struct request *rq)
+{
+    return authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
+}
+
+// A replica id goes before the tags. A repair without a follower's right reads with its rights on the topics.
+static enum reader_kind decide_reader(const struct request *rq, const struct kp_fetch_request *in,
+                                      broker_id replica)
+{
+    if (replica >= 0) {
+        return may_replicate(rq) ? READER_FOLLOWER : READER_DENIED;
+    }
+    enum kp_repair repair = kp_tag_get_repair(&in->unknown_tags);
+    if (repair != KP_REPAIR_NONE && may_replicate(rq)) {
+        return repair == KP_REPAIR_UNVERIFIED ? READER_REPAIR_UNVERIFIED : READER_REPAIR;
+    }
+    return kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR) ? READER_MIRROR : READER_CONSUMER;
+}
+
+static void admit_follower(struct fetch_op *op)
+{
+    time_ms clock;
+    if (kp_tag_get_wall_clock(&op->in->unknown_tags, &clock)) {
+        replica_retention_witness(op->broker->replicas, op->replica, clock);
+    }
+    note_full_partitions(op);
+    op->rq->times.follower = true;
+    op->max_bytes = op->in->max_bytes;
+}
+
+// Every reader but a follower has a consumer's options and limits. A repair has no redirect or quota.
+static void admit_consumer(struct fetch_op *op)
+{
+    struct request *rq = op->rq;
+    const struct kp_fetch_request *in = op->in;
+    op->committed = in->isolation_level == 1;
+    op->any_replica = rq->version >= ANY_REPLICA_FROM;
+    op->max_bytes = in->max_bytes;
+    if (op->max_bytes > op->broker->settings.fetch_max_bytes) {
+        op->max_bytes = op->broker->settings.fetch_max_bytes;
+    }
+    if (op->max_bytes > PRESSED_BYTES_MAX && rq->loop->memory.pressed) {
+        op->max_bytes = PRESSED_BYTES_MAX;
+    }
+    if (reader_is_repair(op->reader)) {
+        return;
+    }
+    op->may_redirect = op->any_replica && nearest_replica_applies(op->broker, in->rack_id);
+    op->metered = quota_meter_limits_fetch(rq);
+    if (op->metered) {
+        op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
+    }
+}
+
 void api_fetch(struct request *rq)
 {
     struct kp_fetch_request *in = REQUEST_DECODE(rq, fetch_request);
@@ -363,52 +417,30 @@ void api_fetch(struct request *rq)
     op->rq = rq;
     op->broker = b;
     op->in = in;
-    op->replica = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_id : in->replica_id;
+    broker_id replica = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_id : in->replica_id;
+    op->reader = decide_reader(rq, in, replica);
+    op->replica = op->reader == READER_DENIED ? -1 : replica;
     op->replica_epoch = rq->version >= REPLICA_STATE_FROM ? in->replica_state.replica_epoch : -1;
-    if (op->replica >= 0 && !authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
-        op->denied = true;
-        op->replica = -1; // it must not get a follower's privileged session either
-    }
-    time_ms clock;
-    if (op->replica >= 0 && kp_tag_get_wall_clock(&in->unknown_tags, &clock)) {
-        replica_retention_witness(b->replicas, op->replica, clock);
-    }
-    if (op->replica >= 0) {
-        note_full_partitions(op);
-    }
-    op->repair = op->replica < 0 && !op->denied && kp_tag_get_repair(&in->unknown_tags) != KP_REPAIR_NONE &&
-                 authorize(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME);
-    rq->times.follower = op->replica >= 0;
-    op->committed = in->isolation_level == 1 && op->replica < 0;
-    op->any_replica = rq->version >= ANY_REPLICA_FROM && op->replica < 0;
-    op->mirror = kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR);
-    op->unverified = op->repair && kp_tag_get_repair(&in->unknown_tags) == KP_REPAIR_UNVERIFIED;
-    op->may_redirect = op->any_replica && !op->repair && nearest_replica_applies(b, in->rack_id);
-    op->max_bytes = in->max_bytes;
-    if (op->replica < 0 && op->max_bytes > b->settings.fetch_max_bytes) {
-        op->max_bytes = b->settings.fetch_max_bytes;
-    }
-    if (op->replica < 0 && op->max_bytes > PRESSED_BYTES_MAX && rq->loop->memory.pressed) {
-        op->max_bytes = PRESSED_BYTES_MAX;
-    }
-    op->metered = op->replica < 0 && !op->repair && quota_meter_limits_fetch(rq);
-    if (op->metered) {
-        op->max_bytes = quota_meter_fetch_bytes(rq, op->max_bytes);
+    bool follower = op->reader == READER_FOLLOWER;
+    if (follower) {
+        admit_follower(op);
+    } else {
+        admit_consumer(op);
     }
     op->min_bytes = in->min_bytes < op->max_bytes ? in->min_bytes : op->max_bytes;
     if (!slice_is_null(in->cluster_id) && !slice_equal_str(in->cluster_id, b->settings.cluster_id)) {
         refuse(rq, KE_INCONSISTENT_CLUSTER_ID);
         return;
     }
-    if (op->replica >= 0 || op->repair) {
+    if (reader_is_replica(op->reader)) {
         quota_meter_exempt(rq);
         request_from_peer(rq);
     }
     mono_us now = node_now(rq->loop->loop);
     // Randomness is a system call: only a session that is begun needs an id.
     uint64_t random = in->session_epoch == FETCH_SESSION_FIRST_EPOCH ? node_random_u64(b->node) : 0;
-    int16_t error = fetch_session_begin(b->sessions, in, rq->version, op->replica >= 0, now, random,
-                                        &op->session, &op->incremental);
+    int16_t error = fetch_session_begin(b->sessions, in, rq->version, follower, now, random, &op->session,
+                                        &op->incremental);
     report_fetch(op);
     if (error != KE_NONE) {
         refuse(rq, error);
@@ -427,6 +459,6 @@ void api_fetch(struct request *rq)
     fetch_slots_begin(op);
     rq->state = op;
     rq->cancel = cancel;
-    rq->interrupt = op->replica >= 0 ? interrupt : NULL;
+    rq->interrupt = follower ? interrupt : NULL;
     try_fetch(op, false);
 }

@@ -43,17 +43,14 @@ struct fetch_op {
     struct broker *broker;          // whose
     struct kp_fetch_request *in;    // as asked; in the arena
     struct fetch_session *session;  // in use by us
+    enum reader_kind reader;        // who asks
     bool incremental;               // tell only what changed
-    bool denied;                    // claims to be a follower without the right: every partition is refused
-    bool mirror;                    // the leader of a partition that mirrors this one
-    bool repair;                    // a replica that repairs itself: a consumer with a follower's rights
-    bool unverified;                // it asks for the remains of a damaged range
     bool committed;                 // isolation read_committed
     bool any_replica;               // a consumer that may read from followers (version 11 on)
     bool may_redirect;              // a consumer that may be sent to a replica in its rack
     bool metered;                   // a consumer with a byte quota
     bool withheld;                  // the quota made the response empty
-    broker_id replica;              // follower that asks; -1 a consumer
+    broker_id replica;              // id of a follower; negative for other readers
     broker_epoch replica_epoch;     // its epoch
     int64_t max_bytes;              // for the whole answer
     int64_t min_bytes;              // that it waits for; no more than max_bytes

@@ -74,11 +74,16 @@ static void tell_source_state(struct request *rq, const struct fetch_slot *s, pa
     repair_source_state_write(&state, &a->unknown_tags, &rq->arena);
 }
 
+// A follower is told unasked. The mirror's tag asks for the long form, even if a replica sends it.
 static void tell_purge(struct fetch_op *op, const struct partition_read *r, partition_answer *a)
 {
+    bool asked = kp_tag_has(&op->in->unknown_tags, KP_TAG_MIRROR);
+    if (!asked && op->reader != READER_FOLLOWER) {
+        return;
+    }
     struct kp_purged purged = {.below = r->purge.below,
                                .count = r->purge.count,
-                               .has_retention = op->mirror,
+                               .has_retention = asked,
                                .delete_retention_ms = r->delete_retention_ms};
     kp_tag_add_purged(&a->unknown_tags, purged, &op->rq->arena);
 }
@@ -104,7 +109,7 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
         a->current_leader.leader_epoch = r->epoch;
         leader_hints_add(rq, hints, r->leader);
     }
-    if (op->repair && s->item->partition != NULL) {
+    if (reader_is_repair(op->reader) && s->item->partition != NULL) {
         tell_source_state(rq, s, a);
     }
     if (op->committed && r->error == KE_NONE) {
@@ -113,9 +118,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
     if (r->error == KE_NONE && fetch_slot_has_records(s)) {
         take_bytes(rq, r, a);
         traffic_add(s->item->partition,
-                    op->replica >= 0 || op->repair ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
+                    reader_is_replica(op->reader) ? TRAFFIC_REPLICATION_OUT : TRAFFIC_BYTES_OUT,
                     (int64_t)r->range.len);
-        if (op->replica < 0 && !op->repair) {
+        if (!reader_is_replica(op->reader)) {
             partition_usage_count_read(s->item->partition, (int64_t)r->range.len);
         }
     }
@@ -175,7 +180,7 @@ static void charge_quota(struct fetch_op *op)
 // A consumer needs no right to name partitions that do not exist, so they do not earn it a session.
 static bool is_mostly_unknown(const struct fetch_op *op)
 {
-    if (op->replica >= 0 || op->slots_count <= UNKNOWN_PARTITIONS_MAX) {
+    if (op->reader == READER_FOLLOWER || op->slots_count <= UNKNOWN_PARTITIONS_MAX) {
         return false;
     }
     size_t unknown = 0;

@@ -80,7 +80,7 @@ static bool find_topic(const struct fetch_op *op, struct fetch_slot *s, struct l
     if (last->item != NULL && fetch_items_share_topic(last->item, item)) {
         return true;
     }
-    if (op->denied) {
+    if (op->reader == READER_DENIED) {
         refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
         return false;
     }
@@ -92,7 +92,7 @@ static bool find_topic(const struct fetch_op *op, struct fetch_slot *s, struct l
         refuse(s, KE_UNKNOWN_TOPIC_ID, NULL);
         return false;
     }
-    if (op->replica < 0 && !op->repair &&
+    if (!reader_is_replica(op->reader) &&
         !authorize(op->rq->ctx, ACL_READ, ACL_TOPIC, by_id ? topic_name(t) : item->topic)) {
         refuse(s, KE_TOPIC_AUTHORIZATION_FAILED, NULL);
         return false;
@@ -121,7 +121,7 @@ static struct partition *find_partition(const struct fetch_op *op, struct fetch_
 // Followers wait for the log end, and for the high watermark only if they report theirs (KIP-1166).
 static uint8_t wakes_on(const struct fetch_op *op, const struct fetch_item *item)
 {
-    if (op->replica < 0) {
+    if (op->reader != READER_FOLLOWER) {
         return WATCH_HIGH_WATERMARK;
     }
     return item->known_high_watermark == INT64_MAX ? WATCH_LOG_END : WATCH_LOG_END | WATCH_HIGH_WATERMARK;
@@ -140,7 +140,7 @@ static bool is_urgent(const struct fetch_op *op, const struct fetch_slot *s)
     bool start_moved = known_start >= 0 && r->log_start > known_start;
     bool mark_moved = r->high_watermark > s->item->known_high_watermark &&
                       r->high_watermark != s->item->sent_high_watermark;
-    return op->replica >= 0 && (start_moved || mark_moved);
+    return op->reader == READER_FOLLOWER && (start_moved || mark_moved);
 }
 
 // `limit`: the most bytes that the partition was allowed to give.
@@ -175,9 +175,7 @@ static void read_slot(struct fetch_op *op, struct fetch_slot *s, struct fetch_ta
                                        .committed = op->committed,
                                        .any_replica = op->any_replica,
                                        .verified = &s->verified,
-                                       .repair = op->repair,
-                                       .mirror = op->mirror,
-                                       .unverified = op->unverified,
+                                       .reader = op->reader,
                                        .replica = op->replica,
                                        .replica_epoch = op->replica_epoch,
                                        .replica_log_start = item->log_start,

@@ -243,7 +243,7 @@ static void consume(struct trial *t, const struct replica *n)
                                                .current_epoch = pick(2) ? n->p->state.epoch : -1,
                                                .last_epoch = -1,
                                                .max_bytes = 1000,
-                                               .replica = -1};
+                                               .reader = READER_CONSUMER};
         watch_set_init(&c->set);
         c->waiter = (struct waiter){.home = &queue};
         c->watch = (struct partition_watch){.set = &c->set};

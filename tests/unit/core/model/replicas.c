@@ -248,6 +248,7 @@ void replica_fetch(struct replicas *r, struct replica *n)
     m.fetch.last_epoch = n->at.last_epoch;
     m.fetch.max_bytes = pick(r, r->bytes);
     m.fetch.min_one = true;
+    m.fetch.reader = READER_FOLLOWER;
     m.fetch.replica = n->id;
     m.fetch.replica_epoch = n->epoch;
     lm_note(r->run, "broker %d (%lld) fetches at %lld, behind epoch %d, from %d in epoch %d", n->id,

@@ -104,7 +104,7 @@ static struct partition *partition(void)
     return replica_table_get(&f.broker.replicas->topics, TOPIC_ID, 0);
 }
 
-static fetched *fetch_tagged(broker_id replica, log_offset offset, bool repair)
+static fetched *fetch_with(broker_id replica, log_offset offset, struct kp_unknown_tags tags)
 {
     struct kp_fetch_request_fetch_partition p;
     kp_fetch_request_fetch_partition_init(&p);
@@ -118,10 +118,17 @@ static fetched *fetch_tagged(broker_id replica, log_offset offset, bool repair)
     in.min_bytes = 1;
     in.topics = &t;
     in.topics_count = 1;
-    if (repair)
-        kp_tag_add(&in.unknown_tags, KP_TAG_REPAIR, SLICE_LIT("\1"), &f.arena);
+    in.unknown_tags = tags;
     struct kp_fetch_response *out = client_call(client, KP_API_FETCH, 17, &in);
     return out->responses[0].partitions;
+}
+
+static fetched *fetch_tagged(broker_id replica, log_offset offset, bool repair)
+{
+    struct kp_unknown_tags tags = {0};
+    if (repair)
+        kp_tag_add(&tags, KP_TAG_REPAIR, SLICE_LIT("\1"), &f.arena);
+    return fetch_with(replica, offset, tags);
 }
 
 static fetched *fetch(broker_id replica, log_offset offset)
@@ -853,6 +860,35 @@ static void a_repair_fetch_is_told_whether_the_log_has_more(void **state)
     }
 }
 
+static void the_replica_id_and_the_tags_decide_what_a_reader_is_told(void **state)
+{
+    static const struct {
+        broker_id replica;
+        bool repair, mirror;             // tags of the request
+        size_t batches;                  // in the response
+        size_t state_bytes, purge_bytes; // of its tags
+    } readers[] = {
+        {CONSUMER, false, false, 1, 0, 0},                                  // consumer
+        {CONSUMER, false, true, 1, 0, 20},                                  // mirror
+        {CONSUMER, true, false, 2, 18, 0},                                  // repair
+        {CONSUMER, true, true, 2, 18, 20}, {OTHER, false, false, 2, 0, 12}, // follower
+        {OTHER, false, true, 2, 0, 20},    {OTHER, true, false, 2, 0, 12},  {OTHER, true, true, 2, 0, 20},
+    };
+    produce(); // above the high watermark
+    fixture_change(&f, compact);
+    for (size_t i = 0; i < sizeof readers / sizeof *readers; i++) {
+        struct kp_unknown_tags tags = {0};
+        if (readers[i].mirror)
+            kp_tag_add_flag(&tags, KP_TAG_MIRROR, &f.arena);
+        if (readers[i].repair)
+            kp_tag_add(&tags, KP_TAG_REPAIR, SLICE_LIT("\1"), &f.arena);
+        const fetched *r = fetch_with(readers[i].replica, BATCHES - 1, tags);
+        assert_int_equal(r->records.bytes.len, readers[i].batches * batch_bytes);
+        assert_int_equal(kp_tag_get(&r->unknown_tags, KP_TAG_REPAIR_SOURCE).len, readers[i].state_bytes);
+        assert_int_equal(kp_tag_get(&r->unknown_tags, KP_TAG_PURGED).len, readers[i].purge_bytes);
+    }
+}
+
 static void an_append_or_a_new_epoch_withdraws_the_request_to_start_over(void **state)
 {
     fixture_change(&f, follow);
@@ -917,6 +953,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_new_replica_skips_the_survey_only_while_the_leader_has_another_copy,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(a_repair_fetch_is_told_whether_the_log_has_more, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_replica_id_and_the_tags_decide_what_a_reader_is_told, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(an_append_or_a_new_epoch_withdraws_the_request_to_start_over, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_new_replica_syncs_a_first_response_that_restarts_its_log, setup,

@@ -415,7 +415,7 @@ static void append_and_read(void *data)
     struct wake_list wl = {.count = 0};
     assert_int_equal(partition_try_append(watched, &rest, batch_max_timestamp(batch.data), &wl), 0);
     assert_null(rest);
-    struct partition_read_args args = {.replica = -1,
+    struct partition_read_args args = {.reader = READER_CONSUMER,
                                        .current_epoch = -1,
                                        .last_epoch = -1,
                                        .offset = watched->state.log_start,

@@ -121,7 +121,7 @@ static void *read_all(void *data)
                                            .max_bytes = 10000,
                                            .min_one = true,
                                            .verified = &verified,
-                                           .replica = -1};
+                                           .reader = READER_CONSUMER};
         struct partition_read r;
         struct wake_list wl = {.count = 0};
         partition_read(s->p, &args, NOW, &r, &wl);
