@@ -172,7 +172,7 @@ default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not s
     seed=${KRAFT_SEED:-$((RANDOM * 32768 + RANDOM + 100000))}
     echo "Seeds start at $seed."
     stage build-tests ninja -C build || finish
-    stage raft-fresh build/tests/unit/raft/test_raft_random all "$seed" 3
+    stage raft-fresh build/tests/unit/raft/test_raft random all "$seed" 3
     stage sim-fresh "build/$sim" --quiet --first "$seed" --minutes "$2" --shrink=60 --out "$logs"
     stage sim-break-fresh "build/$sim" --quiet --break --first "$seed" --minutes 1
     ;;

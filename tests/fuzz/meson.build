@@ -32,6 +32,7 @@ if zstd_program.found()
     build_by_default: true)
 endif
 
+driver_lib = static_library('fuzz_driver', 'driver.c', include_directories: root_inc, dependencies: [base_dep])
 fuzzers = zstd_program.found() ? [corpus] : []
 foreach name, deps : targets
   if get_option('fuzzing')
@@ -39,7 +40,7 @@ foreach name, deps : targets
       link_args: ['-fsanitize=fuzzer'])
     continue
   endif
-  exe = executable('fuzz_' + name, 'fuzz_' + name + '.c', 'driver.c', include_directories: root_inc, dependencies: deps)
+  exe = executable('fuzz_' + name, 'fuzz_' + name + '.c', include_directories: root_inc, link_with: driver_lib, dependencies: deps)
   if zstd_program.found()
     test('fuzz_seeds_' + name, exe, args: ['--changes', '20', corpus_folder / name], depends: corpus, suite: 'quick')
   endif

@@ -14,25 +14,25 @@ class Bug(NamedTuple):
 # Finders with seeds stop at the first failure. Their ranges are generous, so that rows survive changes that shift the seeds.
 LOG = 'tests/sim/log/log_model --seeds 20'
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
-FLUSHES = 'tests/unit/core/server/test_server_broker_flushes'
-BROKER_DAMAGE = 'tests/unit/core/server/test_server_broker_damage'
-BROKER_FILES = 'tests/unit/core/server/test_server_broker_files'
-FETCH_SESSION = 'tests/unit/core/server/test_server_fetch_session'
+FLUSHES = 'tests/unit/core/server/test_server broker_flushes'
+BROKER_DAMAGE = 'tests/unit/core/server/test_server broker_damage'
+BROKER_FILES = 'tests/unit/core/server/test_server broker_files'
+FETCH_SESSION = 'tests/unit/core/server/test_server fetch_session'
 RAFT_MODEL = 'tests/unit/raft/raft_model --seeds 30'
-RAFT_WILD = 'tests/unit/raft/test_raft_random wild 1 3'
-RAFT_STRANGERS = 'tests/unit/raft/test_raft_random strangers 1 16'
-RAFT_KAFKA = 'tests/unit/raft/test_raft_random kafka 1 12'
-RAFT_IMPORT = 'tests/unit/raft/test_raft_import'
-RAFT_RETURNING = 'tests/unit/raft/test_raft_returning'
-RAFT_FOUND = 'tests/unit/raft/test_raft_found'
+RAFT_WILD = 'tests/unit/raft/test_raft random wild 1 3'
+RAFT_STRANGERS = 'tests/unit/raft/test_raft random strangers 1 16'
+RAFT_KAFKA = 'tests/unit/raft/test_raft random kafka 1 12'
+RAFT_IMPORT = 'tests/unit/raft/test_raft import'
+RAFT_RETURNING = 'tests/unit/raft/test_raft returning'
+RAFT_FOUND = 'tests/unit/raft/test_raft found'
 BROKERS = 'tests/unit/core/model/core_model --model brokers --seeds 50'
 ANSWERS = 'tests/unit/core/model/core_model --model answers --seeds 50'
 STOPS = 'tests/unit/core/model/core_model --model stops --seeds 30'
 OBSERVERS = 'tests/unit/core/model/core_model --model observers --seeds 50'
 REPLICAS = 'tests/unit/core/model/core_model --model replicas --seeds 300'
-PARTITIONS = 'tests/unit/core/controller/test_controller_partitions'
-BEST_LOG = 'tests/unit/core/controller/test_controller_best_log'
-REPLICA_STATE = 'tests/unit/core/replica/test_partition_state'
+PARTITIONS = 'tests/unit/core/controller/test_controller partitions'
+BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
+REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
 SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --fault crash,stop,cut,elect --seeds 20'
@@ -43,8 +43,8 @@ HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-ha
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
-TIER_REPLICAS = 'tests/unit/core/server/test_server_tier_replicas'
-HOLES = 'tests/unit/storage/test_storage_patch'
+TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
+HOLES = 'tests/unit/storage/test_storage patch'
 
 STATE = 'core/replica/partition_state.c'
 
@@ -140,8 +140,8 @@ BUGS = [
     Bug('every-election-unclean', 'core/controller/partition_change.c', '|| b->election != ELECTION_UNCLEAN', '', SIM),
     Bug('follower-stores-other-bytes', 'core/server/partition/partition_follow.c', 'int err = plog_append_copied(',
         'uint8_t *b = (uint8_t *)a->records.data; if (a->records.len) { b[34] ^= 1; batch_seal(b); } int err = plog_append_copied(', SIM),
-    Bug('kept-segment-not-synced', 'storage/log/log_keep.c', 'plog__sync(k->unsynced[i])', '0', 'tests/unit/storage/test_storage_aside'),
-    Bug('recovery-cutoff-evicted', 'storage/log/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage_aside'),
+    Bug('kept-segment-not-synced', 'storage/log/log_keep.c', 'plog__sync(k->unsynced[i])', '0', 'tests/unit/storage/test_storage aside'),
+    Bug('recovery-cutoff-evicted', 'storage/log/log_aside.c', 'aside_reason_is_evictable(item->reason) &&', '', 'tests/unit/storage/test_storage aside'),
     Bug('follower-log-start-not-saved', 'core/server/replication/fetcher_disk.c', 'a->offset < e->saved_start', 'false',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/follower-restarts-inside-a-batch.plan'),
 
@@ -187,7 +187,7 @@ BUGS = [
     Bug('fence-forgotten-by-a-restart', 'core/recovery/history_marks.c', '(struct history_position){fence, 0}, true',
         '(struct history_position){0, 0}, true', OLD_VOTERS),
     Bug('restored-epoch-below-the-logs', 'core/recovery/restore.c', 'epoch = h.first[i].log->leader_epoch;', 'epoch += 0;',
-        'tests/unit/core/recovery/test_recovery'),
+        'tests/unit/core/recovery/test_recovery recovery'),
 
     # Transactions
     Bug('open-transaction-is-read', 'storage/log/log_txn.c', 'first >= 0 && first < high_watermark', 'first > high_watermark', TRANSACTIONS),

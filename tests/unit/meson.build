@@ -1,4 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
+# A folder's test files are the groups of one program (test_group.h), and each group is a test in a process of its own.
+# A group has another program if it replaces a function of the product, or if it is in the suite "threads", which is all
+# that the ThreadSanitizer build compiles.
+test_group_lib = static_library('test_group', 'test_group.c', include_directories: root_inc)
+test_group_dep = declare_dependency(link_with: test_group_lib, include_directories: root_inc, dependencies: [cmocka_dep])
+# Test files spend their time in the product and the fixtures' libraries, so optimizing them would only slow the build.
+test_options = ['optimization=0']
+
 # One line for each room; tests of a room lie under the same path as the room.
 subdir('core/base')
 subdir('core/protocol')

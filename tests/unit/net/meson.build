@@ -1,12 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['wheel', 'loop', 'conn', 'dial', 'pause', 'fair', 'cgroup', 'tls_stream', 'tls_names']
-  test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
-      dependencies: [net_dep, cmocka_dep]), suite: 'quick', timeout: 60)
+groups = [
+  'cgroup',
+  'conn',
+  'fair',
+  'hostile',
+  'loop',
+  'mapping_rules',
+  'pause',
+  'tls_names',
+  'tls_stream',
+  'wheel',
+]
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test_net_hostile = executable('test_net_hostile', 'test_hostile.c', dependencies: [net_dep, cmocka_dep])
-test('net_hostile', test_net_hostile, suite: 'quick', timeout: 60)
-test('net_hostile_slow', test_net_hostile, args: ['slow'], suite: 'long', timeout: 60)
-test('net_mapping_rules', executable('test_net_mapping_rules', 'test_mapping_rules.c',
-    dependencies: [tls_dep, jansson_dep, cmocka_dep]), suite: 'quick')
-test('net_fan_out', executable('test_net_fan_out', 'test_fan_out.c', '../../../core/server/scheduler/fan_out.c',
-    dependencies: [net_dep, cmocka_dep]), suite: ['quick', 'threads'], timeout: 60)
+test_net = executable('test_net', sources, override_options: test_options,
+  dependencies: [test_group_dep, net_dep, tls_dep, jansson_dep])
+foreach group : groups
+  test('net_' + group, test_net, args: group, suite: 'quick', timeout: 60)
+endforeach
+test('net_hostile_slow', test_net, args: ['hostile', 'slow'], suite: 'long', timeout: 60)
+
+# Replaces getaddrinfo.
+test_net_dial = executable('test_net_dial', 'test_dial.c', override_options: test_options,
+  dependencies: [test_group_dep, net_dep])
+test('net_dial', test_net_dial, args: 'dial', suite: 'quick', timeout: 60)
+
+test_net_threads = executable('test_net_threads', 'test_fan_out.c', override_options: test_options,
+  dependencies: [test_group_dep, net_dep, server_dep])
+test('net_fan_out', test_net_threads, args: 'fan_out', suite: ['quick', 'threads'], timeout: 60)

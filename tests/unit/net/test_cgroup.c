@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "net/cgroup.h"
+#include "tests/unit/test_group.h"
 
 static void put(const char *path, const char *text)
 {
@@ -79,7 +80,7 @@ static void a_cpu_quota_is_rounded_up_to_cores(void **state)
     assert_int_equal(nftw(root, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
 }
 
-int main(void)
+TEST_GROUP("cgroup")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_lowest_limit_on_the_path_counts),
                                        cmocka_unit_test(a_cpu_quota_is_rounded_up_to_cores)};

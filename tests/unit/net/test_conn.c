@@ -3,6 +3,7 @@
 //
 // Longer than other files because all facts of a connection share one echo server.
 #include "tests/unit/net/net_fixture.h"
+#include "tests/unit/test_group.h"
 
 #include <sys/mman.h>
 #include <fcntl.h>
@@ -651,7 +652,7 @@ static void shutdown_closes_connections_and_tells_their_users(void **state)
     up(NULL, NULL, (struct node_conn_limits){0}, 0, 1);
 }
 
-int main(void)
+TEST_GROUP("conn")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 #define OWN(f) cmocka_unit_test_teardown(f, teardown) // brings its own node up

@@ -3,6 +3,7 @@
 #include <dlfcn.h>
 #include <netdb.h>
 #include "tests/unit/net/net_fixture.h"
+#include "tests/unit/test_group.h"
 
 // The name server does not answer for names that begin with "silent", as long as this is set.
 static atomic_bool silence;
@@ -339,7 +340,7 @@ static void shutdown_cancels_dials(void **state)
     close(fd);
 }
 
-int main(void)
+TEST_GROUP("dial")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

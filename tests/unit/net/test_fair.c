@@ -3,6 +3,7 @@
 #include "tests/unit/net/net_fixture.h"
 
 #include "core/base/assert.h"
+#include "tests/unit/test_group.h"
 
 #define FLOODS 12
 #define FRAME_BYTES 60000
@@ -87,7 +88,7 @@ static void a_small_request_is_served_while_others_never_stop(void **state)
     assert_int_equal(answered, 5);
 }
 
-int main(void)
+TEST_GROUP("fair")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_small_request_is_served_while_others_never_stop),

@@ -6,6 +6,7 @@
 #include <semaphore.h>
 
 #include "core/server/scheduler/fan_out.h"
+#include "tests/unit/test_group.h"
 
 #define STEPS ((size_t)3 * FAN_OUT_JOBS_MAX)
 
@@ -56,7 +57,7 @@ static void steps_run_side_by_side_and_each_once(void **state)
         assert_int_equal(t.runs[i], 1);
 }
 
-int main(void)
+TEST_GROUP("fan_out")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(steps_run_side_by_side_and_each_once)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -2,6 +2,7 @@
 // Hostile and unlucky peers: bad lengths, random bytes, half frames, resets, many idle connections, no
 // memory, no descriptors.
 #include "tests/unit/net/net_fixture.h"
+#include "tests/unit/test_group.h"
 
 #include <sys/resource.h>
 
@@ -281,7 +282,7 @@ static void unfinished_frames_cannot_hold_the_memory_for_ever(void **state)
 }
 
 // With "slow" as argument: the tests that wait for limits in seconds.
-int main(int argc, char **argv)
+TEST_GROUP("hostile")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 #define OWN(f) cmocka_unit_test_teardown(f, teardown)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Loops, tasks, timers, hooks, pools and signals of a node.
 #include "tests/unit/net/net_fixture.h"
+#include "tests/unit/test_group.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -317,7 +318,7 @@ static void shutdown_waits_for_jobs_and_what_they_post(void **state)
     assert_int_equal(late_posts, 10);
 }
 
-int main(void)
+TEST_GROUP("loop")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

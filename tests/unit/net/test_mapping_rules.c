@@ -9,6 +9,7 @@
 
 #include "net/tls/mapping_rules.h"
 #include "net/tls/subject.h"
+#include "tests/unit/test_group.h"
 
 static void assert_maps(const char *text, const char *subject, const char *expected)
 {
@@ -145,7 +146,7 @@ static void kerberos_rules_give_a_simple_name_or_none(void **state)
         assert_int_equal(mapping_rules_parse_kerberos(malformed[i], &rules, NULL), ERR_INVALID);
 }
 
-int main(void)
+TEST_GROUP("mapping_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_rule_that_matches_the_whole_subject_wins),

@@ -2,6 +2,7 @@
 // Pausing and resuming at random, from other connections' callbacks, hooks and timers: nothing is lost or
 // reordered.
 #include "tests/unit/net/net_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define CONNS 12
 #define FRAMES 400
@@ -167,7 +168,7 @@ static void one_request_at_a_time_resumed_by_the_hook_serves_all(void **state)
     run(true);
 }
 
-int main(void)
+TEST_GROUP("pause")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_pauses_lose_and_reorder_nothing),

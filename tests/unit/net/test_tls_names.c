@@ -8,6 +8,7 @@
 #include <stdbool.h>
 
 #include "net/tls/verify.h"
+#include "tests/unit/test_group.h"
 
 // Connects to a server whose self-signed certificate is trusted.
 static bool accepts(const char *common_name, const char *alternative_names, const char *host)
@@ -69,7 +70,7 @@ static void the_common_name_counts_only_without_dns_names(void **state)
     assert_false(accepts("*.brokers", "DNS:other", "a.brokers"));
 }
 
-int main(void)
+TEST_GROUP("tls_names")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wildcard_stands_for_one_label_or_part_of_it),

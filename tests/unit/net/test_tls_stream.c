@@ -10,6 +10,7 @@
 
 #include "core/base/chunk.h"
 #include "net/tls/stream.h"
+#include "tests/unit/test_group.h"
 
 #define TOTAL (3u << 20)
 
@@ -102,7 +103,7 @@ static void a_damaged_record_fails_both_ends(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("tls_stream")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pieces_of_any_size_arrive_in_order_and_leave_no_buffer),

@@ -10,6 +10,7 @@
 
 #include "core/base/list.h"
 #include "net/wheel.h"
+#include "tests/unit/test_group.h"
 
 #define TIMERS 300
 static struct wheel w;
@@ -110,7 +111,7 @@ static void an_idle_loop_wakes_only_when_a_timer_is_due(void **state)
     assert_int_equal(wheel_next_ms(&w), 3000);
 }
 
-int main(void)
+TEST_GROUP("wheel")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(timers_fire_exactly_when_due_in_order),

@@ -17,6 +17,7 @@
 #include "raft/checkpoint.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define DIR "log"
 #define SEGMENT_BYTES 1000
@@ -604,7 +605,7 @@ static void a_voter_memory_that_was_cut_inside_a_line_stops_nobody(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("durable")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appended_entries_are_there_after_a_power_cut),

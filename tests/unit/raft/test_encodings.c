@@ -11,6 +11,7 @@
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 static struct voter_set *sample_set(void)
 {
@@ -211,7 +212,7 @@ static void reading_outside_the_log_is_a_range_error(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("encodings")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_raft_id_is_never_zero_and_follows_the_directory),

@@ -13,6 +13,7 @@
 #include "raft/inspect.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/kafka_files.h"
+#include "tests/unit/test_group.h"
 
 #define GENERATION 1000
 #define OFFSET_JUMP 100000
@@ -214,7 +215,7 @@ static void a_voter_from_kafka_is_judged_by_its_log(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("found")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_inspection_reads_everything_and_writes_nothing),

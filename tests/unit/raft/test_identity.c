@@ -14,6 +14,7 @@
 #include "core/metadata/image.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/raw_peer.h"
+#include "tests/unit/test_group.h"
 
 // Servers 0 and 1 of three run; 2 is the one that a test plays.
 static struct cluster *two_of_three(uint64_t seed, bool dynamic)
@@ -613,7 +614,7 @@ static void what_was_fetched_for_nothing_does_not_stay(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("identity")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_member_is_welcomed_by_its_name),

@@ -12,6 +12,7 @@
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/kafka_files.h"
 #include "tests/unit/raft/raw_peer.h"
+#include "tests/unit/test_group.h"
 
 #define SEGMENT_0 CLUSTER_DIR "/00000000000000000000.log"
 
@@ -410,7 +411,7 @@ static void positions_that_name_no_entry_change_nothing(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("import")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_sole_voter_keeps_what_is_younger_than_its_snapshot),

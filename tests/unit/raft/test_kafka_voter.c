@@ -15,6 +15,7 @@
 #include "core/protocol/header.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/kafka_files.h"
+#include "tests/unit/test_group.h"
 
 struct kafka {
     struct cluster *c;
@@ -231,7 +232,7 @@ static void a_voter_that_goes_back_to_kafka_is_recognized(void **state)
     cluster_free(k.c);
 }
 
-int main(void)
+TEST_GROUP("kafka_voter")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_kafka_voter_is_told_who_leads_and_never_counted),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define SILENCE_MS 250
 #define EARLY_MS 800 // less than any election timeout, counted from the last heartbeat
@@ -153,7 +154,7 @@ static void a_removed_voter_learns_that_the_log_has_stopped_coming(void **state)
     finish(&s, 0);
 }
 
-int main(void)
+TEST_GROUP("leader_watch")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_all_miss_is_replaced_in_one_early_election),

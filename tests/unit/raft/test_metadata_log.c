@@ -13,6 +13,7 @@
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define LOG "data/__cluster_metadata-0/00000000000000000000.log"
 #define SIDECAR "data/__cluster_metadata-0/00000000000000000000.raftindex"
@@ -563,7 +564,7 @@ static void what_a_failed_sync_left_in_the_page_cache_is_written_again(void **st
     }
 }
 
-int main(void)
+TEST_GROUP("metadata_log")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bad_snapshot_of_offset_0_gives_no_image),

@@ -8,6 +8,7 @@
 
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 // A sole voter becomes active by itself and commits.
 static void a_single_voter_commits(void **state)
@@ -487,7 +488,7 @@ static void no_ops_do_not_pile_up_in_memory(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("quorum")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_single_voter_commits),

@@ -2,7 +2,7 @@
 // Random runs of the quorum: crashes, lost unsynced data, cuts, slow disks, transfers, membership changes, by
 // seed.
 //
-// Usage: test_raft_random [MODE [FIRST [COUNT]]]
+// Usage: test_raft random [MODE [FIRST [COUNT]]]
 //   MODE: static3 dynamic3 static5 members heavy disks sole storm power wild rough grow wild5 strangers
 //   returns late alone turns upgrade kafka all
 // A failing seed prints itself and the check that failed; run it again with KRAFT_TEST_LOUD=1.
@@ -25,6 +25,7 @@
 #include "tests/unit/raft/returns.h"
 #include "tests/unit/raft/strangers.h"
 #include "tests/unit/raft/turns.h"
+#include "tests/unit/test_group.h"
 
 #define SEED_SECONDS_MAX 60 // of the processor: a run that does not end is a finding, too
 
@@ -489,7 +490,7 @@ static uint64_t number(const char *text)
     return end && *end == '\0' ? n : 0;
 }
 
-int main(int argc, char **argv)
+TEST_GROUP("random")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(random_runs_keep_every_promise)};
     if (argc > 1)
@@ -499,7 +500,7 @@ int main(int argc, char **argv)
     if (argc > 3)
         seed_count = number(argv[3]);
     if (!is_mode(chosen) || first_seed == 0 || seed_count == 0 || argc > 4) {
-        fprintf(stderr, "usage: test_raft_random [MODE [FIRST [COUNT]]], modes: all");
+        fprintf(stderr, "usage: test_raft random [MODE [FIRST [COUNT]]], modes: all");
         for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++)
             fprintf(stderr, " %s", modes[i].name);
         fprintf(stderr, "\n");

@@ -16,6 +16,7 @@
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/feed.h"
+#include "tests/unit/test_group.h"
 
 static struct cluster *running(uint64_t seed, const struct cluster_opts *o)
 {
@@ -810,7 +811,7 @@ static void nobody_stands_for_the_end_of_an_older_leader(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("repairs")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rule_9_entries_from_before_our_snapshot_are_taken_as_matching),

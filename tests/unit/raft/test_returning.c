@@ -11,6 +11,7 @@
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define FILES_MAX 64
 #define NAME_BYTES 160
@@ -407,7 +408,7 @@ static void a_new_quorum_may_start_with_disk_replaced_everywhere(void **state)
     expect_healed(c, 0);
 }
 
-int main(void)
+TEST_GROUP("returning")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damaged_files_are_kept),

@@ -13,6 +13,7 @@
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/feed.h"
+#include "tests/unit/test_group.h"
 
 static struct cluster *three_running(uint64_t seed, uint32_t snapshot_bytes)
 {
@@ -706,7 +707,7 @@ static void an_offer_of_an_old_term_is_not_answered(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rule_1_the_library_is_configured_before_it_starts),

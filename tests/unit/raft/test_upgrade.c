@@ -9,6 +9,7 @@
 
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/kafka_files.h"
+#include "tests/unit/test_group.h"
 
 // Three voters that run, and two servers that can be added later.
 static struct cluster *static_quorum(uint64_t seed)
@@ -237,7 +238,7 @@ static void voters_that_return_from_kafka_are_recognized(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("upgrade")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_voters_get_their_directory_ids_without_an_election),

@@ -9,6 +9,7 @@
 
 #include "raft/quorum_impl.h"
 #include "tests/unit/raft/cluster.h"
+#include "tests/unit/test_group.h"
 
 static struct cluster *moved_quorum(uint64_t seed, unsigned voters, bool search)
 {
@@ -70,7 +71,7 @@ static void a_found_leader_is_replaced_before_the_election_timeout(void **state)
     cluster_free(c);
 }
 
-int main(void)
+TEST_GROUP("voter_search")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_voters_move),

@@ -1,21 +1,44 @@
 # SPDX-License-Identifier: Apache-2.0
-test('sim plan', executable('test_sim_plan', 'test_plan.c', include_directories: root_inc, dependencies: [plan_dep, cmocka_dep]),
-  suite: 'quick')
-foreach name : ['addresses', 'disks', 'elections', 'groups', 'metadata', 'quorum', 'records', 'shares']
-  test('sim check ' + name, executable('test_sim_check_' + name, 'test_check_' + name + '.c', 'check_fixture.c',
-      dependencies: [sim_check_dep, raft_room_dep, cmocka_dep]), suite: 'quick',
-      env: ['ASAN_OPTIONS=detect_leaks=0:abort_on_error=1']) # a check that fails jumps out of what it holds
+groups = ['plan', 'runner', 'vfs_faults', 'world_clock', 'world_disk', 'world_network', 'world_trace']
+sources = ['world_pair.c']
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('sim cluster', executable('test_sim_cluster', 'test_cluster.c', dependencies: [sim_cluster_dep, plan_dep, cmocka_dep]), suite: 'quick')
-test('sim load', executable('test_sim_load', 'test_load.c', dependencies: [sim_load_dep, plan_dep, cmocka_dep]), suite: 'quick')
-test('sim runner', executable('test_sim_runner', 'test_runner.c', include_directories: root_inc,
-  dependencies: [sim_runner_dep, cmocka_dep]), suite: 'quick')
+test_sim = executable('test_sim', sources, override_options: test_options,
+  dependencies: [test_group_dep, sim_runner_dep, raft_cluster_dep])
+foreach group : groups
+  test('sim ' + group.replace('_', ' '), test_sim, args: group, suite: 'quick')
+endforeach
 
-foreach name : ['clock', 'disk', 'network', 'trace']
-  test('sim world ' + name, executable('test_world_' + name, 'test_world_' + name + '.c', 'world_pair.c',
-    include_directories: root_inc, dependencies: [raft_cluster_dep, world_dep, cmocka_dep]), suite: 'quick')
+# Their fixture stands in for the cluster and the runner.
+groups = [
+  'check_addresses',
+  'check_disks',
+  'check_elections',
+  'check_groups',
+  'check_metadata',
+  'check_quorum',
+  'check_records',
+  'check_shares',
+]
+sources = ['check_fixture.c']
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('sim vfs faults', executable('test_vfs_faults', 'test_vfs_faults.c', include_directories: root_inc,
-  dependencies: [faulty_disk_dep, base_dep, cmocka_dep]), suite: 'quick')
-test('sim checks on a cluster', executable('test_sim_checks_cluster', 'test_checks_cluster.c',
-    dependencies: [sim_check_dep, sim_cluster_dep, cmocka_dep]), suite: 'quick')
+test_sim_check = executable('test_sim_check', sources, override_options: test_options,
+  dependencies: [test_group_dep, sim_check_dep, raft_room_dep])
+foreach group : groups
+  test('sim ' + group.replace('_', ' '), test_sim_check, args: group, suite: 'quick',
+    env: ['ASAN_OPTIONS=detect_leaks=0:abort_on_error=1']) # a check that fails jumps out of what it holds
+endforeach
+
+# Each of these stands in for the runner in its own way.
+test_sim_cluster = executable('test_sim_cluster', 'test_cluster.c', override_options: test_options,
+  dependencies: [test_group_dep, sim_cluster_dep, plan_dep])
+test('sim cluster', test_sim_cluster, args: 'cluster', suite: 'quick')
+test_sim_load = executable('test_sim_load', 'test_load.c', override_options: test_options,
+  dependencies: [test_group_dep, sim_load_dep, plan_dep])
+test('sim load', test_sim_load, args: 'load', suite: 'quick')
+test_sim_checks_cluster = executable('test_sim_checks_cluster', 'test_checks_cluster.c', override_options: test_options,
+  dependencies: [test_group_dep, sim_check_dep, sim_cluster_dep])
+test('sim checks on a cluster', test_sim_checks_cluster, args: 'checks_cluster', suite: 'quick')

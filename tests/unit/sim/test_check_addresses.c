@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checker of what clients are told of brokers and controllers sees what it is for.
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 struct told {
     struct sim_address list[FIXTURE_NODES + 1];
@@ -92,7 +93,7 @@ static void another_active_controller_is_caught_once_all_have_heard_of_it(void *
     check_fixture_fini(&f);
 }
 
-int main(void)
+TEST_GROUP("check_addresses")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_truth_is_fine),

@@ -4,6 +4,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define WITH(f, checker)                                                                                     \
     for (bool once = (check_fixture_init(&(f), &(checker)), true); once;                                     \
@@ -226,7 +227,7 @@ static void a_node_that_held_more_than_a_new_start_needs_is_caught(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("check_disks")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_batch_on_two_disks_of_three_may_be_applied),

@@ -3,6 +3,7 @@
 #include "core/metadata/image.h"
 #include "core/protocol/metadata_record.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct check_fixture f;
 static int32_t brokers[] = {1, 2, 3};
@@ -125,7 +126,7 @@ static void a_comparison_beside_a_whole_replica_may_lose_nothing(void **state)
     assert_caught_as(&f, "committed-prefix", read_replaced_record());
 }
 
-int main(void)
+TEST_GROUP("check_elections")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_leader_from_outside_the_isr_is_caught, setup, teardown),

@@ -2,6 +2,7 @@
 // The group checkers catch lost commits and double ownership, and accept what Kafka's guarantees allow.
 #include "core/protocol/gen/errors.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define NO_ANSWER (-1)
 
@@ -58,7 +59,7 @@ static void an_accepted_commit_of_the_previous_owner_is_caught(void **state)
     check_fixture_fini(&f);
 }
 
-int main(void)
+TEST_GROUP("check_groups")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_last_acknowledged_or_an_unanswered_commit_may_be_fetched),

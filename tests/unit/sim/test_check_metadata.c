@@ -11,6 +11,7 @@
 #include "storage/small_file.h"
 #include "tests/sim/check/reference.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define WITH(f, checker)                                                                                     \
     for (bool once = (check_fixture_init(&(f), &(checker)), true); once;                                     \
@@ -560,7 +561,7 @@ static void metadata_of_before_the_question_is_caught(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("check_metadata")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_image_of_the_log_is_fine_and_another_one_is_caught),

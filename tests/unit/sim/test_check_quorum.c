@@ -4,6 +4,7 @@
 #include "raft/entry_batch.h"
 #include "tests/sim/check/reference.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 static void lead(struct check_fixture *f, unsigned node, raft_term term)
 {
@@ -204,7 +205,7 @@ static void the_voters_of_a_static_quorum_stay(void **state)
     check_fixture_fini(&f);
 }
 
-int main(void)
+TEST_GROUP("check_quorum")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_of_different_terms_are_fine),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The checkers of what clients write and read see what they are for.
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define WITH(f, checker)                                                                                     \
     for (bool once = (check_fixture_init(&(f), &(checker)), check_commit_topic(&(f)), true); once;           \
@@ -383,7 +384,7 @@ static void an_answer_before_the_flush_is_caught(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("check_records")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_read_as_acknowledged_is_fine),

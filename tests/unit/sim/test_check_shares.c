@@ -2,6 +2,7 @@
 // The checker of share groups, fed with made-up histories of one record.
 #include "tests/sim/share.h"
 #include "tests/unit/sim/check_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define VALUE 7
 
@@ -140,7 +141,7 @@ static void a_late_acceptance_may_be_confirmed_for_a_dead_letter(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("check_shares")
 {
     const struct CMUnitTest tests[] = {
         TEST(only_a_deposed_leader_may_deliver_an_accepted_record),

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 #include "tests/sim/check/check.h"
 #include "tests/sim/check/reference.h"
+#include "tests/unit/test_group.h"
 
 void sim_fail(struct sim *s, const char *checker, const char *fmt, ...)
 {
@@ -101,7 +102,7 @@ static void crashes_break_no_promise(void **state)
     print_message("%.0f ms, of them %.0f ms in checkers\n", all * 1e3, spent * 1e3);
 }
 
-int main(void)
+TEST_GROUP("checks_cluster")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(crashes_break_no_promise)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 
 #include "core/metadata/image.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/unit/test_group.h"
 
 struct heard {
     struct sim s; // first member: notes come with it
@@ -227,7 +228,7 @@ static void a_broker_does_not_replay_metadata_of_another_offset(void **state)
     check_damage_is_seen(true, 5, 1);
 }
 
-int main(void)
+TEST_GROUP("cluster")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(stopped_nodes_leave_clean_disks),
                                        cmocka_unit_test(crashed_nodes_come_back),

@@ -14,6 +14,7 @@
 #include "core/record/source.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/load/load.h"
+#include "tests/unit/test_group.h"
 
 #define ACKED_MAX 20000
 
@@ -218,7 +219,7 @@ static void clients_make_progress_on_combined_nodes(void **state)
     run(2, true);
 }
 
-int main(void)
+TEST_GROUP("load")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(clients_make_progress_on_nodes_apart),
                                        cmocka_unit_test(clients_make_progress_on_combined_nodes)};

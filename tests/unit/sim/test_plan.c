@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "tests/sim/plan/plan.h"
+#include "tests/unit/test_group.h"
 
 #define SEEDS 10000
 
@@ -228,7 +229,7 @@ static void comments_and_order_do_not_matter(void **state)
     plan_free(&p);
 }
 
-int main(void)
+TEST_GROUP("plan")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(plans_stay_within_limits),

@@ -15,6 +15,7 @@
 #include "tests/sim/runner/batch.h"
 #include "tests/sim/runner/shrink.h"
 #include "tests/sim/runner/trace.h"
+#include "tests/unit/test_group.h"
 
 static void run_well(const struct plan *p, FILE *trace, struct run_report *report)
 {
@@ -217,7 +218,7 @@ static void every_so_many_good_runs_one_is_made_twice(void **state)
     assert_string_equal(b.first_checker, "same-run");
 }
 
-int main(void)
+TEST_GROUP("runner")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_run_that_ends_is_well),

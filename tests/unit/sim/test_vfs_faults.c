@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 #define PAGE 4096u
 
@@ -359,7 +360,7 @@ static void what_nobody_syncs_is_written_in_the_end(void **state)
     vfs_faulty_free(d.v);
 }
 
-int main(void)
+TEST_GROUP("vfs_faults")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pages_of_one_write_part_ways),

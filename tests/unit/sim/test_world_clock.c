@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/sim/world_pair.h"
+#include "tests/unit/test_group.h"
 
 struct alarm {
     struct node_timer timer; // fires once
@@ -226,7 +227,7 @@ static void callbacks_of_the_world_run_in_their_time(void **state)
     pair_free(&p);
 }
 
-int main(void)
+TEST_GROUP("world_clock")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_timer_fires_once_in_its_time_and_not_after_a_stop),

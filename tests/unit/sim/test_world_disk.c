@@ -11,6 +11,7 @@
 
 #include "core/base/mem.h"
 #include "tests/unit/sim/world_pair.h"
+#include "tests/unit/test_group.h"
 
 struct script {
     struct side *side;    // whose disk
@@ -412,7 +413,7 @@ static void open_files_are_counted(void **state)
     pair_free(&p);
 }
 
-int main(void)
+TEST_GROUP("world_disk")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_changing_call_can_be_the_last_one),

@@ -10,6 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/unit/sim/world_pair.h"
+#include "tests/unit/test_group.h"
 
 static void what_is_sent_arrives_in_order(void **state)
 {
@@ -356,7 +357,7 @@ static void an_observer_sees_what_is_sent_before_it_leaves(void **state)
     pair_free(&p);
 }
 
-int main(void)
+TEST_GROUP("world_network")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_sent_arrives_in_order),

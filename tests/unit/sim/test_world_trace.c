@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "tests/unit/raft/cluster.h"
 #include "tests/unit/sim/world_pair.h"
+#include "tests/unit/test_group.h"
 
 struct text {
     char *bytes; // lines so far
@@ -190,7 +191,7 @@ static void a_node_that_starts_a_thousand_times_leaves_nothing_behind(void **sta
     pair_free(&p);
 }
 
-int main(void)
+TEST_GROUP("world_trace")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_same_seed_gives_the_same_run),

@@ -12,6 +12,7 @@
 #include "storage/log/log_keep.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define RECORDS 30 // one per batch, in three segments
 
@@ -234,7 +235,7 @@ static void only_what_is_set_aside_can_be_found_by_name(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("aside")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_at_any_offset_keeps_exactly_the_records_behind_it),

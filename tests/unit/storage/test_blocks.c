@@ -14,6 +14,7 @@
 #include "storage/log/segment_label.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/damage_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define BLOCK 4096U
 #define COUNT 240          // batches of one record, in two segments
@@ -643,7 +644,7 @@ static void a_wrong_index_without_a_checksum_is_no_damage(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("blocks")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_bad_block_costs_its_extents_and_is_never_read),

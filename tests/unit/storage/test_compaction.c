@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/damage_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define KEYS 24
 #define RETENTION_MS 1000
@@ -554,7 +555,7 @@ static void a_segment_that_is_emptied_soon_after_a_pass_is_missed(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("compaction")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_record_per_key_is_left_with_any_codec_and_map_size),

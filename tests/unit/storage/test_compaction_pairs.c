@@ -13,6 +13,7 @@
 #include "core/record/crc32c.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define PATH_BYTES 1024
 
@@ -175,7 +176,7 @@ static void every_log_is_compacted_as_kafka_does(void **state)
     assert_true(pairs >= 62);
 }
 
-int main(void)
+TEST_GROUP("compaction_pairs")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_log_is_compacted_as_kafka_does)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -15,6 +15,7 @@
 #include "storage/log/log_keep.h"
 #include "storage/log/log_purge.h"
 #include "tests/unit/storage/damage_fixture.h"
+#include "tests/unit/test_group.h"
 
 static void flip_and_repair(int batch, size_t byte, enum restart how)
 {
@@ -624,7 +625,7 @@ static void damage_ends_with_a_truncation_a_new_log_start_or_a_good_reading(void
     replica_fini(&r);
 }
 
-int main(void)
+TEST_GROUP("damage")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_flipped_bit_in_any_byte_costs_only_its_batch_and_is_patched),

@@ -11,6 +11,7 @@
 #include "storage/remote/store_stats.h"
 #include "storage/small_file.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 #define ROOT "/mnt/tier"
 
@@ -229,7 +230,7 @@ static void only_failures_of_the_store_count_as_errors(void **state)
     assert_string_equal(get(w, "k"), "canceled");
 }
 
-int main(void)
+TEST_GROUP("directory_store")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

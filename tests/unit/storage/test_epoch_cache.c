@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "storage/format/epoch_cache.h"
+#include "tests/unit/test_group.h"
 
 static struct epoch_cache make(void) // 1 from 0, 3 from 10, 7 from 25
 {
@@ -141,7 +142,7 @@ static void a_damaged_file_leaves_the_cache_empty(void **state)
     epoch_cache_fini(&c);
 }
 
-int main(void)
+TEST_GROUP("epoch_cache")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_end_of_an_epoch_is_the_start_of_the_next_or_the_log_end),

@@ -7,6 +7,7 @@
 #include "storage/log/log_impl.h"
 #include "storage/log/log_write_back.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 struct world {
     struct store store;
@@ -92,7 +93,7 @@ static void a_hung_write_back_that_fails_leaves_the_doubt_file(void **state)
     assert_true(vfs_faulty_exists(w.store.disk, w.doubt));
 }
 
-int main(void)
+TEST_GROUP("failed_syncs")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {

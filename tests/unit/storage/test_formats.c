@@ -17,6 +17,7 @@
 #include "storage/format/sparse_index.h"
 #include "storage/format/txn_index.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 // ---- names ------------------------------------------------------------------------------------------------
 static void segment_files_have_20_digits_and_a_suffix(void **state)
@@ -351,7 +352,7 @@ static void a_torn_mark_leaves_the_one_before(void **state)
     vfs_faulty_free(v);
 }
 
-int main(void)
+TEST_GROUP("formats")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(segment_files_have_20_digits_and_a_suffix),

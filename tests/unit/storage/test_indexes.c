@@ -9,6 +9,7 @@
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SEGMENTS 10
 #define SEGMENT_OFFSETS 6 // five transactional batches and their abort marker
@@ -136,7 +137,7 @@ static void a_transaction_index_is_read_once_and_rebuilt_if_it_is_missing(void *
     mem_free(found);
 }
 
-int main(void)
+TEST_GROUP("indexes")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(many_readers_of_small_indexes_do_not_evict_each_other),

@@ -19,6 +19,7 @@
 #include "storage/log/segment.h"
 #include "storage/small_file.h"
 #include "storage/format/txn_index.h"
+#include "tests/unit/test_group.h"
 
 #define LOGS_MAX 64
 #define PATH_BYTES 600
@@ -507,7 +508,7 @@ static void a_crashed_directory_recovers_to_the_end_offsets_of_kafka(void **stat
     world_remove(&w);
 }
 
-int main(void)
+TEST_GROUP("kafka_dirs")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_clean_directory_of_kafka_reads_as_kafka_reads_it),

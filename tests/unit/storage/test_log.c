@@ -9,6 +9,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 static void a_new_log_is_empty_and_has_no_directory(void **state)
 {
@@ -223,7 +224,7 @@ static void a_time_index_that_lost_its_end_is_made_again(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("log")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_time_index_that_lost_its_end_is_made_again),

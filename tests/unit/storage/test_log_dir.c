@@ -9,6 +9,7 @@
 #include "core/record/crc32c.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 static char *text_of(struct store *s, const char *path)
 {
@@ -434,7 +435,7 @@ static void a_checkpoint_that_finds_no_descriptor_is_written_later(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("log_dir")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_leave_the_space_that_is_to_be_kept),

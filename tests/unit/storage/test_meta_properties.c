@@ -10,6 +10,7 @@
 
 #include "storage/format/meta_properties.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 #define CLUSTER "5L6g3nShT-eMCtK--X86sw"
 
@@ -180,7 +181,7 @@ static void a_crash_while_writing_leaves_all_or_nothing(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("meta_properties")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_of_kafka_is_read),

@@ -2,7 +2,7 @@
 // Random life of a log against its model: appends, rolls, truncations, retention, restarts, crashes, failing
 // calls.
 //
-// A seed that fails prints itself: run the program with it as the argument. With --long [COUNT [FIRST]] it
+// A seed that fails prints itself: repeat it with `test_storage model SEED`. With --long [COUNT [FIRST]] it
 // runs many more.
 #include <setjmp.h>
 #include <stdarg.h>
@@ -11,6 +11,7 @@
 #include <string.h>
 #include <cmocka.h>
 #include "tests/unit/storage/model.h"
+#include "tests/unit/test_group.h"
 
 static unsigned seeds = 40; // of each test
 static uint64_t only_seed;  // 0: all
@@ -258,7 +259,7 @@ static void recovery_may_fail_at_any_call_and_is_done_again(void **state)
     assert_true(failures > 60);
 }
 
-int main(int argc, char **argv)
+TEST_GROUP("model")
 {
     if (argc > 1 && strcmp(argv[1], "--long") == 0) {
         seeds = argc > 2 ? (unsigned)strtoul(argv[2], NULL, 10) : 1500;

@@ -14,6 +14,7 @@
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"
+#include "tests/unit/test_group.h"
 
 // ---- patches ----------------------------------------------------------------------------------------------
 // A read begins at the index entry in front of its offset, which may lie below the log start.
@@ -855,7 +856,7 @@ static void a_missing_range_can_be_wider_than_a_segment(void **state)
     replica_fini(&r);
 }
 
-int main(void)
+TEST_GROUP("patch")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(damage_below_the_log_start_does_not_block_the_records_behind_it),

@@ -9,6 +9,7 @@
 #include "core/record/batch.h"
 #include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 static void stop(struct store *s, struct partition_log *log)
 {
@@ -148,7 +149,7 @@ static void a_deleted_log_stays_deleted_when_the_power_goes(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("power")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_producer_snapshot_of_removed_batches_is_not_believed),

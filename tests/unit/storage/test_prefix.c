@@ -16,6 +16,7 @@
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_tiered.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define PRODUCER 41
 #define REMOTE_END 100
@@ -191,7 +192,7 @@ static void krafts_own_tier_is_not_taken_for_kafkas(void **state)
     finish(log);
 }
 
-int main(void)
+TEST_GROUP("prefix")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_epochs_of_remote_records_survive_a_crash),

@@ -8,6 +8,7 @@
 #include "core/base/budget.h"
 #include "core/base/mem.h"
 #include "storage/format/producer_state.h"
+#include "tests/unit/test_group.h"
 
 static struct producer_batch batch(int64_t id, int16_t epoch, int32_t sequence, int count, log_offset base)
 {
@@ -364,7 +365,7 @@ static void verifications_that_never_end_are_bounded(void **state)
     assert_int_equal(share.used, 0);
 }
 
-int main(void)
+TEST_GROUP("producer_state")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_unknown_producer_may_begin_anywhere),

@@ -9,6 +9,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct plog_range read_at(struct partition_log *log, log_offset offset, log_offset bound, size_t max)
 {
@@ -414,7 +415,7 @@ static void space_can_be_reserved_without_a_change_of_size(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("read")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_reader_at_the_tail_needs_no_look_into_the_file),

@@ -11,6 +11,7 @@
 #include "core/record/batch.h"
 #include "storage/repair/log_check.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SEGMENT0 "/data/t-0/00000000000000000000"
 
@@ -753,7 +754,7 @@ static void a_removed_segment_does_not_return_behind_new_records(void **state)
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("recovery")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(recovery_only_reads_an_intact_log),

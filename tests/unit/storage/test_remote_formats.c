@@ -10,6 +10,7 @@
 #include "storage/remote/envelope.h"
 #include "storage/remote/footer.h"
 #include "storage/remote/head_copy.h"
+#include "tests/unit/test_group.h"
 
 static const struct remote_ref ref = {{"my-cluster", {{1, 2, 3}}, 0xabc}, {7, 0xfedcba9876543210}};
 static struct strbuf bytes;
@@ -170,7 +171,7 @@ static void a_hundred_thousand_segments_have_a_small_manifest(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
-int main(void)
+TEST_GROUP("remote_formats")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_head_is_one_frozen_line),

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define HOUR ((int64_t)3600 * 1000)
 
@@ -521,7 +522,7 @@ static void an_idle_log_that_rested_as_a_follower_expires_once_it_leads(void **s
     store_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("retention")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(time_retention_takes_segments_whose_newest_record_is_too_old),

@@ -13,6 +13,7 @@
 #include "storage/small_file.h"
 #include "tests/unit/storage/compaction_fixture.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define DIR "/data/t-0"
 #define PATH_BYTES 100
@@ -699,7 +700,7 @@ static void a_damaged_gap_limit_costs_no_segment(void **state)
     world_fini(&w);
 }
 
-int main(void)
+TEST_GROUP("side_files")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),

@@ -11,6 +11,7 @@
 #include "storage/log/log_impl.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 static void stop(struct store *s, struct partition_log *log)
 {
@@ -875,7 +876,7 @@ static void a_new_log_has_nothing_of_a_deleted_one_of_its_name(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("stops")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_close_that_fails_does_not_take_the_log_start_back),

@@ -16,6 +16,7 @@
 #include "core/base/mutex.h"
 #include "core/record/batch.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define APPENDS 1500 // of each appender
 
@@ -162,7 +163,7 @@ static void five_threads_share_a_log_in_memory(void **state)
     vfs_faulty_free(v);
 }
 
-int main(void)
+TEST_GROUP("stress")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(five_threads_share_a_log_on_the_real_disk),

@@ -11,6 +11,7 @@
 #include "storage/log/log_impl.h"
 #include "storage/log/log_sync_point.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SEGMENT "/data/t-0/00000000000000000000"
 #define PRODUCER 7
@@ -184,7 +185,7 @@ static void a_tiny_log_among_many_gets_only_the_files_that_hold_something(void *
     reopen_and_expect(13);
 }
 
-int main(void)
+TEST_GROUP("sync_point")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(each_point_leaves_the_indexes_and_a_snapshot),

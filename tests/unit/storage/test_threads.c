@@ -20,6 +20,7 @@
 #include "storage/file_cache.h"
 #include "storage/log/log_impl.h"
 #include "storage/vfs.h"
+#include "tests/unit/test_group.h"
 
 #define APPENDS 3000 // batches
 #define RECORDS 4    // records of each
@@ -252,7 +253,7 @@ static void four_threads_share_a_log(void **state)
     assert_int_equal(system(command), 0);
 }
 
-int main(void)
+TEST_GROUP("threads")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(four_threads_share_a_log)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,6 +11,7 @@
 #include "core/base/mem.h"
 #include "storage/log/log_impl.h"
 #include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
 
 struct play {
     struct store store;
@@ -287,7 +288,7 @@ static void every_sequence_goes_as_in_kafka(void **state)
     assert_int_equal(matched, played);
 }
 
-int main(void)
+TEST_GROUP("txn_sequences")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(every_sequence_goes_as_in_kafka)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,6 +17,7 @@
 #include "core/base/mem.h"
 #include "storage/file_cache.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 struct world {
     struct vfs *fs;
@@ -517,7 +518,7 @@ static void the_file_cache_borrows_descriptors_and_gives_them_back(void **state)
     world_fini(&w);
 }
 
-int main(void)
+TEST_GROUP("vfs")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_that_were_written_are_read),

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 #include "storage/vfs_watch.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 enum { OUTER, INNER, LONGER, DIRS, HANG_TICKS = 3 };
 
@@ -127,7 +128,7 @@ static void a_file_outlives_the_watch(void **state)
     vfs_file_unref(f);
 }
 
-int main(void)
+TEST_GROUP("vfs_watch")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_call_counts_for_the_innermost_directory_of_its_path, set_up,

@@ -16,6 +16,7 @@
 #include "tests/unit/core/record/legacy_fixture.h"
 #include "tests/unit/storage/fixture.h"
 #include "tools/kraft-format/adopt.h"
+#include "tests/unit/test_group.h"
 
 #define LOG "/data/t-0"
 #define WIDE ((log_offset)1 << 31)
@@ -432,7 +433,7 @@ static void a_compaction_of_old_messages_that_kafka_left_is_finished(void **stat
     assert_kraft_reads_all(w, true);
 }
 
-int main(void)
+TEST_GROUP("adopt")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_result_is_durable_and_has_the_same_records, setup, teardown),

@@ -10,6 +10,7 @@
 
 #include "tools/cli/args.h"
 #include "tools/cli/quantity.h"
+#include "tests/unit/test_group.h"
 
 static const struct args_option options[] = {
     {"topic", "NAME", ""}, {"partition", "N", ""},    {"idle", "MS", ""}, {"timeout", "SECONDS", ""},
@@ -135,7 +136,7 @@ static void quantities_are_exact_or_refused(void **state)
         assert_false(quantity_bytes(sizes[i], "", &value));
 }
 
-int main(void)
+TEST_GROUP("args")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(operands_fill_their_options),

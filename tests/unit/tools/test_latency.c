@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "tools/kraft-admin/bench/schedule.h"
+#include "tests/unit/test_group.h"
 
 static void a_quantile_is_less_than_one_percent_too_low(void **state)
 {
@@ -71,7 +72,7 @@ static void a_stall_counts_for_every_record_that_was_due_in_it(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("latency")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_quantile_is_less_than_one_percent_too_low),

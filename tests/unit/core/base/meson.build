@@ -1,5 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['backoff', 'budget', 'chunk', 'err', 'hash', 'hmap', 'log_throttle', 'pmap', 'properties', 'pvec', 'rope', 'small', 'uuid']
-  test('base_' + name, executable('test_base_' + name, 'test_' + name + '.c',
-      dependencies: [base_dep, cmocka_dep]), suite: 'quick')
+groups = [
+  'backoff',
+  'budget',
+  'chunk',
+  'err',
+  'hash',
+  'hmap',
+  'log_throttle',
+  'pmap',
+  'properties',
+  'pvec',
+  'rope',
+  'small',
+  'uuid',
+]
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_base = executable('test_base', sources, override_options: test_options, dependencies: [test_group_dep, base_dep])
+foreach group : groups
+  test('base_' + group, test_base, args: group, suite: 'quick')
 endforeach

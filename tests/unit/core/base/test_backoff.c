@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/base/backoff.h"
+#include "tests/unit/test_group.h"
 
 static void pauses_double_up_to_the_limit(void **state)
 {
@@ -30,7 +31,7 @@ static void large_values_do_not_overflow(void **state)
     assert_int_equal(backoff_ms(500, 30000, UINT32_MAX), 30000);
 }
 
-int main(void)
+TEST_GROUP("backoff")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pauses_double_up_to_the_limit),

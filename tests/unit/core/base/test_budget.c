@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/budget.h"
+#include "tests/unit/test_group.h"
 
 #define MIB (1ULL << 20)
 
@@ -48,7 +49,7 @@ static void the_frame_limit_bounds_requests_but_not_state(void **state)
     assert_int_equal(limit_of(BUDGET_REQUESTS, opts), 2048 * MIB);
 }
 
-int main(void)
+TEST_GROUP("budget")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_budget_follows_the_machine_unless_it_is_set),

@@ -12,6 +12,7 @@
 
 #include "core/base/chunk.h"
 #include "core/base/thread_slot.h"
+#include "tests/unit/test_group.h"
 
 static void a_chunk_has_at_least_the_room_asked_for_and_is_aligned(void **state)
 {
@@ -189,7 +190,7 @@ static void a_burst_that_moves_between_loops_reuses_its_memory(void **state)
     chunk_release_all();
 }
 
-int main(void)
+TEST_GROUP("chunk")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_chunk_has_at_least_the_room_asked_for_and_is_aligned),

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/base/err.h"
+#include "tests/unit/test_group.h"
 
 static void err_set_fills_the_message_and_answers_the_code(void **state)
 {
@@ -60,7 +61,7 @@ static void errno_values_become_codes(void **state)
     assert_int_equal(err_from_errno(0), ERR_OK);
 }
 
-int main(void)
+TEST_GROUP("err")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(err_set_fills_the_message_and_answers_the_code),

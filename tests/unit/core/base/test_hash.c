@@ -9,6 +9,7 @@
 
 #include "core/base/hash.h"
 #include "tests/unit/core/base/hash_vectors.h"
+#include "tests/unit/test_group.h"
 
 #define COUNT (sizeof hash_vectors / sizeof hash_vectors[0])
 
@@ -47,7 +48,7 @@ static void our_own_hashes_are_fixed(void **state)
     assert_true(hash_u64(1) != hash_u64(2));
 }
 
-int main(void)
+TEST_GROUP("hash")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(murmur2_is_the_java_clients),

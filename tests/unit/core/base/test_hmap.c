@@ -11,6 +11,7 @@
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "core/base/hmap.h"
+#include "tests/unit/test_group.h"
 
 #define KEYS 500
 
@@ -149,7 +150,7 @@ static void keys_that_a_peer_has_chosen_to_collide_do_not(void **state)
     hmap_fini(&guarded);
 }
 
-int main(void)
+TEST_GROUP("hmap")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_operations_match_a_model),

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "core/base/log_throttle.h"
+#include "tests/unit/test_group.h"
 
 #define SECOND_US 1000000ull
 #define FLOOD 20000
@@ -74,7 +75,7 @@ static void messages_that_vary_are_limited_too(void **state)
     assert_int_equal(passed, LOG_THROTTLE_KINDS - 1 + 60);
 }
 
-int main(void)
+TEST_GROUP("log_throttle")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(each_kind_has_a_burst_and_then_a_rate, reset),

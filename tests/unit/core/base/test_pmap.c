@@ -12,6 +12,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/pmap.h"
+#include "tests/unit/test_group.h"
 
 struct item {
     atomic_int refs;
@@ -306,7 +307,7 @@ static void threads_work_on_copies_of_one_map(void **state)
     assert_int_equal(items_alive, 0);
 }
 
-int main(void)
+TEST_GROUP("pmap")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "core/base/properties.h"
+#include "tests/unit/test_group.h"
 
 static struct properties p;
 
@@ -152,7 +153,7 @@ static void what_is_written_is_read_back(void **state)
     properties_fini(&q);
 }
 
-int main(void)
+TEST_GROUP("properties")
 {
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {

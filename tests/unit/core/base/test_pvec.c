@@ -10,6 +10,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/pvec.h"
+#include "tests/unit/test_group.h"
 
 struct item {
     int refs;
@@ -141,7 +142,7 @@ static void a_long_vector_grows_and_shrinks_through_all_levels(void **state)
     assert_int_equal(items_alive, 0);
 }
 
-int main(void)
+TEST_GROUP("pvec")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_operations_match_a_model),

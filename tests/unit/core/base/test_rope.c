@@ -10,6 +10,7 @@
 
 #include "core/base/chunk.h"
 #include "core/base/err.h"
+#include "tests/unit/test_group.h"
 
 static size_t chunks_used(void)
 {
@@ -197,7 +198,7 @@ static void random_ropes_match_flat_bytes(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("rope")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_writes_share_one_piece),

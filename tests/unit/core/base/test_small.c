@@ -17,6 +17,7 @@
 #include "core/base/metrics.h"
 #include "core/base/path.h"
 #include "core/base/strbuf.h"
+#include "tests/unit/test_group.h"
 
 static void null_and_empty_slices_differ(void **state)
 {
@@ -290,7 +291,7 @@ static void the_registry_lists_all_sets(void **state)
     metrics_fini(&m);
 }
 
-int main(void)
+TEST_GROUP("small")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(null_and_empty_slices_differ),

@@ -10,6 +10,7 @@
 #include "core/base/base64.h"
 #include "core/base/uuid.h"
 #include "tests/unit/core/base/hash_vectors.h"
+#include "tests/unit/test_group.h"
 
 static void the_metadata_topics_id_has_its_known_text(void **state)
 {
@@ -131,7 +132,7 @@ static void malformed_base64_is_refused(void **state)
     assert_true(base64_decode(BASE64_STANDARD, SLICE_LIT("Zg"), out, &n)); // padding may be left out
 }
 
-int main(void)
+TEST_GROUP("uuid")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_metadata_topics_id_has_its_known_text),

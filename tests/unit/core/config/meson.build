@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach t : ['keys', 'resolve', 'server_config', 'thread_plan']
-  test('config/' + t, executable('test_config_' + t, 'test_' + t + '.c', dependencies: [config_dep, vectors_dep, cmocka_dep]),
-    suite: 'quick')
+groups = ['keys', 'resolve', 'server_config', 'thread_plan']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_config = executable('test_config', sources, override_options: test_options,
+  dependencies: [test_group_dep, config_dep, vectors_dep])
+foreach group : groups
+  test('config/' + group, test_config, args: group, suite: 'quick')
 endforeach

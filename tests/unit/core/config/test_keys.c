@@ -9,6 +9,7 @@
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static const char *const types[] = {"",     "BOOLEAN", "STRING", "INT",   "SHORT",
                                     "LONG", "DOUBLE",  "LIST",   "CLASS", "PASSWORD"};
@@ -169,7 +170,7 @@ static void listener_prefixes_are_understood(void **state)
     assert_null(config_find(CONFIG_KIND_BROKER, SLICE_LIT("listener.name.")));
 }
 
-int main(void)
+TEST_GROUP("keys")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_key_is_the_references),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/config/topic_config.h"
+#include "tests/unit/test_group.h"
 
 // A layer is a list of key, value, ..., NULL.
 static struct slice list_get(const void *data, struct slice key)
@@ -253,7 +254,7 @@ static void lists_grow_and_shrink(void **state)
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, reset, clean)
-int main(void)
+TEST_GROUP("resolve")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_topic_key_falls_back_from_layer_to_layer),

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/config/server_config.h"
+#include "tests/unit/test_group.h"
 
 static char warnings[4096];
 
@@ -293,7 +294,7 @@ static void a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set(void
     refused(COMBINED "kraft.failover.silence.ms=1\n", "write 50 or more");
 }
 
-int main(void)
+TEST_GROUP("server_config")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_combined_node_from_a_usual_file),

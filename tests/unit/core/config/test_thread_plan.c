@@ -8,6 +8,7 @@
 
 #include "core/config/server_config.h"
 #include "core/config/thread_plan.h"
+#include "tests/unit/test_group.h"
 
 #define STOCK "num.network.threads=3\nnum.io.threads=8\n"
 
@@ -84,7 +85,7 @@ static void pools_grow_with_the_log_directories(void **state)
     assert_int_equal(p.failover_threads, 12);
 }
 
-int main(void)
+TEST_GROUP("thread_plan")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(loops_follow_the_cores),

@@ -10,6 +10,7 @@
 #include "core/metadata/acl_index.h"
 #include "core/security/acl.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 typedef struct kp_create_acls_request_acl_creation creation;
 typedef struct kp_delete_acls_request_delete_acls_filter filter;
@@ -131,7 +132,7 @@ static void no_acl_is_created_while_a_broker_cannot_enforce_it(void **state)
     cluster_fini(&k);
 }
 
-int main(void)
+TEST_GROUP("acls")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_acl_is_stored_once_and_removed_once),

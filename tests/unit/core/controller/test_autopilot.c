@@ -7,6 +7,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/flight.h"
+#include "tests/unit/test_group.h"
 
 #define TIMEOUT (15 * MINUTE)
 
@@ -673,7 +674,7 @@ static void a_report_out_of_range_is_refused(void **state)
     assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_MODES), KE_INVALID_REQUEST);
 }
 
-int main(void)
+TEST_GROUP("autopilot")
 {
     const struct CMUnitTest tests[] = {
         flight_test(a_dead_broker_is_replaced_after_the_timeout_at_the_throttle),

@@ -18,6 +18,7 @@
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/moves.h"
+#include "tests/unit/test_group.h"
 
 #define WAIT_MS 30000
 #define CRASHED (-1) // as the epoch in a clean mark
@@ -520,7 +521,7 @@ static void a_lost_log_does_not_complete_a_move(void **state)
     assert_list(k, "t", replicas, ON(1));
 }
 
-int main(void)
+TEST_GROUP("best_log")
 {
 #define T(name)                                                                                              \
     cmocka_unit_test_setup_teardown(name, with_elr, stop),                                                   \

@@ -14,6 +14,7 @@
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static int start(void **state)
 {
@@ -407,7 +408,7 @@ static void a_failed_directory_moves_the_leaders_on_it_away(void **state)
     assert_int_equal(k->records.count, 0);
 }
 
-int main(void)
+TEST_GROUP("brokers")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

@@ -17,6 +17,7 @@
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static unsigned looked_at; // keys that the decider has asked about
 
@@ -476,7 +477,7 @@ static void a_voter_is_named_fully_and_has_an_endpoint(void **state)
     assert_int_equal(removed.error_code, KE_UNSUPPORTED_VERSION);
 }
 
-int main(void)
+TEST_GROUP("configs")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

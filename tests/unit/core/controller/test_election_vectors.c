@@ -12,6 +12,7 @@
 #include "core/base/broker_list.h"
 #include "core/controller/controller_priv.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static int32_t number(const json_t *object, const char *key)
 {
@@ -210,7 +211,7 @@ static void every_change_has_the_same_result_as_in_kafka(void **state)
     assert_int_equal(agreed, cases);
 }
 
-int main(void)
+TEST_GROUP("election_vectors")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_change_has_the_same_result_as_in_kafka),

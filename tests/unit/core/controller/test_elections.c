@@ -12,6 +12,7 @@
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static int start(void **state)
 {
@@ -304,7 +305,7 @@ static void the_min_isr_that_kafka_has_set_stays(void **state)
     assert_true(min_isr_is(k, "1"));
 }
 
-int main(void)
+TEST_GROUP("elections")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

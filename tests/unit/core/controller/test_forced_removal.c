@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static struct kp_describe_replicas_response_removal described(struct cluster *k, const char *topic)
 {
@@ -70,7 +71,7 @@ static void fencing_a_leader_that_still_recovers_is_no_unclean_election(void **s
     cluster_fini(&k);
 }
 
-int main(void)
+TEST_GROUP("forced_removal")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_partition_keeps_its_own_reason),

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define PATIENCE_MS 250
 #define BROKERS 3
@@ -193,7 +194,7 @@ static void a_damaged_leader_cannot_hand_over_to_a_full_replica(void **state)
     cluster_fini(&k);
 }
 
-int main(void)
+TEST_GROUP("leader_fitness")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_fittest_replica_leads_after_one_move_at_most),

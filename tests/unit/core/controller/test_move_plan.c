@@ -8,6 +8,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/moves.h"
+#include "tests/unit/test_group.h"
 
 #define LEADER_RATE "leader.replication.throttled.rate"
 #define FOLLOWER_RATE "follower.replication.throttled.rate"
@@ -303,7 +304,7 @@ static void an_internal_topic_keeps_a_factor_that_was_set_later(void **state)
     assert_int_equal(replicas_after_joining(k, 3), 1);
 }
 
-int main(void)
+TEST_GROUP("move_plan")
 {
     const struct CMUnitTest tests[] = {
         moves_test(a_plan_runs_within_its_concurrency_and_elects_the_new_leaders),

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static const int32_t all[] = {1, 2, 3}, first_two[] = {1, 2}, last_two[] = {2, 3}, only_one[] = {1},
                      only_two[] = {2};
@@ -574,7 +575,7 @@ static void fencing_more_than_a_batch_holds_goes_on_until_it_is_done(void **stat
     assert_int_equal(image_set_count(k->img, IMAGE_SET_ISR, 1), 0);
 }
 
-int main(void)
+TEST_GROUP("partitions")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

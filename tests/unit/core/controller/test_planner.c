@@ -7,6 +7,7 @@
 
 #include "core/planner/planner.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define SEEDS 400
 #define BROKERS_MAX 16
@@ -403,7 +404,7 @@ static void a_rebalance_spreads_hot_leaders_and_keeps_the_counts_even(void **sta
     expect_empty_plan(w);
 }
 
-int main(void)
+TEST_GROUP("planner")
 {
     static struct world w;
     const struct CMUnitTest tests[] = {

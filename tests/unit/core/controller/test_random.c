@@ -17,6 +17,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define BROKERS 5
 #define TOPICS 6
@@ -231,7 +232,7 @@ static void the_same_with_unclean_elections(void **state)
         run(seed, seed % 2, true);
 }
 
-int main(void)
+TEST_GROUP("random")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_are_in_sync_and_alive_and_epochs_never_fall),

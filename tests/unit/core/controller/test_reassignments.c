@@ -6,6 +6,7 @@
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "tests/unit/core/controller/moves.h"
+#include "tests/unit/test_group.h"
 
 static void a_reassignment_completes_when_its_new_replicas_are_in_sync(void **state)
 {
@@ -256,7 +257,7 @@ static void reassignments_match_those_of_kafka(void **state)
     assert_true(steps > 4300);
 }
 
-int main(void)
+TEST_GROUP("reassignments")
 {
     const struct CMUnitTest tests[] = {
         moves_test(a_reassignment_completes_when_its_new_replicas_are_in_sync),

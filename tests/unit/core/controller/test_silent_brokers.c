@@ -12,6 +12,7 @@
 #include "core/metadata/fence_reason.h"
 #include "core/protocol/kraft_tags.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define TIMEOUT_MS 250
 #define POLL_MS (TIMEOUT_MS / ROLL_CALL_POLLS_PER_TIMEOUT)
@@ -320,7 +321,7 @@ static void a_pause_of_the_controller_counts_against_no_session(void **state)
     assert_reason(k, 2, FENCE_SESSION_EXPIRED);
 }
 
-int main(void)
+TEST_GROUP("silent_brokers")
 {
 #define R(name) cmocka_unit_test_setup_teardown(name, start_caller, stop_caller)
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)

@@ -15,6 +15,7 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 #define PAIRS_MAX 8
 
@@ -245,7 +246,7 @@ static void what_an_older_release_accepted_stays_changeable(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
-int main(void)
+TEST_GROUP("tier_store")
 {
     const struct CMUnitTest tests[] = {
         TEST(only_the_current_leader_replaces_the_current_head),

@@ -8,6 +8,7 @@
 
 #include "core/controller/controller_tokens.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static const struct token_settings usual = {
     .secret = {(const uint8_t *)"Jefe", 4}, .max_lifetime_ms = 7000, .renewal_ms = 1000};
@@ -111,7 +112,7 @@ static void no_token_is_issued_while_a_node_would_refuse_it(void **state)
     cluster_fini(&k);
 }
 
-int main(void)
+TEST_GROUP("tokens")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_hmac_is_sha_512_of_the_id_under_the_secret),

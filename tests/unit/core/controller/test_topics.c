@@ -11,6 +11,7 @@
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
 
 static int start(void **state)
 {
@@ -435,7 +436,7 @@ static void partitions_only_grow(void **state)
     assert_int_equal(topic_partition_count(image_topic_named(k->img, SLICE_LIT("t"))), 9);
 }
 
-int main(void)
+TEST_GROUP("topics")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

@@ -10,6 +10,7 @@
 #include "core/base/bytes.h"
 #include "core/decode/datum_json.h"
 #include "core/decode/filter.h"
+#include "tests/unit/test_group.h"
 
 #define COUNT_OF(array) (sizeof(array) / sizeof *(array))
 #define BYTES_MAX (1 << 20)
@@ -241,7 +242,7 @@ static void the_cache_drops_the_least_recently_used(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+TEST_GROUP("decode")
 {
     const struct CMUnitTest tests[] = {TEST(filters_compare_fields),
                                        TEST(a_part_that_stays_hex_decides_nothing),

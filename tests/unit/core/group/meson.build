@@ -1,8 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-group_fixture = static_library('group_fixture', 'fixture.c', 'share_fixture.c',
-  include_directories: root_inc, dependencies: [group_dep, shard_model_dep, cmocka_dep])
-foreach name : ['assignors', 'churn', 'classic', 'consumer', 'footprint', 'offsets', 'pattern', 'share', 'share_assignor', 'share_settings', 'streams']
-  test('group_' + name, executable('test_group_' + name, 'test_' + name + '.c', link_with: group_fixture,
-      include_directories: root_inc, dependencies: [group_dep, shard_model_dep, jansson_dep, cmocka_dep]),
-    workdir: meson.project_source_root(), suite: 'quick')
+groups = [
+  'assignors',
+  'churn',
+  'classic',
+  'consumer',
+  'footprint',
+  'offsets',
+  'pattern',
+  'share',
+  'share_assignor',
+  'share_settings',
+  'streams',
+]
+sources = ['fixture.c', 'share_fixture.c']
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_group = executable('test_group', sources, override_options: test_options,
+  dependencies: [test_group_dep, group_dep, shard_model_dep, jansson_dep])
+foreach group : groups
+  test('group_' + group, test_group, args: group, suite: 'quick', workdir: meson.project_source_root())
 endforeach

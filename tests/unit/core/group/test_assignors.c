@@ -5,6 +5,7 @@
 
 #include "core/group/assignor.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define NOBODY ASSIGNOR_NO_OWNER
 
@@ -146,7 +147,7 @@ static void assignments_equal_those_of_kafka(void **state)
     assert_int_equal(different, 0);
 }
 
-int main(void)
+TEST_GROUP("assignors")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(range_orders_static_members_first),

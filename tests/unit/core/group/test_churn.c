@@ -3,6 +3,7 @@
 //
 // No partition may ever have two owners, and once the churn stops every partition must find one.
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SEEDS 400
 #define CHECKED_SEEDS 20 // compared with a replay after every step
@@ -124,7 +125,7 @@ static void every_partition_has_one_owner(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("churn")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_partition_has_one_owner),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The classic group protocol: rebalances, timeouts, limits and static members.
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 static void sync_answers_wait_for_the_record_with_the_assignment(void **state)
 {
@@ -164,7 +165,7 @@ static void session_timeouts_are_bounded(void **state)
     assert_string_equal(listed_as(f), "absent");
 }
 
-int main(void)
+TEST_GROUP("classic")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(sync_answers_wait_for_the_record_with_the_assignment),

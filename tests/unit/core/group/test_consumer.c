@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The consumer protocol (KIP-848): reconciliation, fencing, regex subscriptions, group configs and migration.
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 // Leaves `a` told to revoke half, which `b` is waiting for.
 static void begin_handover(struct fixture *f, struct client *a, struct client *b)
@@ -173,7 +174,7 @@ static void the_migration_policy_protects_only_groups_with_members(void **state)
     assert_int_equal(join(f, &(struct client){0}), KE_INCONSISTENT_GROUP_PROTOCOL);
 }
 
-int main(void)
+TEST_GROUP("consumer")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(a_partition_moves_only_after_its_owner_confirms),

@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/group/footprint.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LIMIT (64 << 20)
 
@@ -206,7 +207,7 @@ static void an_expression_that_takes_too_long_is_refused(void **state)
     assert_int_equal(beat(f, &a), KE_INVALID_REGULAR_EXPRESSION);
 }
 
-int main(void)
+TEST_GROUP("footprint")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(a_join_that_cannot_be_stored_is_refused),

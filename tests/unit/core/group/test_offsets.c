@@ -3,6 +3,7 @@
 #include "tests/unit/core/group/fixture.h"
 
 #include "core/group/summary.h"
+#include "tests/unit/test_group.h"
 
 #define RETENTION_MS (7LL * 24 * 3600 * 1000)
 #define CHECK_MS 600000
@@ -208,7 +209,7 @@ static void a_full_summary_counts_groups_instead_of_listing_them(void **state)
     assert_int_equal(out.groups_left_out[1].count, 2);
 }
 
-int main(void)
+TEST_GROUP("offsets")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(only_current_members_commit_in_an_active_group),

@@ -3,6 +3,7 @@
 // matcher.
 #include "core/group/pattern.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 static enum pattern_result match(const char *text, const char *name)
 {
@@ -163,7 +164,7 @@ static void utf8_patterns_match_characters(void **state)
     strbuf_fini(&wide);
 }
 
-int main(void)
+TEST_GROUP("pattern")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_whole_name_must_match),

@@ -2,6 +2,7 @@
 // Share groups in the group coordinator: membership, the life of their state, and administration.
 #include "core/group/share_group.h"
 #include "tests/unit/core/group/share_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONGEST_RETRY_MS 6400
 #define SEEDS 30
@@ -489,7 +490,7 @@ static void random_histories_end_fully_assigned(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("share")
 {
     const struct CMUnitTest tests[] = {
         SHARE_TEST(the_first_answer_has_the_partitions),

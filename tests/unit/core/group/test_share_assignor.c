@@ -2,6 +2,7 @@
 // The assignor of share groups: balance and stickiness for all small sizes, from random earlier assignments.
 #include "core/group/share_assignor.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SIZE_MAX_TRIED 24
 
@@ -74,7 +75,7 @@ static void a_new_member_takes_only_its_share(void **state)
     arena_fini(&arena);
 }
 
-int main(void)
+TEST_GROUP("share_assignor")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_start_ends_balanced_and_then_stays),

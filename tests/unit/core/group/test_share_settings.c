@@ -5,6 +5,7 @@
 #include "core/metadata/release.h"
 #include "core/share/settings.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 static void register_broker(struct history *h, broker_id id, int16_t release)
 {
@@ -122,7 +123,7 @@ static void bad_group_configs_are_refused(void **state)
     assert_int_equal(check(f, "share.session.timeout.ms", "5001"), 0);
 }
 
-int main(void)
+TEST_GROUP("share_settings")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(the_gate_needs_the_feature_and_capable_nodes),

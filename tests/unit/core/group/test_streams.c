@@ -4,6 +4,7 @@
 #include "core/group/footprint.h"
 #include "core/group/streams.h"
 #include "tests/unit/core/group/fixture.h"
+#include "tests/unit/test_group.h"
 
 #define TASKS_OF_0 ALL // a set of tasks has one byte for each subtopology
 #define ALL_TASKS (ALL | ALL << 8)
@@ -511,7 +512,7 @@ static void threads_come_and_go_and_the_tasks_end_up_balanced(void **state)
 #define NEW(name) cmocka_unit_test_setup_teardown(name, setup, fixture_teardown)
 #define READY(name) cmocka_unit_test_setup_teardown(name, setup_ready, fixture_teardown)
 
-int main(void)
+TEST_GROUP("streams")
 {
     const struct CMUnitTest tests[] = {
         NEW(a_new_application_gets_its_topics_and_then_its_tasks_within_a_second),

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['imap', 'replay', 'snapshot']
-  test('metadata_' + name, executable('test_metadata_' + name, 'test_' + name + '.c',
-      include_directories: root_inc, dependencies: [metadata_dep, cmocka_dep]), suite: 'quick')
+groups = ['hostile', 'imap', 'reference', 'replay', 'snapshot']
+sources = ['test_million.c']
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('metadata_million', executable('test_metadata_million', 'test_million.c',
-    include_directories: root_inc, dependencies: [metadata_dep, cmocka_dep]), suite: 'long', timeout: 300)
-test('metadata_threads', executable('test_metadata_threads', 'test_threads.c',
-    include_directories: root_inc, dependencies: [metadata_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])
-test('metadata_hostile', executable('test_metadata_hostile', 'test_hostile.c',
-    include_directories: root_inc, dependencies: [metadata_dep, vectors_dep, cmocka_dep]), suite: 'quick')
-test('metadata_reference', executable('test_metadata_reference', 'test_reference.c',
-    include_directories: root_inc, dependencies: [metadata_dep, vectors_dep, cmocka_dep]), suite: 'quick')
+test_metadata = executable('test_metadata', sources, override_options: test_options,
+  dependencies: [test_group_dep, metadata_dep, vectors_dep])
+foreach group : groups
+  test('metadata_' + group, test_metadata, args: group, suite: 'quick')
+endforeach
+test('metadata_million', test_metadata, args: 'million', suite: 'long', timeout: 300)
+
+test_metadata_threads = executable('test_metadata_threads', 'test_threads.c', override_options: test_options,
+  dependencies: [test_group_dep, metadata_dep])
+test('metadata_threads', test_metadata_threads, args: 'threads', suite: ['quick', 'threads'])

@@ -11,6 +11,7 @@
 #include "core/metadata/metadata_version.h"
 #include "tests/unit/core/metadata/history.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 // Replays the bytes (a record without its frame) if they decode.
 static void try_bytes(struct history *h, uint32_t type, int16_t version, struct slice bytes)
@@ -58,7 +59,7 @@ static void nothing_that_decodes_can_break_the_image(void **state)
     history_fini(&h);
 }
 
-int main(void)
+TEST_GROUP("hostile")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(nothing_that_decodes_can_break_the_image)};
     return cmocka_run_group_tests(tests, NULL, NULL);

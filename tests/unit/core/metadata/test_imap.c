@@ -11,6 +11,7 @@
 
 #include "core/base/mem.h"
 #include "core/metadata/imap.h"
+#include "tests/unit/test_group.h"
 
 #define KEYS 600
 
@@ -166,7 +167,7 @@ static void a_difference_is_exactly_what_differs_in_order(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("imap")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_holds_what_was_put_and_not_what_was_removed),

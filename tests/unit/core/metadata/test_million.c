@@ -14,6 +14,7 @@
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 1000000
 #define BROKERS 30
@@ -168,7 +169,7 @@ static void a_million_topics_of_one_partition_keep_the_budget(void **state)
     measure(1, BYTES_PER_TOPIC_MAX);
 }
 
-int main(void)
+TEST_GROUP("million")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_million_partitions_in_ten_thousand_topics_keep_the_budget),

@@ -12,6 +12,7 @@
 #include "core/metadata/snapshot.h"
 #include "core/protocol/metadata_record.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 #define SNAPSHOTS_MAX 32
 
@@ -107,7 +108,7 @@ static void every_snapshot_of_the_reference_equals_the_replay_of_its_log(void **
     arena_fini(&r.arena);
 }
 
-int main(void)
+TEST_GROUP("reference")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_snapshot_of_the_reference_equals_the_replay_of_its_log),

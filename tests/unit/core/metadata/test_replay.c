@@ -9,6 +9,7 @@
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 static const int32_t three[] = {1, 2, 3};
 
@@ -317,7 +318,7 @@ static void a_topic_made_again_is_another_topic_in_the_delta(void **state)
     image_unref(before);
 }
 
-int main(void)
+TEST_GROUP("replay")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, start, stop)
     const struct CMUnitTest tests[] = {

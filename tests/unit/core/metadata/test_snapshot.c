@@ -12,6 +12,7 @@
 #include "core/metadata/fence_reason.h"
 #include "core/metadata/unclean_epoch.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 static bool same_hash(const struct image *a, const struct image *b)
 {
@@ -216,7 +217,7 @@ static void versions_and_features_have_names(void **state)
     assert_null(feature_level_of(SLICE_LIT("group.version"), 2));
 }
 
-int main(void)
+TEST_GROUP("snapshot")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_snapshot_replays_to_an_equal_image),

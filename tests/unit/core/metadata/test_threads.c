@@ -16,6 +16,7 @@
 #include "core/metadata/delta.h"
 #include "core/metadata/metadata_version.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 #define READERS 4
 #define IMAGES 400
@@ -89,7 +90,7 @@ static void readers_never_see_a_change(void **state)
     history_fini(&h);
 }
 
-int main(void)
+TEST_GROUP("threads")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(readers_never_see_a_change)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # What brokers and controllers decide and answer against simple models: fixed seeds in every run, many more in the extended suite.
-core_model = executable('core_model', model_runner, model_caught,
+core_model = executable('core_model',
   files('model_answers.c', 'model_brokers.c', 'model_list.c', 'model_observers.c', 'model_produce.c', 'model_replicas.c',
-  'model_stops.c', 'replicas.c', '../server/broker_fixture.c', '../server/node_fixture.c'),
-  include_directories: root_inc, implicit_include_directories: false,
-  dependencies: [server_dep, controller_dep, world_dep, node_format_dep, cmocka_dep])
+  'model_stops.c', 'replicas.c'),
+  include_directories: root_inc, implicit_include_directories: false, link_with: [model_runner_lib, model_caught_lib],
+  dependencies: [server_fixture_dep, controller_dep, cmocka_dep])
 foreach m : [['brokers', '200', '5000'], ['produce', '100', '1500'], ['answers', '30', '400'], ['stops', '30', '400'],
     ['observers', '30', '400'], ['replicas', '200', '5000']]
   test('core_model ' + m[0], core_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')

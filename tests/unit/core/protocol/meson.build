@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['codec', 'hostile', 'messages', 'tables']
-  exe = executable('test_protocol_' + name, 'test_' + name + '.c',
-    dependencies: [protocol_dep, vectors_dep, cmocka_dep])
-  test('protocol_' + name, exe, suite: 'quick')
-  if name == 'hostile'
-    test('protocol_hostile_long', exe, args: ['long'], suite: 'long', timeout: 600)
-  endif
+groups = ['codec', 'hostile', 'messages', 'tables']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
+test_protocol = executable('test_protocol', sources, override_options: test_options,
+  dependencies: [test_group_dep, protocol_dep, vectors_dep])
+foreach group : groups
+  test('protocol_' + group, test_protocol, args: group, suite: 'quick')
+endforeach
+test('protocol_hostile_long', test_protocol, args: ['hostile', 'long'], suite: 'long', timeout: 600)

@@ -15,6 +15,7 @@
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/vote_response.h"
 #include "core/protocol/json.h"
+#include "tests/unit/test_group.h"
 
 static struct arena arena;
 static struct errmsg err;
@@ -343,7 +344,7 @@ static void a_struct_of_a_request_has_at_most_10000_tagged_fields(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("codec")
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {

@@ -15,6 +15,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/json.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static const char *const files[] = {
     "requests",          "responses", "metadata", "raft", "coordinator_group", "coordinator_transaction",
@@ -201,7 +202,7 @@ static void runs_of_one_byte_reserve_little(void **state)
     free(block);
 }
 
-int main(int argc, char **argv)
+TEST_GROUP("hostile")
 {
     if (argc > 1 && strcmp(argv[1], "long") == 0)
         changes_per_line = 3000;

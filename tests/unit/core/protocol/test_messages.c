@@ -9,6 +9,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/json.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static const char *const files[] = {
     "requests",          "responses", "metadata", "raft", "coordinator_group", "coordinator_transaction",
@@ -200,7 +201,7 @@ static void every_version_of_every_message_is_in_the_vectors(void **state)
     free(seen);
 }
 
-int main(void)
+TEST_GROUP("messages")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decoding_gives_the_reference_fields),

@@ -10,6 +10,7 @@
 #include "core/protocol/header.h"
 #include "core/protocol/metadata_record.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static int64_t number(const json_t *row, const char *name)
 {
@@ -211,7 +212,7 @@ static void messages_are_found_by_name(void **state)
     assert_null(kp_message_by_name(SLICE_LIT("")));
 }
 
-int main(void)
+TEST_GROUP("tables")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_api_table_is_the_reference_table),

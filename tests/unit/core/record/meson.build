@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach t : ['batch', 'codec', 'crc32c', 'filter', 'legacy', 'validate']
-  test('record/' + t, executable('test_record_' + t, 'test_' + t + '.c', dependencies: [record_dep, cmocka_dep]),
-    suite: 'quick')
+groups = ['batch', 'codec', 'crc32c', 'filter', 'legacy', 'validate', 'vectors']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('record/vectors', executable('test_record_vectors', 'test_vectors.c', dependencies: [record_dep, vectors_dep, cmocka_dep]),
-  suite: 'quick')
+test_record = executable('test_record', sources, override_options: test_options,
+  dependencies: [test_group_dep, record_dep, vectors_dep])
+foreach group : groups
+  test('record/' + group, test_record, args: group, suite: 'quick')
+endforeach

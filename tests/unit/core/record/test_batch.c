@@ -3,6 +3,7 @@
 #include "tests/unit/core/record/fixture.h"
 
 #include "core/record/crc32c.h"
+#include "tests/unit/test_group.h"
 
 // Walks all records; gives the last answer of the iterator and counts.
 static int walk(const uint8_t *batch, struct codec_cache *cache, int32_t *count)
@@ -213,7 +214,7 @@ static void a_marker_is_one_control_record(void **state)
     builder_fini(&b);
 }
 
-int main(void)
+TEST_GROUP("batch")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_built_is_read_back_with_every_codec),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The codecs: what is packed unpacks to the same, damage is an error, and a bomb never takes memory.
 #include "tests/unit/core/record/fixture.h"
+#include "tests/unit/test_group.h"
 
 #include <lz4frame.h>
 #include <snappy-c.h>
@@ -235,7 +236,7 @@ static void names_of_codecs(void **state)
     assert_string_equal(codec_name((enum codec)6), "unknown");
 }
 
-int main(void)
+TEST_GROUP("codec")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(packing_and_unpacking_gives_the_same_bytes),

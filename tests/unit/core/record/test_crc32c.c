@@ -3,6 +3,7 @@
 #include "tests/unit/core/record/fixture.h"
 
 #include "core/record/crc32c.h"
+#include "tests/unit/test_group.h"
 
 static void known_values(void **state)
 {
@@ -29,7 +30,7 @@ static void all_ways_agree_at_every_length(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("crc32c")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(known_values),

@@ -7,6 +7,7 @@
 #include "core/record/builder.h"
 #include "core/record/filter.h"
 #include "core/record/keys.h"
+#include "tests/unit/test_group.h"
 
 #define RECORDS 90
 #define STRIDE 20000 // between offset deltas, so that they take one to four bytes
@@ -97,7 +98,7 @@ static void kept_records_do_not_change_under_a_delete_horizon(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("filter")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(all_keys_are_read),
                                        cmocka_unit_test(kept_records_do_not_change_under_a_delete_horizon)};

@@ -10,6 +10,7 @@
 #include "core/base/hash.h"
 #include "core/record/legacy_convert.h"
 #include "tests/unit/core/record/legacy_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define RECORDS_MAX 40
 #define SEEDS 600
@@ -178,7 +179,7 @@ static void a_wrapper_must_agree_with_what_it_holds(void **state)
         ERR_TOO_LARGE);
 }
 
-int main(void)
+TEST_GROUP("legacy")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_record_keeps_its_offset_time_key_and_value),

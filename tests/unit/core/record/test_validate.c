@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Produce validation, one rule a test; the codes are those of Apache Kafka.
 #include "tests/unit/core/record/fixture.h"
+#include "tests/unit/test_group.h"
 
 #include <lz4frame.h>
 #include <sys/resource.h>
@@ -438,7 +439,7 @@ static void random_damage_is_never_stored_and_never_harms(void **state)
     codec_cache_destroy(cache);
 }
 
-int main(void)
+TEST_GROUP("validate")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_good_batch_passes_unchanged),

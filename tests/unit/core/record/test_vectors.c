@@ -7,6 +7,7 @@
 
 #include "core/record/crc32c.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static int64_t num(json_t *o, const char *name)
 {
@@ -186,7 +187,7 @@ static void checksums_of_the_reference(void **state)
     assert_true(seen > 0);
 }
 
-int main(void)
+TEST_GROUP("vectors")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_batch_of_the_reference_reads_the_same),

@@ -1,3 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-test('recovery', executable('test_recovery', 'test_recovery.c',
-    include_directories: root_inc, dependencies: [recovery_dep, cmocka_dep]), suite: 'quick')
+groups = ['recovery']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_recovery = executable('test_recovery', sources, override_options: test_options,
+  dependencies: [test_group_dep, recovery_dep])
+foreach group : groups
+  test('recovery_' + group, test_recovery, args: group, suite: 'quick')
+endforeach

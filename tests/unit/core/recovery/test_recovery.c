@@ -11,6 +11,7 @@
 #include "core/metadata/replay.h"
 #include "core/metadata/snapshot.h"
 #include "core/recovery/restore.h"
+#include "tests/unit/test_group.h"
 
 #define NODES 5
 #define LOGS_MAX 8
@@ -404,7 +405,7 @@ static void a_newer_copy_gives_partition_counts_and_its_differences_are_named(vo
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+TEST_GROUP("recovery")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_damaged_copy_is_refused_or_unchanged),

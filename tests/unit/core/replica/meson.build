@@ -1,17 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-test('replica_partition_state', executable('test_partition_state', 'test_partition_state.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_repair_rules', executable('test_repair_rules', 'test_repair_rules.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_follower', executable('test_follower_decisions', 'test_follower.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_follower_purge', executable('test_follower_purge', 'test_follower_purge.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_retention_clock', executable('test_retention_clock', 'test_retention_clock.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_liveness', executable('test_liveness', 'test_liveness.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_isr_removal', executable('test_isr_removal', 'test_isr_removal.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
-test('replica_mirror_rules', executable('test_mirror_rules', 'test_mirror_rules.c',
-    dependencies: [replica_dep, cmocka_dep]), suite: 'quick')
+groups = [
+  'follower',
+  'follower_purge',
+  'isr_removal',
+  'liveness',
+  'mirror_rules',
+  'partition_state',
+  'repair_rules',
+  'retention_clock',
+]
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_replica = executable('test_replica', sources, override_options: test_options,
+  dependencies: [test_group_dep, replica_dep])
+foreach group : groups
+  test('replica_' + group, test_replica, args: group, suite: 'quick')
+endforeach

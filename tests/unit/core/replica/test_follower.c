@@ -10,6 +10,7 @@
 #include "core/record/batch.h"
 #include "core/replica/follower.h"
 #include "tests/unit/core/record/legacy_fixture.h"
+#include "tests/unit/test_group.h"
 
 static const struct follower_position at = {.epoch = 5, .last_epoch = 4, .log_start = 2, .log_end = 10};
 
@@ -240,7 +241,7 @@ static void an_epoch_that_no_leader_has_had_is_cut_off(void **state)
     assert_int_equal(follower_truncation_offset(&from, &a, 7), 7);
 }
 
-int main(void)
+TEST_GROUP("follower")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_damaged_leader_still_tells_what_is_committed),

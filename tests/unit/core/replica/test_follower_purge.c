@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/replica/follower.h"
+#include "tests/unit/test_group.h"
 
 #define PURGED_BELOW 100
 
@@ -48,7 +49,7 @@ static void a_partial_copy_is_not_completed_from_another_purged_log(void **state
     assert_true(starts_over(&source, 40, 5, PURGED_BELOW, 0));
 }
 
-int main(void)
+TEST_GROUP("follower_purge")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_log_that_ends_below_the_purge_starts_over),

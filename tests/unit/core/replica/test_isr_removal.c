@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/replica/partition_state.h"
+#include "tests/unit/test_group.h"
 
 #define NOW 1000
 #define PERIOD_MS 250
@@ -278,7 +279,7 @@ static void the_wait_doubles_up_to_a_limit_and_is_forgiven(void **state)
     assert_int_equal(flap(&b, &now), PERIOD_MS);
 }
 
-int main(void)
+TEST_GROUP("isr_removal")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_silent_follower_leaves_once_writes_wait_for_it_alone, release),

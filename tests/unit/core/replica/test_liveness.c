@@ -9,6 +9,7 @@
 
 #include "core/replica/isolation.h"
 #include "core/replica/liveness.h"
+#include "tests/unit/test_group.h"
 
 #define PERIOD_MS 250
 #define TICK_MS 50
@@ -279,7 +280,7 @@ static void a_paused_broker_begins_to_doubt_anew(void **state)
     assert_int_equal(after_periods(1, true), ISOLATION_TURNING_AWAY);
 }
 
-int main(void)
+TEST_GROUP("liveness")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(an_unanswered_probe_makes_a_peer_silent_within_a_period, connect_peer),

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/replica/mirror_rules.h"
 #include "tests/unit/core/record/legacy_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define NOW 1000000
 #define RETENTION_MS 5000
@@ -109,7 +110,7 @@ static void old_message_formats_stop_the_copy(void **state)
     strbuf_fini(&old);
 }
 
-int main(void)
+TEST_GROUP("mirror_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/replica/partition_state.h"
+#include "tests/unit/test_group.h"
 
 #define SELF 1
 #define LAG_MS 30000
@@ -382,7 +383,7 @@ static void a_refused_proposal_leaves_the_committed_isr(void **unused)
     partition_state_fini(&s);
 }
 
-int main(void)
+TEST_GROUP("partition_state")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_sole_replica_makes_its_appends_visible_at_once),

@@ -10,6 +10,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/record/batch.h"
 #include "core/replica/repair_rules.h"
+#include "tests/unit/test_group.h"
 
 // Offsets 10 to 15 of epoch 4 are damaged. The batches are headers only, of three offsets each.
 struct scene {
@@ -277,7 +278,7 @@ static void a_survey_of_an_older_leader_ends_at_its_high_watermark_or_in_a_gap(v
     assert_true(repair_survey_take(&survey, &s.response, NULL) && survey.next == survey.to);
 }
 
-int main(void)
+TEST_GROUP("repair_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_follows_the_range_is_ignored_even_if_it_is_damaged),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "core/replica/retention_clock.h"
+#include "tests/unit/test_group.h"
 
 #define TRUE_START 1700000000000LL
 #define HOUR 3600000LL
@@ -73,7 +74,7 @@ static void a_silent_witness_is_forgotten_after_a_day_or_for_newer_ones(void **s
     assert_int_equal(retention_clock_now(&c, at(DAY + 99, 0), HOUR), at(DAY + 99, -HOUR).wall);
 }
 
-int main(void)
+TEST_GROUP("retention_clock")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_clock_that_is_ahead_from_the_start_or_later_is_overruled),

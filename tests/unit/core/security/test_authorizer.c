@@ -14,6 +14,7 @@
 #include "core/protocol/metadata_record.h"
 #include "core/security/audit.h"
 #include "core/security/authorize.h"
+#include "tests/unit/test_group.h"
 
 // Puts an ACL under a number, or with NULL removes it.
 static void set_acl(struct image **image, size_t number, const struct image_acl *acl)
@@ -270,7 +271,7 @@ static void decisions_equal_kafkas(void **state)
     assert_int_equal(agreed, sets);
 }
 
-int main(void)
+TEST_GROUP("authorizer")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decisions_equal_the_model_while_acls_come_and_go),

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/security/authorize.h"
 #include "core/security/principal.h"
+#include "tests/unit/test_group.h"
 
 static const uint8_t anonymous[] = {0,   0,   5,   'U', 's', 'e', 'r', 10, 'A', 'N',
                                     'O', 'N', 'Y', 'M', 'O', 'U', 'S', 0,  0};
@@ -62,7 +63,7 @@ static void everybody_may_do_everything_without_an_authorizer(void **state)
     assert_true(authorize(&ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME));
 }
 
-int main(void)
+TEST_GROUP("principal")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_principal_is_written_as_the_reference_writes_it),

@@ -13,6 +13,7 @@
 #include "core/metadata/replay.h"
 #include "core/protocol/metadata_record.h"
 #include "core/security/quota_usage.h"
+#include "tests/unit/test_group.h"
 
 #define DEFAULT "<default>"
 
@@ -232,7 +233,7 @@ static void limits_and_throttle_times_are_those_of_kafka(void **state)
     print_message("%d vectors agree\n", cases);
 }
 
-int main(void)
+TEST_GROUP("quota")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_level_overrides_the_weaker_ones),

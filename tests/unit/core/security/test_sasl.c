@@ -11,6 +11,7 @@
 #include "core/security/jwt.h"
 #include "core/security/scan.h"
 #include "core/security/scram_exchange.h"
+#include "tests/unit/test_group.h"
 
 static struct arena arena;
 
@@ -172,7 +173,7 @@ static void scram_matches_kafka(void **state)
     check_vectors("scram", scram_agrees);
 }
 
-int main(void)
+TEST_GROUP("sasl")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(jaas_reads_quotes_escapes_and_comments),

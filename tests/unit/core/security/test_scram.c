@@ -8,6 +8,7 @@
 
 #include "core/base/base64.h"
 #include "core/security/scram.h"
+#include "tests/unit/test_group.h"
 
 // RFC 7677, section 3: user "user", password "pencil"; the server's signature of that exchange proves
 // ServerKey.
@@ -36,7 +37,7 @@ static void mechanisms_by_name(void **state)
     assert_int_equal(scram_key_bytes(SCRAM_SHA_512), 64);
 }
 
-int main(void)
+TEST_GROUP("scram")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(keys_of_the_example_in_rfc_7677),

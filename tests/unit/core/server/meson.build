@@ -1,60 +1,70 @@
 # SPDX-License-Identifier: Apache-2.0
-test('server_fetch_session', executable('test_server_fetch_session', 'test_fetch_session.c',
-    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-foreach name : ['broker', 'broker_aside', 'broker_damage', 'broker_dir_reports', 'broker_disk', 'broker_fetch', 'broker_files', 'broker_leader', 'broker_log_moves', 'broker_memory', 'broker_partitions', 'broker_flushes', 'broker_power', 'broker_unpack', 'broker_write_behind']
-  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'broker_fixture.c',
-      dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
+server_fixture_lib = static_library('server_fixture', files('broker_fixture.c', 'node_fixture.c', 'tier_fixture.c'),
+  include_directories: root_inc, dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep])
+remote_log_builder_lib = static_library('remote_log_builder', files('remote_log_builder.c'), # for tests/bench, too
+  include_directories: root_inc, dependencies: [storage_dep, record_dep, base_dep])
+server_fixture_dep = declare_dependency(link_with: [server_fixture_lib, remote_log_builder_lib],
+  dependencies: [server_dep, world_dep, node_format_dep])
+
+groups = [
+  'address',
+  'broker',
+  'broker_aside',
+  'broker_damage',
+  'broker_dir_reports',
+  'broker_disk',
+  'broker_endpoint',
+  'broker_fetch',
+  'broker_files',
+  'broker_flushes',
+  'broker_hostile',
+  'broker_leader',
+  'broker_log_moves',
+  'broker_loops',
+  'broker_memory',
+  'broker_partitions',
+  'broker_power',
+  'broker_remote_reads',
+  'broker_unpack',
+  'broker_write_behind',
+  'dead_letters',
+  'failover',
+  'fetch_session',
+  'follower_backlog',
+  'follower_start',
+  'forward',
+  'internal_topics',
+  'kafka_replicas',
+  'nodes',
+  'reach',
+  'scheduler',
+  'scrubber',
+  'share_client',
+  'stall_rules',
+  'throttle',
+  'tier',
+  'tier_clones',
+  'tier_losses',
+  'tier_replicas',
+]
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('server_broker_loops', executable('test_server_broker_loops', 'test_broker_loops.c', 'broker_fixture.c',
-    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-test('server_scrubber', executable('test_server_scrubber', 'test_scrubber.c', 'broker_fixture.c',
-    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-test('server_nodes', executable('test_server_nodes', 'test_nodes.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_failover', executable('test_server_failover', 'test_failover.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_reach', executable('test_server_reach', 'test_reach.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_kafka_replicas', executable('test_server_kafka_replicas', 'test_kafka_replicas.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_forward', executable('test_server_forward', 'test_forward.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_partition_threads', executable('test_server_partition_threads', 'test_partition_threads.c',
-    dependencies: [server_dep, world_dep, threads_dep, cmocka_dep]), suite: ['quick', 'threads'])
-test('server_broker_hostile', executable('test_server_broker_hostile', 'test_broker_hostile.c', 'broker_fixture.c',
-    dependencies: [server_dep, world_dep, vectors_dep, cmocka_dep]), suite: 'quick')
-test('server_broker_endpoint', executable('test_server_broker_endpoint', 'test_broker_endpoint.c',
-    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-test('server_address', executable('test_server_address', 'test_address.c',
-    dependencies: [server_dep, cmocka_dep]), suite: 'quick')
-test('server_internal_topics', executable('test_server_internal_topics', 'test_internal_topics.c',
-    dependencies: [server_dep, cmocka_dep]), suite: 'quick')
-test('server_scheduler', executable('test_server_scheduler', 'test_scheduler.c',
-    dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-test('server_throttle', executable('test_server_throttle', 'test_throttle.c',
-    dependencies: [server_dep, cmocka_dep]), suite: 'quick')
-test('server_stall_rules', executable('test_server_stall_rules', 'test_stall_rules.c',
-    dependencies: [server_dep, cmocka_dep]), suite: 'quick')
-test('server_follower_start', executable('test_server_follower_start', 'test_follower_start.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_follower_backlog', executable('test_server_follower_backlog', 'test_follower_backlog.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-foreach name : ['share_delivery', 'share_sessions']
-  test('server_' + name, executable('test_server_' + name, 'test_' + name + '.c', 'share_fixture.c', 'broker_fixture.c', 'remote_log_builder.c',
-      link_args: ['-Wl,--wrap=share_state_send,--wrap=dead_letters_write'],
-      dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
+test_server = executable('test_server', sources, override_options: test_options,
+  dependencies: [test_group_dep, server_fixture_dep, vectors_dep])
+foreach group : groups
+  test('server_' + group, test_server, args: group, suite: 'quick')
 endforeach
-test('server_dead_letters', executable('test_server_dead_letters', 'test_dead_letters.c', 'tier_fixture.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_share_client', executable('test_server_share_client', 'test_share_client.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_broker_remote_reads', executable('test_server_broker_remote_reads', 'test_broker_remote_reads.c', 'broker_fixture.c',
-    'remote_log_builder.c', dependencies: [server_dep, world_dep, cmocka_dep]), suite: 'quick')
-test('server_tier_replicas', executable('test_server_tier_replicas', 'test_tier_replicas.c', 'tier_fixture.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_tier_losses', executable('test_server_tier_losses', 'test_tier_losses.c', 'tier_fixture.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_tier_clones', executable('test_server_tier_clones', 'test_tier_clones.c', 'tier_fixture.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
-test('server_tier', executable('test_server_tier', 'test_tier.c', 'tier_fixture.c', 'node_fixture.c',
-    dependencies: [server_dep, world_dep, node_format_dep, cmocka_dep]), suite: 'quick')
+
+# Their fixture stands in for the share coordinator and the writer of dead letters.
+test_server_share = executable('test_server_share', 'share_fixture.c', 'test_share_delivery.c', 'test_share_sessions.c',
+  override_options: test_options,
+  dependencies: [test_group_dep, server_fixture_dep], link_args: '-Wl,--wrap=share_state_send,--wrap=dead_letters_write')
+foreach group : ['share_delivery', 'share_sessions']
+  test('server_' + group, test_server_share, args: group, suite: 'quick')
+endforeach
+
+test_server_threads = executable('test_server_threads', 'test_partition_threads.c', override_options: test_options,
+  dependencies: [test_group_dep, server_dep, world_dep])
+test('server_partition_threads', test_server_threads, args: 'partition_threads', suite: ['quick', 'threads'])

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/base/address.h"
 #include "core/server/link/outbound.h"
+#include "tests/unit/test_group.h"
 
 static size_t parse(const char *text, uint8_t out[16])
 {
@@ -109,7 +110,7 @@ static void the_answer_to_api_versions_has_no_tags_in_its_header(void **state)
     assert_int_equal(body.len, 1);
 }
 
-int main(void)
+TEST_GROUP("address")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_ipv4_address_is_four_bytes),

@@ -23,6 +23,7 @@
 #include "core/server/broker/data_plane.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct fixture f; // one at a time
 
@@ -650,7 +651,7 @@ static void more_loops_than_a_wake_list_holds_are_all_told(void **unused)
 
 #define BROKER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker")
 {
     const struct CMUnitTest tests[] = {
         BROKER_TEST(api_versions_answers_every_version),

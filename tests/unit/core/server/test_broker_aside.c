@@ -12,6 +12,7 @@
 #include "storage/small_file.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define FILE_BYTES 10000
 
@@ -53,7 +54,7 @@ static void appends_win_over_what_followers_kept_but_not_over_what_recovery_kept
     fixture_stop(&f);
 }
 
-int main(void)
+TEST_GROUP("broker_aside")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_win_over_what_followers_kept_but_not_over_what_recovery_kept),

@@ -21,6 +21,7 @@
 #include "core/server/replication/repair_attempt.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define TOPIC "copied" // replicas 1 and 2
 #define TOPIC_ID ((struct uuid){{[3] = 50}})
@@ -901,7 +902,7 @@ static void an_append_or_a_new_epoch_withdraws_the_request_to_start_over(void **
     assert_int_equal(begin_attempt().kind, REPAIR_DONE);
 }
 
-int main(void)
+TEST_GROUP("broker_damage")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_reader_that_gets_no_further_has_the_range_verified, setup,

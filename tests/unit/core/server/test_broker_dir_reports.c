@@ -11,6 +11,7 @@
 #include "core/server/scheduler/scheduler.h"
 #include "storage/log/log_dir_losses.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define TOPIC "copied"
 #define SEGMENT "/data/" TOPIC "-0/00000000000000000000.log"
@@ -208,7 +209,7 @@ static void a_failure_after_the_loops_have_ended_is_not_reported(void **state)
     assert_int_equal(offline_reports, 0);
 }
 
-int main(void)
+TEST_GROUP("broker_dir_reports")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_replica_that_was_added_again_reports_its_directory, setup,

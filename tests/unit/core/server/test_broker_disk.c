@@ -16,6 +16,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct fixture f; // one at a time
 
@@ -392,7 +393,7 @@ static void a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_o
     fixture_stop(&f);
 }
 
-int main(void)
+TEST_GROUP("broker_disk")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_start_that_finds_a_directory_locked_keeps_the_checkpoints_of_the_others),

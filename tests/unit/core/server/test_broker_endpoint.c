@@ -9,6 +9,7 @@
 
 #include "core/config/endpoint.h"
 #include "core/server/link/broker_endpoint.h"
+#include "tests/unit/test_group.h"
 
 #define ENDPOINT(text, number, protocol)                                                                     \
     {                                                                                                        \
@@ -54,7 +55,7 @@ static void a_password_in_clear_is_never_sent_on_a_guess(void **state)
     assert_int_equal(choose(1, NULL, SECURITY_SASL_PLAINTEXT, ENDPOINT_FOR_PROBE, NULL), 1);
 }
 
-int main(void)
+TEST_GROUP("broker_endpoint")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_go_only_to_the_named_listener),

@@ -27,6 +27,7 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct fixture f; // one at a time
 
@@ -547,7 +548,7 @@ static void requests_leave_no_memory_behind(void **unused)
 
 #define BROKER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker_fetch")
 {
     const struct CMUnitTest tests[] = {
         BROKER_TEST(an_empty_fetch_waits_its_time),

@@ -18,6 +18,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define BATCHES 20
 
@@ -501,7 +502,7 @@ static void a_closed_segment_is_reopened_on_a_pool(void **state)
     watching_reopens = false;
 }
 
-int main(void)
+TEST_GROUP("broker_files")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {TEST(pipelined_appends_stay_in_order_across_the_first_write_and_rolls),

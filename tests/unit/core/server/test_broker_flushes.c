@@ -3,7 +3,7 @@
 // once, on one disk or two, slow or fast, syncs that fail, and ends of all kinds. What was acknowledged is at
 // its offset, once.
 //
-//   test_server_broker_flushes [FIRST SEEDS]
+//   test_server broker_flushes [FIRST SEEDS]
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,6 +18,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 12     // of the topic "wide"
 #define CLIENTS 3         // connections that produce
@@ -244,7 +245,7 @@ static void what_was_flushed_together_survives(void **unused)
     }
 }
 
-int main(int argc, char **argv)
+TEST_GROUP("broker_flushes")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(what_was_flushed_together_survives)};
     if (argc == 3) {

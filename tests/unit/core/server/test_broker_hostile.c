@@ -21,6 +21,7 @@
 #include "core/protocol/header.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/vectors/vectors.h"
+#include "tests/unit/test_group.h"
 
 static struct fixture f; // one at a time
 static uint64_t random_state = 1;
@@ -298,7 +299,7 @@ static void a_partition_named_often_does_not_take_any_amount_of_memory(void **un
     fixture_stop(&f);
 }
 
-int main(void)
+TEST_GROUP("broker_hostile")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_requests_do_not_stop_the_broker),

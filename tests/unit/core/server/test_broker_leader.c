@@ -22,6 +22,7 @@
 #include "storage/small_file.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define TOPIC "copied" // replicas 1 and 2
 #define TOPIC_ID ((struct uuid){{[3] = 50}})
@@ -754,7 +755,7 @@ static void a_change_of_min_isr_commits_nothing_that_an_eligible_replica_lacks(v
 
 #define LEADER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker_leader")
 {
     const struct CMUnitTest tests[] = {
         LEADER_TEST(followers_wake_at_the_log_end_and_consumers_at_the_high_watermark),

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define BATCHES 4
 
@@ -94,7 +95,7 @@ static void any_call_may_fail(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("broker_log_moves")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(power_may_fail_at_any_call),
                                        cmocka_unit_test(any_call_may_fail)};

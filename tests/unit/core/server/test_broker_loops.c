@@ -12,6 +12,7 @@
 #include "core/server/coordinator/shared_deltas.h"
 #include "core/server/replicas/replica_internal.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 static const struct uuid t_id = {.b[3] = 1};
 
@@ -110,7 +111,7 @@ static void requests_borrow_the_loops_image_until_it_is_replaced(void **state)
     image_unref(newer);
 }
 
-int main(void)
+TEST_GROUP("broker_loops")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_index_that_missed_many_removals_starts_over),

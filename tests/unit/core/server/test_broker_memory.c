@@ -14,6 +14,7 @@
 #include "core/server/broker/fetch_session.h"
 #include "core/server/request/limits.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 100000
 #define FOLLOWER 2
@@ -136,7 +137,7 @@ static void far_above_the_limit_requests_wait_for_memory(void **unused)
     fixture_stop(&f);
 }
 
-int main(void)
+TEST_GROUP("broker_memory")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_hundred_thousand_partitions_fit),

@@ -26,6 +26,7 @@
 #include "core/record/batch.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 static struct fixture f; // one at a time
 
@@ -396,7 +397,7 @@ static void a_failed_directory_leaves_the_other_one_serving(void **unused)
 
 #define BROKER_TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker_partitions")
 {
     const struct CMUnitTest tests[] = {
         BROKER_TEST(log_directories_list_only_what_is_asked_for),

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define ROUNDS 12       // power losses of one run
 #define PARTITIONS 12   // of the topic
@@ -162,7 +163,7 @@ static void acknowledged_records_survive_a_loss_of_power(void **unused)
     }
 }
 
-int main(void)
+TEST_GROUP("broker_power")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(acknowledged_records_survive_a_loss_of_power)};
     return cmocka_run_group_tests(tests, NULL, NULL);

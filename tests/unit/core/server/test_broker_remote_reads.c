@@ -23,6 +23,7 @@
 #include "storage/remote/cache_file.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/core/server/remote_log_builder.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 12 // of the topic "wide"
 #define KIB 1024
@@ -608,7 +609,7 @@ static void the_topics_of_all_clusters_are_listed_in_pages(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker_remote_reads")
 {
     const struct CMUnitTest tests[] = {
         TEST(every_offset_gives_its_batch_within_the_limit),

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LARGE (512U << 10)
 #define VERSION 9
@@ -124,7 +125,7 @@ static void the_broker_stops_while_a_batch_is_on_the_pool(void **state)
     assert_false(client_has_reply(&f.clients[0]));
 }
 
-int main(void)
+TEST_GROUP("broker_unpack")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(other_connections_overtake_a_large_batch_and_its_own_does_not, setup,

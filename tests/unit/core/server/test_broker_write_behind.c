@@ -11,6 +11,7 @@
 #include "core/record/builder.h"
 #include "core/server/replicas/replica_internal.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define KIB ((size_t)1024)
 #define LARGE_BYTES (512 * KIB)
@@ -313,7 +314,7 @@ static void a_group_commit_takes_one_sync_when_nothing_else_is_dirty(void **stat
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-int main(void)
+TEST_GROUP("broker_write_behind")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(partitions_that_grow_old_together_are_written_one_by_one, setup,

@@ -24,6 +24,7 @@
 #include "core/record/builder.h"
 #include "core/server/share/dead_letters.h"
 #include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000
 #define SOURCE_PARTITION 2
@@ -439,7 +440,7 @@ static void many_attempts_take_turns_and_all_end_when_a_broker_does(void **state
     nodes_free(&nodes);
 }
 
-int main(void)
+TEST_GROUP("dead_letters")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(letters_have_kafkas_headers_and_follow_the_topics_rules_on_any_broker),

@@ -14,6 +14,7 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "raft/voter_set.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000
 
@@ -312,7 +313,7 @@ static void two_large_operations_on_a_full_disk_are_both_refused(void **state)
     nodes_free(&n);
 }
 
-int main(void)
+TEST_GROUP("failover")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_killed_node_is_fenced_at_once_whatever_its_role),

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include "core/protocol/gen/errors.h"
 #include "core/server/broker/fetch_session.h"
+#include "tests/unit/test_group.h"
 
 #define VERSION 13
 #define SECOND_US 1000000ull
@@ -313,7 +314,7 @@ static void idle_sessions_are_dropped(void **unused)
     fetch_sessions_destroy(c);
 }
 
-int main(void)
+TEST_GROUP("fetch_session")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_full_fetch_gets_a_session_and_the_next_is_incremental),

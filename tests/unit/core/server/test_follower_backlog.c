@@ -16,6 +16,7 @@
 #include "core/server/partition/partition.h"
 #include "core/server/replicas/replica_manager.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000
 #define MIB (1U << 20)
@@ -209,7 +210,7 @@ static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **stat
     nodes_free(&n);
 }
 
-int main(void)
+TEST_GROUP("follower_backlog")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),

@@ -13,6 +13,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000
 #define TIMEOUT_MS 1000
@@ -69,7 +70,7 @@ static void only_delete_records_waits_for_the_checkpoint_of_a_follower(void **st
     nodes_free(&n);
 }
 
-int main(void)
+TEST_GROUP("follower_start")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_delete_records_waits_for_the_checkpoint_of_a_follower)};

@@ -9,6 +9,7 @@
 
 #include "core/protocol/gen/create_topics_request.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define PADDING_BYTES 200000
 
@@ -47,7 +48,7 @@ static void a_large_request_ends_one_controller_at_most(void **unused)
     nodes_free(&n);
 }
 
-int main(void)
+TEST_GROUP("forward")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_large_request_ends_one_controller_at_most)};
     return cmocka_run_group_tests(tests, NULL, NULL);

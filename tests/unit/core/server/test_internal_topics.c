@@ -11,6 +11,7 @@
 #include "core/metadata/topic_name.h"
 #include "core/server/controller_client/internal_topics.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 static void register_controller(struct history *h, bool is_kraft)
 {
@@ -50,7 +51,7 @@ static void only_krafts_controllers_are_left_to_choose_the_factor(void **state)
     history_fini(&h);
 }
 
-int main(void)
+TEST_GROUP("internal_topics")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_krafts_controllers_are_left_to_choose_the_factor)};

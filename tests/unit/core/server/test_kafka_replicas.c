@@ -16,6 +16,7 @@
 #include "core/protocol/gen/vote_response.h"
 #include "raft/quorum_impl.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define TOPIC SLICE_LIT("__cluster_metadata")
 #define KAFKAS_EPOCH 77
@@ -129,7 +130,7 @@ static void only_the_leader_serves_while_a_voter_runs_kafka(void **state)
     assert_int_equal(fetch(n, leader, 0, term, -1)->error_code, KE_NOT_LEADER_OR_FOLLOWER);
 }
 
-int main(void)
+TEST_GROUP("kafka_replicas")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(votes_are_denied_and_announcements_change_nothing, setup, teardown),

@@ -34,6 +34,7 @@
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SECONDS(s) ((s)*1000)
 
@@ -790,7 +791,7 @@ static void an_answer_that_is_too_long_to_forward_holds_nobody_up(void **state)
     nodes_free(&n);
 }
 
-int main(void)
+TEST_GROUP("nodes")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_single_combined_node_forms_a_cluster_and_makes_a_topic),

@@ -15,6 +15,7 @@
 #include "storage/log/log_dir.h"
 #include "storage/log/log_prepare.h"
 #include "tests/sim/disk/vfs_faulty.h"
+#include "tests/unit/test_group.h"
 
 #define APPENDS 5000 // batches of each appender
 #define RECORDS 3    // records of a batch
@@ -239,7 +240,7 @@ static void four_threads_leave_a_dense_log(void **unused)
     vfs_faulty_free(disk);
 }
 
-int main(void)
+TEST_GROUP("partition_threads")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(four_threads_leave_a_dense_log)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@
 
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000 // several sessions
 #define QUICK_MS 1500
@@ -231,7 +232,7 @@ static void a_malformed_report_is_ignored(void **state)
     reach_free(r);
 }
 
-int main(void)
+TEST_GROUP("reach")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_closed_link_moves_the_controller_once_and_is_known_everywhere),

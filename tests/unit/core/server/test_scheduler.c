@@ -9,6 +9,7 @@
 #include "core/server/scheduler/scheduler.h"
 #include "core/server/scheduler/throttle.h"
 #include "tests/sim/world/world.h"
+#include "tests/unit/test_group.h"
 
 #define STEPS_MAX 32
 #define STEP_MS 10
@@ -252,7 +253,7 @@ static void nothing_begins_after_a_stop_and_all_is_released(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
-int main(void)
+TEST_GROUP("scheduler")
 {
     const struct CMUnitTest tests[] = {
         TEST(again_keeps_the_slot_and_later_gives_it_up),

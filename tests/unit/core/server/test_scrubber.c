@@ -15,6 +15,7 @@
 #include "core/server/upkeep/scrubber.h"
 #include "core/server/upkeep/upkeep.h"
 #include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define BATCHES 40
 #define RECORDS 100         // in a batch
@@ -363,7 +364,7 @@ static void requests_beyond_the_limit_are_refused(void **state)
     fixture_stop(&f);
 }
 
-int main(void)
+TEST_GROUP("scrubber")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_reads_the_closed_segments_once_per_interval),

@@ -16,6 +16,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/share/state_client.h"
 #include "tests/unit/core/server/node_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_MS 30000
 #define GROUPS 20
@@ -260,7 +261,7 @@ static void a_power_failure_after_pruning_loses_no_state(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("share_client")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_first_calls_create_the_topic_and_every_broker_sees_the_same_state),

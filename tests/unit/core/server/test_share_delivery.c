@@ -16,6 +16,7 @@
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/remote_log_builder.h"
 #include "tests/unit/core/server/share_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LOCK_MS 30000
 #define DEAD_LETTER_TOPIC "errors.deadletterqueue.topic.name"
@@ -496,7 +497,7 @@ static void an_empty_log_stays_idle_while_members_wait(void **unused)
 
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_start, share_stop)
 
-int main(void)
+TEST_GROUP("share_delivery")
 {
     const struct CMUnitTest tests[] = {
         SHARE_TEST(the_two_acquire_modes),

@@ -10,6 +10,7 @@
 #include "core/security/quota_usage.h"
 #include "core/server/share/share_session.h"
 #include "tests/unit/core/server/share_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define LONG_WAIT_MS 20000
 
@@ -342,7 +343,7 @@ static void a_member_over_its_quota_acquires_nothing(void **unused)
 
 #define SHARE_TEST(name) cmocka_unit_test_setup_teardown(name, share_start, share_stop)
 
-int main(void)
+TEST_GROUP("share_sessions")
 {
     const struct CMUnitTest tests[] = {
         SHARE_TEST(both_apis_advance_one_epoch),

@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 #include "core/server/scheduler/stall_rules.h"
+#include "tests/unit/test_group.h"
 
 static void assert_limits(int64_t timeout_ms, uint32_t silence_ms, uint32_t quick_ms)
 {
@@ -62,7 +63,7 @@ static void a_loop_is_suspected_early_only_beside_a_late_call(void **state)
     assert_false(stall_has_late_call(&l, &(struct vfs_watch_ages){{0, l.hung, 0}}));
 }
 
-int main(void)
+TEST_GROUP("stall_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_quick_limit_follows_both_keys),

@@ -8,6 +8,7 @@
 
 #include "core/base/mem.h"
 #include "core/server/scheduler/throttle.h"
+#include "tests/unit/test_group.h"
 
 #define RATE 1000000
 #define SECONDS 60
@@ -52,7 +53,7 @@ static void a_list_names_partitions_of_one_broker(void **state)
     assert_false(throttled_partitions_has(&set, 0));
 }
 
-int main(void)
+TEST_GROUP("throttle")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_rate_holds_for_any_batch_size_and_round_trip),
                                        cmocka_unit_test(a_list_names_partitions_of_one_broker)};

@@ -11,6 +11,7 @@
 #include "storage/remote/head_copy.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define HOUR_MS 3600000
 #define SEGMENT_BYTES ((int64_t)940) // of TIER_PER_SEGMENT records
@@ -553,7 +554,7 @@ static void a_deleted_head_spares_a_branch_that_a_copy_has_claimed(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
 
-int main(void)
+TEST_GROUP("tier")
 {
     const struct CMUnitTest tests[] = {
         TEST(closed_segments_are_uploaded_once),

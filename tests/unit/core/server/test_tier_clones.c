@@ -11,6 +11,7 @@
 #include "storage/remote/presence.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define STEP_MS 250
 #define SEGMENTS 4
@@ -424,7 +425,7 @@ static void a_lasting_hold_of_a_deleted_head_is_reported(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
-int main(void)
+TEST_GROUP("tier_clones")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_clone_spares_an_idle_original),

@@ -15,6 +15,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SETTLE_MS 20000
 #define KEEP_NOTHING "local.retention.bytes=1"
@@ -329,7 +330,7 @@ static void a_record_from_the_future_does_not_stop_compaction(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
 
-int main(void)
+TEST_GROUP("tier_losses")
 {
     const struct CMUnitTest tests[] = {
         TEST(lost_objects_are_uploaded_again_before_their_segments_go),

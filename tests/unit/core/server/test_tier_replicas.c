@@ -23,6 +23,7 @@
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
+#include "tests/unit/test_group.h"
 
 #define SETTLE_MS 15000
 #define DIR "/data/t-0"
@@ -833,7 +834,7 @@ static void a_wrong_epoch_history_costs_a_leader_no_record(void **state)
 
 #define TEST(name) cmocka_unit_test_teardown(name, tier_teardown)
 
-int main(void)
+TEST_GROUP("tier_replicas")
 {
     const struct CMUnitTest tests[] = {
         TEST(every_replica_drops_uploaded_segments_and_keeps_its_log_start),

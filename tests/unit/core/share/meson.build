@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-foreach name : ['window_model']
-  test('share_' + name, executable('test_share_' + name, 'test_' + name + '.c',
-      dependencies: [share_dep, cmocka_dep]), suite: 'quick')
+groups = ['coordinator', 'window_model']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
 endforeach
-test('share_coordinator', executable('test_share_coordinator', 'test_coordinator.c',
-    dependencies: [share_dep, shard_model_dep, cmocka_dep]), suite: 'quick')
+test_share = executable('test_share', sources, override_options: test_options,
+  dependencies: [test_group_dep, share_dep, shard_model_dep])
+foreach group : groups
+  test('share_' + group, test_share, args: group, suite: 'quick')
+endforeach

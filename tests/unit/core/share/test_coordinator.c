@@ -19,6 +19,7 @@
 #include "core/share/state_shard.h"
 #include "tests/sim/check/shard_model.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 2
 #define PRUNE_MS 300000
@@ -493,7 +494,7 @@ static void a_key_is_split_from_the_right_and_hashed_as_text(void **state)
     }
 }
 
-int main(void)
+TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
         SHARE_TEST(only_initialized_partitions_of_known_topics_have_state),

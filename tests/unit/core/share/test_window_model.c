@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/protocol/gen/errors.h"
 #include "core/share/window.h"
+#include "tests/unit/test_group.h"
 
 #define OFFSETS 240
 #define MEMBERS 3
@@ -492,7 +493,7 @@ static void the_window_agrees_with_an_array_of_offsets(void **state)
     assert_true(seen.renewed > SEEDS && seen.exhausted > SEEDS && seen.dead_lettered > SEEDS);
 }
 
-int main(void)
+TEST_GROUP("window_model")
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_window_agrees_with_an_array_of_offsets)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,3 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-test('txn_coordinator', executable('test_txn_coordinator', 'test_coordinator.c',
-    include_directories: root_inc, dependencies: [txn_dep, shard_model_dep, cmocka_dep]), suite: 'quick')
+groups = ['coordinator']
+sources = []
+foreach group : groups
+  sources += f'test_@group@.c'
+endforeach
+test_txn = executable('test_txn', sources, override_options: test_options,
+  dependencies: [test_group_dep, txn_dep, shard_model_dep])
+foreach group : groups
+  test('txn_' + group, test_txn, args: group, suite: 'quick')
+endforeach

@@ -11,6 +11,7 @@
 #include "core/txn/txn.h"
 #include "tests/sim/check/shard_model.h"
 #include "tests/unit/core/metadata/history.h"
+#include "tests/unit/test_group.h"
 
 #define PARTITIONS 3
 #define TIMEOUT_MS 10000
@@ -371,7 +372,7 @@ static void only_idle_ids_expire(void **state)
     assert_int_equal(add(f, &p, 0), KE_INVALID_PRODUCER_ID_MAPPING);
 }
 
-int main(void)
+TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
         TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
