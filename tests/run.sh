@@ -5,8 +5,8 @@
 #   tests/run.sh                  unit, simulator, cluster and client tests with fixed seeds
 #   tests/run.sh --quick          quick unit tests and one node with kcat
 #   tests/run.sh --all            what CI runs: also long tests, Java clients, lints, sanitizers and fuzzing
-#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, more seeds, all planted bugs, ASan corpus
-#   tests/run.sh --fresh MINUTES  only the simulator, with random seeds (KRAFT_SEED sets the first one)
+#   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, more seeds, all planted bugs
+#   tests/run.sh --fresh MINUTES  only the simulator, with random seeds: its modes share the minutes (KRAFT_SEED sets the first seed)
 #
 # Each stage prints its result and its seconds. The full output is in build/test-logs/STAGE.log.
 set -u
@@ -15,6 +15,18 @@ logs=$PWD/build/test-logs
 python=$PWD/build/test-venv/bin/python
 sim=tests/sim/runner/sim_run
 [ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
+
+# The modes of the simulator: the stage's name, its number of fixed seeds in --all, and its options.
+sim_modes=(
+    'sim            400'
+    'sim-break      100 --break'
+    'sim-replicated  60 --replicated'
+    'sim-share       20 --share --faults-ms 15000'
+    'sim-tiered      30 --tiered'
+    'sim-autopilot   15 --autopilot --faults-ms 15000'
+    'sim-mirror      20 --mirror --faults-ms 15000'
+    'sim-recover     20 --fault recover,crash,cut'
+)
 
 mode=${1:-default}
 case $#:$mode in
@@ -68,7 +80,7 @@ configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
 configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1; }
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
-build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan; }
+build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq; }
 build_fuzzers() { CC=clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers "$sim"; }
 
 build_tsan() { # only the server and the programs of the suite "threads"
@@ -103,13 +115,32 @@ pytest() {
 fuzz() { # fuzz NAME
     local dirs=("build-fuzz/corpus/$1" "build-fuzz/tests/fuzz/corpus/$1")
     mkdir -p "${dirs[@]}"
-    "build-fuzz/tests/fuzz/fuzz_$1" -seed=1 -max_total_time=10 -rss_limit_mb=1024 -timeout=30 -verbosity=0 \
+    "build-fuzz/tests/fuzz/fuzz_$1" -seed=1 -max_total_time=15 -rss_limit_mb=1024 -timeout=30 -verbosity=0 \
         -print_final_stats=1 -artifact_prefix="$logs/fuzz-$1-" "${dirs[@]}"
 }
 
 fuzz_all() {
     export -f fuzz
     basename -s .c tests/fuzz/fuzz_*.c | sed 's/^fuzz_//' | logs=$logs xargs -n 1 -P "$(nproc)" bash -c 'fuzz "$0"'
+}
+
+sim_fixed_seeds() {
+    local row words
+    for row in "${sim_modes[@]}"; do
+        read -ra words <<<"$row"
+        stage "${words[0]}" timeout 1800 "build/$sim" --quiet "${words[@]:2}" --first 1 --seeds "${words[1]}"
+    done
+}
+
+sim_fresh_seeds() { # sim_fresh_seeds FIRST-SEED MINUTES
+    local row words plans minutes
+    minutes=$(LC_ALL=C awk "BEGIN { print $2 / ${#sim_modes[@]} }")
+    for row in "${sim_modes[@]}"; do
+        read -ra words <<<"$row"
+        plans=$logs/${words[0]}-plans
+        mkdir -p "$plans"
+        stage "${words[0]}" "build/$sim" --quiet "${words[@]:2}" --first "$1" --minutes "$minutes" --shrink=60 --out "$plans"
+    done
 }
 
 # The stages that keep the processor busy. They yield it to the process tests, which mostly wait for clocks.
@@ -121,17 +152,10 @@ processor_stages() {
     stage format check_format
     stage lint-new-files "$python" tools/lint/new_files.py
     MALLOC_PERTURB_=0 stage unit-long unit build long # filling freed memory would take up to half of the time
-    stage sim timeout 1800 "build/$sim" --quiet --first 1 --seeds 250
-    stage sim-break timeout 900 "build/$sim" --quiet --break --first 1 --seeds 100
-    stage sim-replicated timeout 900 "build/$sim" --quiet --replicated --first 1 --seeds 60
-    stage sim-share timeout 900 "build/$sim" --quiet --share --faults-ms 15000 --first 1 --seeds 20
-    stage sim-tiered timeout 900 "build/$sim" --quiet --tiered --first 1 --seeds 30
-    stage sim-autopilot timeout 900 "build/$sim" --quiet --autopilot --faults-ms 15000 --first 1 --seeds 15
-    stage sim-mirror timeout 900 "build/$sim" --quiet --mirror --faults-ms 15000 --first 1 --seeds 20
-    stage sim-recover timeout 900 "build/$sim" --quiet --fault recover,crash,cut --first 1 --seeds 20
+    sim_fixed_seeds
     stage planted-bugs timeout 900 "$python" tests/planted/run.py --quick
     export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1
-    stage build-asan build_asan && stage asan unit build-asan quick --no-suite corpus
+    stage build-asan build_asan && stage asan unit build-asan quick
     stage build-tsan build_tsan && stage tsan unit build-tsan threads
     unset ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
     stage build-fuzzers build_fuzzers && stage fuzz fuzz_all
@@ -166,15 +190,13 @@ default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not s
     stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
     stage planted-bugs "$python" tests/planted/run.py
-    stage build-asan build_asan && UBSAN_OPTIONS=halt_on_error=1 stage asan-corpus unit build-asan corpus
     ;;
 --fresh)
     seed=${KRAFT_SEED:-$((RANDOM * 32768 + RANDOM + 100000))}
     echo "Seeds start at $seed."
-    stage build-tests ninja -C build || finish
-    stage raft-fresh build/tests/unit/raft/test_raft random all "$seed" 3
-    stage sim-fresh "build/$sim" --quiet --first "$seed" --minutes "$2" --shrink=60 --out "$logs"
-    stage sim-break-fresh "build/$sim" --quiet --break --first "$seed" --minutes 1
+    stage build-tests ninja -C build "$sim" tests/unit/raft/test_raft || finish
+    stage raft-random build/tests/unit/raft/test_raft random all "$seed" 3
+    sim_fresh_seeds "$seed" "$2"
     ;;
 esac
 finish
