@@ -109,7 +109,7 @@ struct partition_change {
     broker_id *replicas, *isr, *elr, *last_elr, *removing, *adding; // targets, in the arena
     int32_t replicas_count, isr_count, elr_count, last_elr_count, removing_count, adding_count; // sizes
     int8_t recovery;                                                                            // target
-    struct uuid *directories; // target, one for each replica; NULL: no change
+    struct uuid *directories; // target, one for each replica of `p`; NULL: no change
 };
 void partition_change__init(struct partition_change *b, struct controller *c, const struct image_topic *t,
                             partition_id index, const struct image_partition *p);

@@ -87,14 +87,23 @@ void partition_change__retire(struct partition_change *b, broker_id id, bool unc
 
 void partition_change__set_directory(struct partition_change *b, broker_id id, struct uuid dir)
 {
+    const broker_id *replicas = partition_replicas(b->p);
     if (!b->directories) {
-        b->directories = arena_alloc(b->c->arena, (size_t)b->replicas_count * sizeof *b->directories);
-        for (int32_t i = 0; i < b->replicas_count; i++)
-            b->directories[i] = partition_directory_of(b->p, b->replicas[i]);
+        b->directories = arena_alloc(b->c->arena, b->p->replicas_count * sizeof *b->directories);
+        for (int32_t i = 0; i < b->p->replicas_count; i++)
+            b->directories[i] = partition_directory_of(b->p, replicas[i]);
     }
-    for (int32_t i = 0; i < b->replicas_count; i++)
-        if (b->replicas[i] == id)
+    for (int32_t i = 0; i < b->p->replicas_count; i++)
+        if (replicas[i] == id)
             b->directories[i] = dir;
+}
+
+static struct uuid target_directory(const struct partition_change *b, broker_id id)
+{
+    for (int32_t i = 0; b->directories && i < b->p->replicas_count; i++)
+        if (partition_replicas(b->p)[i] == id)
+            return b->directories[i];
+    return partition_directory_of(b->p, id);
 }
 
 bool partition_change__acceptable(const struct partition_change *b, broker_id id)
@@ -104,11 +113,7 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
         return false;
     if (id != b->added && !image_broker_active(broker))
         return false;
-    struct uuid dir = partition_directory_of(b->p, id);
-    for (int32_t i = 0; b->directories && i < b->replicas_count; i++)
-        if (b->replicas[i] == id)
-            dir = b->directories[i];
-    return image_broker_dir_online(broker, dir);
+    return image_broker_dir_online(broker, target_directory(b, id));
 }
 
 // ---- ELR
@@ -335,9 +340,7 @@ static void write_directories(struct partition_change *b, struct kp_partition_ch
     for (int32_t i = 0; i < b->replicas_count; i++) {
         broker_id id = b->replicas[i];
         bool old = partition_has_replica(b->p, id);
-        dirs[i] = old ? partition_directory_of(b->p, id) : controller__default_dir(b->c->image, id);
-        if (b->directories && !replicas_changed)
-            dirs[i] = b->directories[i];
+        dirs[i] = old ? target_directory(b, id) : controller__default_dir(b->c->image, id);
         differ = differ || !uuid_equal(dirs[i], partition_directory_of(b->p, id));
     }
     if (!differ)
