@@ -42,6 +42,8 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
                                  const struct image_partition *p, broker_id id, broker_id leaving)
 {
     const struct image_broker *self = image_broker(c->image, id);
+    if (!self) // an inherited partition may have a leader that is not registered
+        return HANDICAP_CANNOT_COMMIT;
     const struct controller_session *session = session_of(c, self);
     if (is_on_full_disk(session, self, p))
         return HANDICAP_CANNOT_COMMIT;
