@@ -13,6 +13,7 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/controller/controller_tokens.h"
+#include "core/controller/partition_invariant.h"
 #include "core/metadata/replay.h"
 #include "core/server/request/limits.h"
 #include "core/server/request/quota_meter.h"
@@ -311,7 +312,8 @@ static bool batch_propose(struct controller_node *cn, struct controller_batch *b
     return true;
 }
 
-// Replays the records on `latest`; a record of our own that does not replay must not reach the log.
+// Replays the records on `latest`; a record of our own that does not replay, or that breaks a partition,
+// must not reach the log.
 static void replay_own(struct controller_node *cn, const struct controller_op *op,
                        const struct record_list *records, log_offset offset)
 {
@@ -327,6 +329,7 @@ static void replay_own(struct controller_node *cn, const struct controller_op *o
             cn->sessions.repair = true;
     }
     struct image *next = image_builder_finish(builder);
+    partition_invariant_check(cn->latest, next, records);
     controller_node_log_elections(cn, next, records);
     controller_node_log_fencings(cn, next, records);
     controller_node_log_removals(cn, next, op, records);

@@ -8,6 +8,7 @@
 
 #include "core/base/base64.h"
 #include "core/controller/controller.h"
+#include "core/controller/partition_invariant.h"
 #include "core/metadata/metadata_version.h"
 #include "core/metadata/release.h"
 #include "core/metadata/replay.h"
@@ -52,8 +53,9 @@ static inline struct controller *cluster_op(struct cluster *k)
     return &k->c;
 }
 
-// Replays what the last operation asked for; every record of ours must be accepted, and survive its encoding.
-static inline void cluster_commit(struct cluster *k)
+// Replays records that some other controller might have written; each must be accepted, and survive its
+// encoding.
+static inline void cluster_replay(struct cluster *k)
 {
     struct image_builder *b = image_builder_create(k->img);
     for (uint32_t i = 0; i < k->records.count; i++) {
@@ -69,6 +71,15 @@ static inline void cluster_commit(struct cluster *k)
     struct image *next = image_builder_finish(b);
     image_unref(k->img);
     k->img = next;
+}
+
+// The same for what the last operation decided, which must keep the partitions sound.
+static inline void cluster_commit(struct cluster *k)
+{
+    struct image *before = image_ref(k->img);
+    cluster_replay(k);
+    partition_invariant_check(before, k->img, &k->records);
+    image_unref(before);
 }
 
 static inline void cluster_init(struct cluster *k)

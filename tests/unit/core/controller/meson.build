@@ -10,6 +10,7 @@ groups = [
   'forced_removal',
   'leader_fitness',
   'move_plan',
+  'partition_invariant',
   'partitions',
   'planner',
   'random',

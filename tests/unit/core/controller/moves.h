@@ -12,6 +12,8 @@
 #include "core/controller/controller_moves.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/assign_replicas_to_dirs_request.h"
+#include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 #include "tests/unit/core/controller/cluster.h"
 
 #define ON(...)                                                                                              \
@@ -40,6 +42,24 @@ static inline enum kafka_error reassign(struct cluster *k, const char *name, str
 static inline enum kafka_error set_isr(struct cluster *k, const char *topic, struct broker_list isr)
 {
     return (enum kafka_error)cluster_alter(k, cluster_proposal(k, topic, isr.ids, isr.count)).error_code;
+}
+
+static inline void assign_directory(struct cluster *k, const char *name, broker_id id, struct uuid dir)
+{
+    struct kp_assign_replicas_to_dirs_request_partition_data partition = {0};
+    struct kp_assign_replicas_to_dirs_request_topic_data topic = {
+        .topic_id = topic_id(image_topic_named(k->img, slice_str(name))),
+        .partitions = &partition,
+        .partitions_count = 1};
+    struct kp_assign_replicas_to_dirs_request_directory_data directory = {
+        .id = dir, .topics = &topic, .topics_count = 1};
+    struct kp_assign_replicas_to_dirs_request in = {.broker_id = id,
+                                                    .broker_epoch = image_broker(k->img, id)->epoch,
+                                                    .directories = &directory,
+                                                    .directories_count = 1};
+    struct kp_assign_replicas_to_dirs_response out;
+    controller_assign_replicas_to_dirs(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
 }
 
 // Brokers 1 to 5, and the topics a, b and c with one partition each on brokers 1 and 2.

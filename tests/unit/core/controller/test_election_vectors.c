@@ -86,7 +86,7 @@ static void set_up(struct cluster *k, const json_t *vector)
     add_partition(k, 0, before);
     add_partition(k, 1, after ? after : before);
     add_partition(k, 2, before);
-    cluster_commit(k);
+    cluster_replay(k);
 }
 
 static void change(struct cluster *k, const json_t *vector)

@@ -8,15 +8,18 @@
 #include <cmocka.h>
 
 #include "core/base/hmap.h"
+#include "core/controller/controller_logs.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
+#include "core/protocol/gen/report_logs_request.h"
+#include "core/protocol/gen/report_logs_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
-#include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/core/controller/moves.h"
 #include "tests/unit/test_group.h"
 
 #define BROKERS 5
@@ -85,7 +88,7 @@ static void propose_isr(struct cluster *k)
 {
     const char *name = topic_at(k);
     const struct image_partition *p = cluster_part(k, name, 0);
-    if (!p || p->leader == LEADER_NONE)
+    if (!p || !image_broker(k->img, p->leader))
         return;
     int32_t isr[BROKERS], count = 0;
     for (int n = 0; n < p->replicas_count; n++)
@@ -232,12 +235,145 @@ static void the_same_with_unclean_elections(void **state)
         run(seed, seed % 2, true);
 }
 
+// ---- inherited partitions -------------------------------------------------------------------------------
+static struct broker_list all_brokers(struct cluster *k)
+{
+    struct broker_list all = broker_list_create(&k->arena, BROKERS);
+    for (broker_id id = 1; id <= BROKERS; id++)
+        all.ids[all.count++] = id;
+    return all;
+}
+
+// At least `least` members of `from`, in any order.
+static struct broker_list some_of(struct cluster *k, struct broker_list from, int32_t least)
+{
+    struct broker_list some = broker_list_copy(&k->arena, from);
+    some.count = least + (int32_t)pick(k, (uint64_t)(from.count - least) + 1);
+    for (int32_t i = 0; i < some.count; i++) {
+        int32_t other = i + (int32_t)pick(k, (uint64_t)(from.count - i));
+        broker_id id = some.ids[other];
+        some.ids[other] = some.ids[i];
+        some.ids[i] = id;
+    }
+    return some;
+}
+
+// Now and then it ignores `from`, and so breaks a rule.
+static struct broker_list mostly_of(struct cluster *k, struct broker_list from)
+{
+    return some_of(k, pick(k, 12) == 0 ? all_brokers(k) : from, 0);
+}
+
+static struct uuid any_directory(struct cluster *k, broker_id id)
+{
+    const struct uuid directories[] = {uuid_number(5000 + (uint64_t)id), UUID_DIR_UNASSIGNED, UUID_DIR_LOST};
+    return directories[pick(k, 3)];
+}
+
+// Replaces t0-0 by anything that replay accepts.
+static void inherit(struct cluster *k)
+{
+    (void)cluster_op(k);
+    struct kp_partition_record *r = &record_list_add(&k->records, METADATA_PARTITION, 2)->body.partition;
+    struct broker_list replicas = some_of(k, all_brokers(k), 1);
+    struct broker_list isr = mostly_of(k, replicas);
+    struct broker_list leaders = mostly_of(k, isr);
+    r->topic_id = topic_id(image_topic_named(k->img, SLICE_LIT("t0")));
+    r->partition_id = 0;
+    r->leader = leaders.count > 0 ? leaders.ids[0] : LEADER_NONE;
+    r->leader_epoch = cluster_part(k, "t0", 0)->epoch + 1;
+    r->leader_recovery_state = pick(k, 8) == 0 ? RECOVERY_RECOVERING : RECOVERY_RECOVERED;
+    BROKER_LIST_STORE(r, replicas, replicas);
+    BROKER_LIST_STORE(r, isr, isr);
+    BROKER_LIST_STORE(r, eligible_leader_replicas, mostly_of(k, broker_list_minus(&k->arena, replicas, isr)));
+    BROKER_LIST_STORE(r, last_known_elr, mostly_of(k, replicas));
+    BROKER_LIST_STORE(r, adding_replicas, mostly_of(k, pick(k, 3) == 0 ? replicas : NOWHERE));
+    BROKER_LIST_STORE(r, removing_replicas, mostly_of(k, pick(k, 3) == 0 ? replicas : NOWHERE));
+    r->directories = arena_alloc(&k->arena, (size_t)replicas.count * sizeof *r->directories);
+    for (; r->directories_count < replicas.count; r->directories_count++)
+        r->directories[r->directories_count] = any_directory(k, replicas.ids[r->directories_count]);
+    cluster_replay(k);
+}
+
+static void report_loss(struct cluster *k, const struct image_broker *b)
+{
+    struct kp_report_logs_request_loss loss = {.topic_id =
+                                                   topic_id(image_topic_named(k->img, SLICE_LIT("t0"))),
+                                               .partition_epoch = cluster_part(k, "t0", 0)->partition_epoch};
+    struct kp_report_logs_request in = {
+        .broker_id = b->id, .broker_epoch = b->epoch, .losses = &loss, .losses_count = 1};
+    struct kp_report_logs_response out;
+    controller_report_logs(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+}
+
+static void step_of_a_move_or_a_disk(struct cluster *k)
+{
+    const struct image_broker *b = image_broker(k->img, 1 + (broker_id)pick(k, BROKERS));
+    uint64_t kind = pick(k, 5);
+    if (kind == 0)
+        (void)reassign(k, "t0", some_of(k, all_brokers(k), 1), true);
+    else if (kind == 1)
+        (void)reassign(k, "t0", CANCEL, true);
+    else if (kind == 2 && b)
+        cluster_report_intact(k, b->id, "t0", 0, cluster_part(k, "t0", 0)->partition_epoch);
+    else if (kind == 3 && b)
+        assign_directory(k, "t0", b->id, any_directory(k, b->id));
+    else if (b)
+        report_loss(k, b);
+}
+
+// Returns how many steps began with a partition that broke a rule. cluster_commit asserts the invariant.
+static int run_on_inherited(uint64_t seed)
+{
+    struct cluster k;
+    cluster_init(&k);
+    k.seed = seed;
+    k.opts.unclean_election = pick(&k, 2);
+    k.opts.min_insync_replicas = 1 + (int32_t)pick(&k, 3);
+    k.opts.recovery_wait_ms = 1000 * (uint32_t)pick(&k, 2);
+    bool elr = pick(&k, 2);
+    cluster_feature(&k, FEATURE_ELR, elr);
+    for (broker_id id = 1; id <= BROKERS; id++) {
+        struct kp_broker_registration_request *in = cluster_registration(&k, id, 100 + (uint64_t)id, NULL);
+        if (seed % 2) // an older release, which drops replicas without verifying the others
+            in->features[in->features_count - 1].max_supported_version = RELEASE_REPAIR;
+        assert_int_equal(cluster_register(&k, in), KE_NONE);
+        (void)cluster_beat(&k, id, false, false);
+    }
+    int unsound = 0;
+    for (int i = 0; i < STEPS; i++) {
+        if (!cluster_part(&k, "t0", 0) && cluster_create(&k, "t0", 1, 1) != KE_NONE) {
+            step(&k);
+            continue;
+        }
+        if (pick(&k, 4) == 0)
+            inherit(&k);
+        unsound += partition_invariant_broken(NULL, cluster_part(&k, "t0", 0), elr) != NULL;
+        if (pick(&k, 2))
+            step_of_a_move_or_a_disk(&k);
+        else
+            step(&k);
+    }
+    cluster_fini(&k);
+    return unsound;
+}
+
+static void no_inherited_partition_trips_the_invariant(void **state)
+{
+    int unsound = 0;
+    for (uint64_t seed = 300; seed < 332; seed++)
+        unsound += run_on_inherited(seed);
+    assert_true(unsound > STEPS);
+}
+
 TEST_GROUP("random")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leaders_are_in_sync_and_alive_and_epochs_never_fall),
         cmocka_unit_test(the_same_with_eligible_leader_replicas),
         cmocka_unit_test(the_same_with_unclean_elections),
+        cmocka_unit_test(no_inherited_partition_trips_the_invariant),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
