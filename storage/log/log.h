@@ -20,6 +20,18 @@
 // failed write, sync or rename: the whole log directory goes offline with its reason (log_dir_offline), and
 // every later call that writes answers ERR_OFFLINE. ERR_CORRUPT: what the disk holds is no log (file and
 // position in the message). ERR_RANGE: offset outside the log.
+//
+// Files with similar names, here and in storage/repair. Those that find damage:
+//  - log_verify verifies one located range for a reader, and records nothing.
+//  - log_check verifies a part of the log and records its damage as holes. In core/server/upkeep,
+//    replica_check runs it over a whole replica, and verifier over the ranges that someone suspects.
+// Those that fill a hole with the batches of other replicas:
+//  - log_patch takes them from one replica, and writes them in place if they are as long as the hole.
+//  - log_mend pieces them together where every replica is damaged.
+//  - log_rewrite writes the segment anew where they do not fit in place.
+// Those that preserve what leaves the log:
+//  - log_salvage saves what recovery cuts off, and log_keep what a truncation cuts off, in cutoff files.
+//  - log_aside lists and removes those files, and stray partition directories.
 #ifndef KRAFT_STORAGE_LOG_H
 #define KRAFT_STORAGE_LOG_H
 
