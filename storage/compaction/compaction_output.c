@@ -205,6 +205,7 @@ static void replace_segments(struct partition_log *log, struct segment *fresh, s
     plog__hints_clear(log);
     l->generation++;
     log->changed = true;
+    plog__check_invariant(log);
 }
 
 static int replace_files(struct compaction *c, const struct plog_doomed *old, struct errmsg *msg)

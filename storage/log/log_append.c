@@ -268,6 +268,9 @@ static int check_run(const struct partition_log *log, const struct slice *batche
         if (batch_base_offset(b) < next)
             return err_set(msg, ERR_RANGE, "%s-%d: batch at offset %lld, but the log ends at %lld",
                            log->topic, (int)log->partition, (long long)batch_base_offset(b), (long long)next);
+        if (batch_base_offset(b) >= INT64_MAX - batch_last_offset_delta(b))
+            return err_set(msg, ERR_RANGE, "%s-%d: the batch at offset %lld ends beyond the largest offset",
+                           log->topic, (int)log->partition, (long long)batch_base_offset(b));
         next = batch_next_offset(b);
     }
     return 0;

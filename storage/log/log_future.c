@@ -83,6 +83,7 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
     future->loaded->names_changed++; // makes the flush write it
     plog_set_high_watermark(future, plog_high_watermark(source));
     plog_set_config(future, source->config);
+    plog__check_invariant(future);
 }
 
 // A failed rename may still have happened, so the directory goes offline, whatever the reason.

@@ -76,6 +76,7 @@ struct log_loaded {
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
     struct compaction_failure *compaction_failure; // of the last pass, or NULL
     bool compaction_canceled;                      // segments were cut or removed since the pass began
+    unsigned checks_since_walk;                    // see log_invariant.c; 0 before the first
 };
 
 struct partition_log {
@@ -131,6 +132,10 @@ void plog__recall(struct partition_log *log);
 // Unloads a log that was only looked at.
 void plog__rest(struct partition_log *log, struct plog_idle idle);
 void plog__begin_epoch_due(struct partition_log *log);
+
+// ---- log_invariant.c --------------------------------------------------------------------------------------
+// Asserts that offsets, segments and epochs fit together. Call it when a change of the segments is complete.
+void plog__check_invariant(struct partition_log *log);
 
 // ---- shared -----------------------------------------------------------------------------------------------
 static inline log_offset plog__load(const _Atomic int64_t *a)

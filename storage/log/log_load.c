@@ -189,5 +189,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__checksums_settle(log, plain && is_untouched(log, names) && !plog_is_damaged(log), msg);
     if (rc == 0 && unsettled)
         (void)plog__remove_file(log, LOG_UNSETTLED_NAME, NULL);
+    if (rc == 0)
+        plog__check_invariant(log);
     return rc;
 }

@@ -218,6 +218,7 @@ int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct err
     plog__holes_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
+    plog__check_invariant(log);
     return 0;
 }
 

@@ -116,6 +116,7 @@ int plog__create_files(struct partition_log *log, time_ms now, struct mutex *loc
     }
     if (first)
         plog__segment_add(log, first);
+    plog__check_invariant(log);
     return rc;
 }
 
@@ -395,5 +396,6 @@ int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct m
     rc = run_roll(&r, now, msg);
     plog__reacquire(log, lock);
     end_roll(&r, old);
+    plog__check_invariant(log);
     return rc;
 }

@@ -167,6 +167,7 @@ static void forget_segments(struct partition_log *log, struct plog_doomed *gone)
     l->compaction_canceled = true;
     l->generation++;
     l->names_changed++;
+    plog__check_invariant(log);
 }
 
 // The segments stay in the list during the renames, and remain there if one fails. Only holders of the I/O

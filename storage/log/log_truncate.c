@@ -179,6 +179,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     epoch_cache_truncate_end(&l->epochs, end);
     log_witness__note(log, epoch_cache_at(&l->epochs, end - 1));
     txn_index_truncate(&l->aborted, end);
+    plog__check_invariant(log);
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         forget_cut_holes(log);
@@ -218,12 +219,17 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     unsigned old_count = l->count;
     log_offset old_end = plog__load(&log->end);
     rc = cut_back(log, offset, false, keep, msg);
-    if (rc == ERR_BUSY && log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end)
-        return plog__failed(log, rc, msg, "cannot truncate"); // nothing is cut yet, so it can be repeated
+    bool uncut = log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end;
+    if (rc == ERR_BUSY && uncut)
+        return plog__failed(log, rc, msg, "cannot truncate"); // it can be repeated
     if (rc == 0)
         rc = plog__gaps_end_at(log, plog__load(&log->end), msg);
-    if (rc == ERR_RANGE)
-        return plog__truncate_fully(log, start, keep, msg);
+    if (rc == ERR_RANGE) {
+        rc = uncut ? 0
+                   : plog__prefix_cut(log, start, msg); // here, because its failure leaves the log half cut
+        if (rc == 0)
+            return plog__truncate_fully(log, start, keep, msg);
+    }
     if (rc == ERR_NOSPACE || rc == ERR_BUSY)
         rc = ERR_IO; // half done, it cannot go on from here
     return rc ? plog__failed(log, rc, msg, "cannot truncate") : 0;
@@ -284,12 +290,14 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     l->unflushed_since = -1;
     log->changed = true;
     log_dir__touch(log->dir, false);
+    plog__check_invariant(log);
     if (!log->on_disk)
         return 0;
     struct segment *s;
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
         plog__segment_add(log, s);
+        plog__check_invariant(log);
         (void)plog__checksums_write(log, NULL);
         rc = at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
         if (rc == 0)                           // the log itself may be new
@@ -316,5 +324,6 @@ int plog_advance_start(struct partition_log *log, log_offset offset, struct errm
         plog__holes_changed(log);
     log->changed = true;
     log_dir__touch(log->dir, false);
+    plog__check_invariant(log);
     return 0;
 }

@@ -21,6 +21,7 @@ storage_sources += files(
   'log_holes.c',
   'log_holes_file.c',
   'log_indexes.c',
+  'log_invariant.c',
   'log_keep.c',
   'log_load.c',
   'log_loan.c',

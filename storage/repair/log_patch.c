@@ -63,14 +63,16 @@ static void describe(struct plog_patch *p, struct partition_log *log, const stru
     memcpy(p->holes, s->holes, s->holes_count * sizeof *p->holes);
     p->holes_count = s->holes_count;
     p->hole = p->holes + (hole - s->holes);
-    p->separate = hole->pos == s->size && s->size > 0;
+    // Missing batches get a segment of their own, unless the bytes in front of them hold no offset.
+    bool is_behind = hole->pos == s->size;
+    p->separate = is_behind && s->size > 0 && hole->from > s->base;
     p->sparse = plog__may_be_compacted(log);
     p->as_written =
         log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 && !log->dir->used_by_others;
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;
     p->base = p->separate ? hole->from : s->base;
-    p->start = p->separate ? 0 : hole->pos;
+    p->start = is_behind ? 0 : hole->pos;
     p->log_start = plog_start_offset(log);
     p->next = hole->from > p->log_start ? hole->from : p->log_start;
     for (unsigned k = 0; k < epochs->count; k++)

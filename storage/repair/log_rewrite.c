@@ -199,6 +199,7 @@ static unsigned exchange(struct plog_patch *p, struct partition_log *log, struct
     l->generation++;
     l->names_changed++;
     log->changed = true;
+    plog__check_invariant(log);
     return i;
 }
 

@@ -224,6 +224,23 @@ static void a_time_index_that_lost_its_end_is_made_again(void **state)
     store_fini(&s);
 }
 
+// The name of a segment or a checkpoint can put the log's end anywhere.
+static void offsets_that_would_overflow_are_refused(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    struct partition_log *log = store_create(&s, "t");
+    assert_int_equal(plog_truncate_fully(log, INT64_MAX - 2, NULL), 0);
+    struct slice batch = batch_make(&(struct batch_spec){.count = 3});
+    bytes_store_be64((uint8_t *)(uintptr_t)batch.data, INT64_MAX - 2);
+    struct plog_append_result result;
+    assert_int_equal(plog_append(log, &batch, 1, 0, s.now, &result, NULL), ERR_RANGE);
+    assert_int_equal(plog_end_offset(log), INT64_MAX - 2);
+    batch_free(batch);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 TEST_GROUP("log")
 {
     const struct CMUnitTest tests[] = {
@@ -236,6 +253,7 @@ TEST_GROUP("log")
         cmocka_unit_test(many_small_batches_are_one_write),
         cmocka_unit_test(a_clean_stop_is_opened_without_a_scan),
         cmocka_unit_test(after_a_kill_everything_written_is_there),
+        cmocka_unit_test(offsets_that_would_overflow_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include <cmocka.h>
+#include <zlib.h>
 
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
@@ -856,6 +857,26 @@ static void a_missing_range_can_be_wider_than_a_segment(void **state)
     replica_fini(&r);
 }
 
+// The v0 message lies outside the segment's offsets, so the missing range begins at the segment's base.
+static void a_patch_replaces_a_segment_whose_bytes_hold_no_offset(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    uint8_t message[26] = {0}; // offset 0, with an empty key and value
+    bytes_store_be32(message + 8, sizeof message - 12);
+    bytes_store_be32(message + 12, (uint32_t)crc32_z(0, message + 16, sizeof message - 16));
+    log_offset base = (log_offset)PER_SEGMENT * RECORDS;
+    go_down(&r, STOPPED);
+    vfs_faulty_replace(r.store.disk, segment_path(base, ".log"), slice_of(message, sizeof message));
+    come_up(&r, STOPPED);
+    assert_int_equal(plog_load(r.locks.log, NULL), 0);
+    assert_int_equal(only_damage(&r).from, base);
+    patch_all(&r);
+    assert_int_equal(plog_segments(r.locks.log), BATCHES / PER_SEGMENT);
+    assert_whole(&r);
+    replica_fini(&r);
+}
+
 TEST_GROUP("patch")
 {
     const struct CMUnitTest tests[] = {
@@ -886,6 +907,7 @@ TEST_GROUP("patch")
         cmocka_unit_test(a_second_reclaim_finds_what_the_first_one_left_out),
         cmocka_unit_test(a_power_failure_during_the_first_patch_of_a_reclaim_exposes_no_aborted_record),
         cmocka_unit_test(a_missing_range_can_be_wider_than_a_segment),
+        cmocka_unit_test(a_patch_replaces_a_segment_whose_bytes_hold_no_offset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

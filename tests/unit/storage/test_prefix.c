@@ -192,6 +192,23 @@ static void krafts_own_tier_is_not_taken_for_kafkas(void **state)
     finish(log);
 }
 
+// The cut falls into the batch that holds the local start, so the log must be emptied after its later
+// segments have gone. That begins with a write of the prefix.
+static void a_truncation_that_cannot_be_completed_takes_the_directory_offline(void **state)
+{
+    struct partition_log *log = filled(1);
+    store_append_ok(&s, log, &(struct batch_spec){.base = 12, .count = 5, .epoch = 6});
+    assert_int_equal(plog_roll(log, s.now, NULL), 0);
+    store_append_ok(&s, log, &(struct batch_spec){.base = 17, .epoch = 6});
+    assert_int_equal(plog_flush_all(log, NULL), 0);
+    leave_to_store(log, 14);
+    vfs_faulty_fail_path(s.disk, REMOTE_PREFIX_NAME);
+    vfs_faulty_fail(s.disk, VFS_CALL_CREATE, 1, ERR_BUSY, true, false);
+    assert_int_not_equal(plog_truncate_to(log, 15, NULL), 0);
+    assert_true(log_dir_is_offline(s.dir));
+    finish(log);
+}
+
 TEST_GROUP("prefix")
 {
     const struct CMUnitTest tests[] = {
@@ -200,6 +217,7 @@ TEST_GROUP("prefix")
         cmocka_unit_test(a_truncation_at_the_local_start_keeps_the_producers_and_sets_records_aside),
         cmocka_unit_test(a_copy_for_another_directory_begins_with_the_prefix_and_the_producers),
         cmocka_unit_test(krafts_own_tier_is_not_taken_for_kafkas),
+        cmocka_unit_test(a_truncation_that_cannot_be_completed_takes_the_directory_offline),
     };
     mutex_init(&lock, LOCK_PARTITION);
     return cmocka_run_group_tests(tests, NULL, NULL);
