@@ -9,6 +9,7 @@ class Bug(NamedTuple):
     text: str     # occurs exactly once in it
     changed: str  # what replaces it
     finder: str   # a program of the build directory, with arguments
+    asserted_in: str = ''  # if set, the finder must end at an assertion in the C file of this name
 
 
 # Finders with seeds stop at the first failure. Their ranges are generous, so that rows survive changes that shift the seeds.
@@ -196,6 +197,12 @@ BUGS = [
     Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
+    # Invariants
+    Bug('leader-from-outside-the-isr', 'core/controller/partition_change.c', 'return eligible && partition_change__acceptable(b, id) &&',
+        'return partition_change__acceptable(b, id) &&', SIM, 'partition_invariant.c'),
+    Bug('roll-skips-an-offset', 'storage/log/log_prepare.c', 'create_segment(&r->at, r->base,', 'create_segment(&r->at, r->base + 1,',
+        LOG, 'log_invariant.c'),
+
     # Locks
     Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
         'mutex_lock(&p->lock); mutex_lock(&p->io_lock);', BROKER_FILES),
@@ -204,6 +211,7 @@ BUGS = [
         'partition_suspect_locked(p, from, bound);', BROKER_DAMAGE),
 ]
 
-# What --quick plants: one row for each cheap kind of finder.
+# What --quick plants: one row for each cheap kind of finder, and one for each invariant.
 QUICK = ['flush-skips-segment', 'raft-log-not-synced', 'raft-falling-epoch-loaded', 'dead-broker-fences-successor', 'isr-change-of-old-leader',
-         'diverging-epoch-not-compared', 'locks-taken-in-reverse', 'locked-call-without-lock']
+         'diverging-epoch-not-compared', 'locks-taken-in-reverse', 'locked-call-without-lock', 'leader-from-outside-the-isr',
+         'roll-skips-an-offset']

@@ -22,8 +22,8 @@ from bugs import BUGS, QUICK, Bug
 
 TOP = Path(__file__).resolve().parents[2]
 FINDER_SECONDS = 600
-# Who caught it: a checker, a cmocka test or an assertion.
-CAUGHT_BY = [r'\bchecker[ :=]+([a-z][\w-]+)', r'(?m)^\[  FAILED  \] (\w+)$', r'(\w+\.c:\d+): ']
+# Who caught it: an invariant, a checker, a cmocka test or another assertion.
+CAUGHT_BY = [r'(\w+_invariant\.c:\d+): ', r'\bchecker[ :=]+([a-z][\w-]+)', r'(?m)^\[  FAILED  \] (\w+)$', r'(\w+\.c:\d+): ']
 
 
 class RowError(Exception):
@@ -99,6 +99,8 @@ def find(build: Path, bug: Bug) -> str:
         caught_by = run_finder(plant(build, bug, Path(scratch)), bug.finder)
     if caught_by is None:
         raise RowError(f'`{bug.finder}` passes with the bug')
+    if bug.asserted_in and not caught_by.startswith(f'{bug.asserted_in}:'):
+        raise RowError(f'it was caught by {caught_by}, not by an assertion in {bug.asserted_in}')
     if failure := failure_without_bug(build, bug.finder):
         raise RowError(f'`{bug.finder}` fails without the bug: {failure}')
     return caught_by
