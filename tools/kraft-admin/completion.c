@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Completes the values of options, with names from the cluster that the unfinished command line selects.
+#include "tools/kraft-admin/completion.h"
+
 #include "tools/cli/completion.h"
 
 #include <signal.h>

@@ -1,10 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin: looks at a running cluster and changes it.
 #include "tools/cli/terminal.h"
+#include "tools/kraft-admin/completion.h"
 #include "tools/kraft-admin/session/admin.h"
-#include "tools/kraft-admin/storage/cleanup.h"
-#include "tools/kraft-admin/mirror/mirror.h"
-#include "tools/kraft-admin/storage/tier.h"
+
+// The commands of each folder. A row without a name ends each table.
+extern const struct admin_verb profiles_verbs[];
+extern const struct admin_verb health_verbs[], cluster_verbs[], diagnostics_verbs[];
+extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[];
+extern const struct admin_verb produce_verbs[], consume_verbs[];
+extern const struct admin_verb apply_verbs[];
+extern const struct admin_verb groups_verbs[], txn_verbs[], clients_verbs[];
+extern const struct admin_verb users_verbs[], tokens_verbs[], acls_verbs[], quotas_verbs[];
+extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[], explain_verbs[],
+    partitions_move_verbs[], verify_verbs[], autopilot_verbs[];
+extern const struct admin_verb log_dirs_drain_verbs[], log_dirs_retry_verbs[], log_dirs_remove_verbs[],
+    tier_status_verbs[], tier_check_verbs[], tier_restore_verbs[], tier_adopt_verbs[], cleanup_verbs[],
+    replay_verbs[];
+extern const struct admin_verb mirror_status_verbs[], mirror_verbs[], mirror_promote_verbs[],
+    mirror_reverse_verbs[];
+extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_verbs[], migrate_verbs[];
+extern const struct admin_verb bench_verbs[];
 
 static const struct admin_verb *const groups[] = {health_verbs,
                                                   cluster_verbs,

@@ -57,12 +57,14 @@ ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SE
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
 ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'decode'), ['jansson.h'])
+# The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
+ADMIN = 'tools/kraft-admin/'
+ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'access', 'brokers', 'storage', 'mirror', 'controllers'],
+                ['apply', 'bench']]
 # Only these rooms see struct partition and take its lock. A header that includes a private one must be listed too.
 PARTITION_ROOMS = REPLICA_LAYERS + core('server/replication', 'server/tier')
 PARTITION_PRIVATE = core('server/partition/partition_priv.h', 'server/partition/partition_tier.h', 'server/replicas/replica_internal.h',
                          'server/upkeep/log_move.h', 'server/tier/tier_priv.h')
-# one file's further right, with its reason
-EXTRA = {}
 
 # The C library and compiler headers that every room may use; anything with a system call behind it is apart.
 STDLIB = {'assert.h', 'ctype.h', 'errno.h', 'inttypes.h', 'limits.h', 'math.h', 'float.h', 'stdalign.h', 'stdarg.h', 'stdatomic.h',
@@ -121,6 +123,25 @@ def room_of(path):
             best = room
     return best
 
+def admin_layer(path: str) -> int | None:
+    """The rank of a file of kraft-admin; None if its folder is not in ADMIN_LAYERS."""
+    folder = os.path.dirname(path.removeprefix(ADMIN))
+    if not folder:
+        return len(ADMIN_LAYERS)
+    return next((rank for rank, folders in enumerate(ADMIN_LAYERS) if folder in folders), None)
+
+
+def may_use(path: str, target: str) -> bool:
+    """Whether the order of the layers lets one file of the product depend on another."""
+    room = room_of(path)
+    if room:
+        return room_of(target) in (room, *ROOMS[room][0])
+    if not target.startswith(ADMIN):
+        return True
+    own, other = admin_layer(path), admin_layer(target)
+    return path.startswith(ADMIN) and own is not None and other is not None and other <= own
+
+
 class Lint:
     def __init__(self):
         self.findings, self.notes = [], []
@@ -129,7 +150,7 @@ class Lint:
         self.findings.append(f'{path}:{line}: {text}')
 
     def includes(self, path, text, room):
-        ours, third = ROOMS[room]
+        third = ROOMS[room][1]
         for number, line in enumerate(text.splitlines(), 1):
             m = re.match(r'\s*#\s*include\s*([<"])([^>"]+)[>"]', line)
             if not m:
@@ -141,7 +162,7 @@ class Lint:
                     self.fail(path, number, f'include "{name}" by its path from the root of the tree')
                 elif target is None:
                     self.fail(path, number, f'{room} may not include {name}')
-                elif target != room and target not in ours and name not in EXTRA.get(path, ()):
+                elif not may_use(path, name):
                     self.fail(path, number, f'{room} may not include {target} ({name}); see docs/architecture.md')
                 elif name in PARTITION_PRIVATE and (room not in PARTITION_ROOMS or (path.endswith('.h') and path not in PARTITION_PRIVATE)):
                     self.fail(path, number, f'{name} shows the inside of a partition; use core/server/partition/partition_query.h')
@@ -151,6 +172,11 @@ class Lint:
             if path in SYSTEM_FILES or room == 'net' or (path in PTHREAD_FILES and name == 'pthread.h'):
                 continue
             self.fail(path, number, f'{room} may not include <{name}>')
+
+    def tool_includes(self, path: str, text: str) -> None:
+        for m in re.finditer(r'^#include "([^"]+)"', text, re.M):
+            if not may_use(path, m.group(1)):
+                self.fail(path, text.count('\n', 0, m.start()) + 1, f'may not include {m.group(1)}; see ADMIN_LAYERS in tools/lint/lint.py')
 
     def calls(self, path, code, room):
         for number, line in enumerate(code.splitlines(), 1):
@@ -206,6 +232,8 @@ class Lint:
             self.size(path, text)
         if room:
             self.includes(path, text, room)
+        elif path.startswith('tools/'):
+            self.tool_includes(path, text)
         code = strip(text)
         self.calls(path, code, room)
         if room:

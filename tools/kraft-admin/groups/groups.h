@@ -17,9 +17,6 @@ int groups_reset_offsets(struct group_client *g);
 // The state and "members" of a group of any type; *out is NULL if the group does not exist. Sets g->share.
 int group_lookup(struct group_client *g, json_t **out);
 
-// Appends the names of all groups. ADMIN_OK, or an exit code after printing why some may be missing.
-int groups_list_names(struct admin *a, json_t *names);
-
 // ---- groups_lag.c
 // Adds the lag to a group, and gives the rows that it is made of. "lag_partial" marks a sum that lacks some
 // partitions, and "uncommitted" lists those with records and without a commit.

@@ -20,9 +20,6 @@
 
 typedef struct kp_alter_mirror_request_setting mirror_setting;
 
-extern const struct admin_verb mirror_verbs[], mirror_status_verbs[], mirror_promote_verbs[],
-    mirror_reverse_verbs[];
-
 // ---- mirror_survey.c
 
 // Joins the answers of all brokers about one mirror, or all for NULL. The partitions of a broker that does

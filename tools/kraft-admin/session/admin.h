@@ -52,24 +52,6 @@ struct admin_verb {
     int (*run)(struct admin *a); // gives the exit code
 };
 
-extern const struct admin_verb acls_verbs[], apply_verbs[];
-extern const struct admin_verb autopilot_verbs[];
-extern const struct admin_verb bench_verbs[];
-extern const struct admin_verb brokers_verbs[], rebalance_verbs[], explain_verbs[], log_dirs_retry_verbs[];
-extern const struct admin_verb log_dirs_remove_verbs[], replay_verbs[];
-extern const struct admin_verb health_verbs[], log_dirs_drain_verbs[], partitions_move_verbs[], roll_verbs[];
-extern const struct admin_verb clients_verbs[];
-extern const struct admin_verb diagnostics_verbs[], profiles_verbs[];
-extern const struct admin_verb migrate_verbs[];
-extern const struct admin_verb quorum_backup_verbs[];
-extern const struct admin_verb quotas_verbs[];
-extern const struct admin_verb topics_verbs[], partitions_verbs[], configs_verbs[], cluster_verbs[],
-    features_verbs[], groups_verbs[], quorum_verbs[], produce_verbs[],
-    consume_verbs[]; // each ended by a row without a name
-extern const struct admin_verb txn_verbs[];
-extern const struct admin_verb users_verbs[], tokens_verbs[];
-extern const struct admin_verb verify_verbs[];
-
 // session.c: runs the parsed command and returns its exit status.
 int admin_run(const struct args *args);
 // Opens a->client unless it is open. ADMIN_OK, or an exit code after printing the error.
@@ -77,8 +59,6 @@ int admin_connect(struct admin *a);
 void admin_disconnect(struct admin *a);
 const struct config_values *admin_properties(const struct admin *a); // empty until admin_connect
 
-// completion.c: the `complete` of the program.
-void admin_complete(const struct args *args, const struct args_option *option, const char *name);
 // denial.c: for a refusal by the authorizer, "; " and who lacks which operation. Otherwise empty.
 const char *admin_denial(struct admin *a, struct slice subject, int error_code);
 

@@ -243,3 +243,37 @@ int64_t group_wall_ms(void)
     clock_gettime(CLOCK_REALTIME, &now);
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
+
+int group_list_broker(struct group_client *g, node_id broker, json_t *groups)
+{
+    struct admin *a = g->a;
+    json_t *r, *listed;
+    json_t *q = json_pack("{s:[s*], s:[s*]}", "statesFilter", args_value(&a->args, "state"), "typesFilter",
+                          args_value(&a->args, "type"));
+    int rc = group_call_node(g, broker, KP_API_LIST_GROUPS, LIST_GROUPS_VERSION, q, &r);
+    if (rc)
+        return rc;
+    if (group_error(r))
+        return err_set(&a->err, ERR_AGAIN, "broker %d: %s", broker, kafka_error_name(group_error(r)));
+    for (size_t i = 0; (listed = field_at(r, "groups", i)); i++)
+        json_object_set_new(groups, field_text(listed, "groupId"),
+                            json_pack("{s:s, s:s, s:s, s:s, s:i}", "group", field_text(listed, "groupId"),
+                                      "type", field_text(listed, "groupType"), "protocol_type",
+                                      field_text(listed, "protocolType"), "state",
+                                      field_text(listed, "groupState"), "coordinator", broker));
+    return 0;
+}
+
+int groups_list_names(struct admin *a, json_t *names)
+{
+    struct group_client g;
+    json_t *found = NULL;
+    int status = group_open(&g, a), rc = status ? 0 : kclient_refresh(a->client, &a->err);
+    if (status == ADMIN_OK)
+        status = rc ? admin_failed(a, rc) : group_list_cluster(&g, group_list_broker, &found);
+    for (void *it = json_object_iter(found); it; it = json_object_iter_next(found, it))
+        json_array_append_new(names, json_string(json_object_iter_key(it)));
+    admin_sort(names, NULL);
+    group_close(&g);
+    return status;
+}

@@ -11,6 +11,8 @@
 
 #include "tools/kraft-admin/session/admin.h"
 
+#define LIST_GROUPS_VERSION 5
+
 struct group_client {
     struct admin *a;
     const char *id;                           // group.id
@@ -42,6 +44,9 @@ int group_check(struct group_client *g, json_t *response); // reports that error
 // Calls `list_broker` (0 or an ERR_ code) for every broker, to fill one object. Begins with group_release.
 typedef int group_lister(struct group_client *g, node_id broker, json_t *found);
 int group_list_cluster(struct group_client *g, group_lister *list_broker, json_t **found);
+int group_list_broker(struct group_client *g, node_id broker, json_t *groups); // by --state and --type
+// Appends the names of all groups. ADMIN_OK, or an exit code after printing why some may be missing.
+int groups_list_names(struct admin *a, json_t *names);
 // A subscription or assignment of the classic protocol from its bytes; NULL if they are not one.
 json_t *group_unpack(struct group_client *g, const struct kp_message_type *type, const json_t *bytes);
 json_t *group_pack(struct group_client *g, const struct kp_message_type *type, json_t *message);

@@ -11,7 +11,7 @@
 #include "core/protocol/gen/list_groups_request.h"
 #include "core/protocol/gen/list_groups_response.h"
 #include "core/protocol/gen/metadata_request.h"
-#include "tools/kraft-admin/groups/groups.h"
+#include "tools/kraft-admin/session/group_client.h"
 
 #define QUICK_MS 2000 // for each broker, where the names are only a courtesy
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin cleanup pause and cleanup resume: one dynamic config of all brokers.
-#include "tools/kraft-admin/storage/cleanup.h"
+#include "tools/kraft-admin/session/admin.h"
 
 #include "core/config/tier_config.h"
 #include "tools/kraft-admin/topics/configs.h"

@@ -5,7 +5,7 @@
 #include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/describe_tier_response.h"
 #include "tools/kraft-admin/session/inventory.h"
-#include "tools/kraft-admin/storage/tier.h"
+#include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/session/waiting.h"
 
 struct adoption {

@@ -10,7 +10,7 @@
 #include "net/store_open.h"
 #include "storage/remote/store_check.h"
 #include "tools/cli/load_config.h"
-#include "tools/kraft-admin/storage/tier.h"
+#include "tools/kraft-admin/session/admin.h"
 
 struct progress {
     json_t *steps;

@@ -9,7 +9,7 @@
 #include "core/protocol/gen/restore_topic_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/protocol/remote_head.h"
-#include "tools/kraft-admin/storage/tier.h"
+#include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/session/waiting.h"
 

@@ -6,7 +6,7 @@
 #include "core/base/strbuf.h"
 #include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/describe_tier_response.h"
-#include "tools/kraft-admin/storage/tier.h"
+#include "tools/kraft-admin/session/admin.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define PROBLEMS_SHOWN 5 // of partitions; an outage gives all of them the same one
