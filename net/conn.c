@@ -200,11 +200,6 @@ static void conn_release(struct node_conn *c)
     net_count(l->node, NET_CLOSED, 1);
 }
 
-void conn_discard(struct node_conn *c)
-{
-    conn_release(c);
-}
-
 void conn_fail(struct node_conn *c, int reason)
 {
     if (c->state >= CONN_DYING)

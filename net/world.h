@@ -279,7 +279,6 @@ struct node_conn *conn_new(struct node_loop *l, int fd,
                            const struct node_conn_limits *limits); // on the loop; NULL: no memory for it
 void conn_start(struct node_conn *c);                              // begins to read
 void conn_fail(struct node_conn *c, int reason); // closes at once; `closed` comes at the end of the turn
-void conn_discard(struct node_conn *c);          // closes without `closed`
 void conn_watch(struct node_conn *c);            // brings the poll handle in line with the state
 void conn_close_all(struct node_loop *l, uint32_t flush_ms);
 void conn_bury(struct node_loop *l); // calls `closed` of all in loop.dying

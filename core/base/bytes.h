@@ -59,14 +59,6 @@ static inline uint64_t bytes_load_le64(const void *p)
     memcpy(&v, p, sizeof v);
     return v;
 }
-static inline void bytes_store_le32(void *p, uint32_t v)
-{
-    memcpy(p, &v, sizeof v);
-}
-static inline void bytes_store_le64(void *p, uint64_t v)
-{
-    memcpy(p, &v, sizeof v);
-}
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__,
                "the loads and stores above assume a little-endian machine");
 

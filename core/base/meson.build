@@ -22,7 +22,6 @@ base_lib = static_library('base', files(
     'path.c',
     'pmap.c',
     'properties.c',
-    'pvec.c',
     'rope.c',
     'slice.c',
     'spelling.c',

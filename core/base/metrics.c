@@ -21,9 +21,6 @@ void metrics_init(struct metrics *m)
 
 static void set_free(struct metric_set *s)
 {
-    for (unsigned i = 0; i < s->count; i++)
-        if (s->defs[i].kind == METRIC_HISTOGRAM)
-            mem_free(atomic_load(&s->values[i].histogram));
     for (struct metric_part *p = atomic_load(&s->parts), *next; p; p = next) {
         next = p->next;
         mem_free(p);
@@ -74,7 +71,7 @@ struct metric_part *metric_add_part(struct metric_set *s)
 
 int64_t metric_get(const struct metric_set *s, unsigned index)
 {
-    uint64_t sum = (uint64_t)atomic_load_explicit(&s->values[index].number, memory_order_relaxed);
+    uint64_t sum = (uint64_t)atomic_load_explicit(&s->values[index], memory_order_relaxed);
     for (const struct metric_part *p = atomic_load(&s->parts); p; p = p->next)
         sum += atomic_load_explicit(&p->values[index], memory_order_relaxed);
     return (int64_t)sum;
@@ -104,25 +101,6 @@ uint64_t metric_bucket_limit(unsigned bucket)
     return (1ull << power) + ((uint64_t)(sub + 1) << (power - SUB_BITS)) - 1;
 }
 
-void metric_record(struct metric_set *s, unsigned index, uint64_t value)
-{
-    struct metric_histogram *h = atomic_load_explicit(&s->values[index].histogram, memory_order_acquire);
-    if (!h) {
-        struct metric_histogram *fresh = mem_zalloc(sizeof *fresh);
-        if (atomic_compare_exchange_strong(&s->values[index].histogram, &h, fresh))
-            h = fresh;
-        else
-            mem_free(fresh);
-    }
-    atomic_fetch_add_explicit(&h->count, 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&h->sum, value, memory_order_relaxed);
-    atomic_fetch_add_explicit(&h->buckets[bucket_of(value)], 1, memory_order_relaxed);
-    uint64_t max = atomic_load_explicit(&h->max, memory_order_relaxed);
-    while (value > max && !atomic_compare_exchange_weak_explicit(&h->max, &max, value, memory_order_relaxed,
-                                                                 memory_order_relaxed))
-        ;
-}
-
 void metric_record_owned(struct metric_histogram *h, uint64_t value, uint64_t times)
 {
     metric_add_owned(&h->count, times);
@@ -132,40 +110,16 @@ void metric_record_owned(struct metric_histogram *h, uint64_t value, uint64_t ti
         atomic_store_explicit(&h->max, value, memory_order_relaxed);
 }
 
-uint64_t metric_quantile(const struct metric_histogram *h, double q)
-{
-    uint64_t total = 0, seen = 0;
-    for (unsigned i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++)
-        total += atomic_load_explicit(&h->buckets[i], memory_order_relaxed);
-    if (!total)
-        return 0;
-    uint64_t max = atomic_load_explicit(&h->max, memory_order_relaxed);
-    double want = q * (double)total;
-    for (unsigned i = 0; i < METRIC_HISTOGRAM_BUCKETS; i++) {
-        seen += atomic_load_explicit(&h->buckets[i], memory_order_relaxed);
-        if (seen && (double)seen >= want) {
-            uint64_t limit = metric_bucket_limit(i);
-            return limit < max ? limit : max;
-        }
-    }
-    return max;
-}
-
 void metrics_each(struct metrics *m,
-                  void (*each)(void *data, const struct metric_def *def, const char *labels, int64_t number,
-                               const struct metric_histogram *h),
+                  void (*each)(void *data, const struct metric_def *def, const char *labels, int64_t number),
                   void *data)
 {
     mutex_lock(&m->mutex);
     LIST_FOR_EACH(it, &m->sets)
     {
         struct metric_set *s = LIST_ENTRY(it, struct metric_set, link);
-        for (unsigned i = 0; i < s->count; i++) {
-            if (s->defs[i].kind == METRIC_HISTOGRAM)
-                each(data, &s->defs[i], s->labels, 0, atomic_load(&s->values[i].histogram));
-            else
-                each(data, &s->defs[i], s->labels, metric_get(s, i), NULL);
-        }
+        for (unsigned i = 0; i < s->count; i++)
+            each(data, &s->defs[i], s->labels, metric_get(s, i));
     }
     mutex_unlock(&m->mutex);
 }

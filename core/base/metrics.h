@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The registry of counters, gauges and histograms of one node: declared in const tables, counted without
+// Histograms, and the registry of one node's counters and gauges: declared in const tables, counted without
 // locks.
 //
 // A room declares its metrics as a table of metric_def and an enum of the same order, registers the table
@@ -13,9 +13,8 @@
 #include "core/base/slice.h"
 
 enum metric_kind {
-    METRIC_COUNTER,   // only grows
-    METRIC_GAUGE,     // goes up and down
-    METRIC_HISTOGRAM, // distribution of non-negative numbers, log-linear
+    METRIC_COUNTER, // only grows
+    METRIC_GAUGE,   // goes up and down
 };
 struct metric_def {
     const char *name;      // Prometheus name without prefix: "produce_request_bytes_total"
@@ -32,10 +31,6 @@ struct metric_histogram {
     _Atomic uint64_t buckets[METRIC_HISTOGRAM_BUCKETS]; // numbers in each
 };
 
-union metric_value {
-    _Atomic int64_t number;                     // counter or gauge
-    struct metric_histogram *_Atomic histogram; // NULL before the first number
-};
 // One thread's share of a set's counters and gauges, on cache lines of its own.
 struct metric_part {
     struct metric_part *next;  // of the set
@@ -47,7 +42,7 @@ struct metric_set {
     const struct metric_def *defs;     // the table
     unsigned count;                    // entries of it
     char *labels;                      // Prometheus labels without braces: `listener="PLAINTEXT"`; "" = none
-    union metric_value values[];       // one for each entry
+    _Atomic int64_t values[];          // one for each entry
 };
 
 struct metrics {
@@ -65,20 +60,10 @@ void metrics_unregister(struct metrics *m, struct metric_set *s); // frees it. A
 // Any thread, lock-free.
 static inline void metric_add(struct metric_set *s, unsigned index, int64_t n)
 {
-    atomic_fetch_add_explicit(&s->values[index].number, n, memory_order_relaxed);
-}
-static inline void metric_inc(struct metric_set *s, unsigned index)
-{
-    metric_add(s, index, 1);
-}
-static inline void metric_set_value(struct metric_set *s, unsigned index, int64_t v)
-{
-    atomic_store_explicit(&s->values[index].number, v, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->values[index], n, memory_order_relaxed);
 }
 int64_t metric_get(const struct metric_set *s, unsigned index);
 struct metric_part *metric_add_part(struct metric_set *s); // lives as long as the set
-void metric_record(struct metric_set *s, unsigned index,
-                   uint64_t value); // into a histogram; memory at the first number
 
 // For values that one thread at a time writes: these need no locked instruction.
 static inline void metric_add_owned(_Atomic uint64_t *value, uint64_t n)
@@ -88,14 +73,10 @@ static inline void metric_add_owned(_Atomic uint64_t *value, uint64_t n)
 void metric_record_owned(struct metric_histogram *h, uint64_t value, uint64_t times);
 
 uint64_t metric_bucket_limit(unsigned bucket); // greatest number that falls into a bucket
-uint64_t metric_quantile(const struct metric_histogram *h,
-                         double q); // upper limit of the q-quantile (0..1); 0 if empty
 
-// Calls `each` for every metric, set by set, under the registry's lock. `h` is NULL but for histograms that
-// have numbers.
+// Calls `each` for every metric, set by set, under the registry's lock.
 void metrics_each(struct metrics *m,
-                  void (*each)(void *data, const struct metric_def *def, const char *labels, int64_t number,
-                               const struct metric_histogram *h),
+                  void (*each)(void *data, const struct metric_def *def, const char *labels, int64_t number),
                   void *data);
 
 #endif

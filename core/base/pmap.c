@@ -31,26 +31,6 @@ struct pmap_node {
 _Static_assert(PMAP_DEPTH_MAX >= (HASH_BITS + BITS - 1) / BITS + 1,
                "every trie fits into the iterator's path");
 
-uint64_t pmap_hash_i32(const void *key)
-{
-    return hash_u64((uint64_t)(int64_t) * (const int32_t *)key);
-}
-
-bool pmap_equal_i32(const void *a, const void *b)
-{
-    return *(const int32_t *)a == *(const int32_t *)b;
-}
-
-uint64_t pmap_hash_u64(const void *key)
-{
-    return hash_u64(*(const uint64_t *)key);
-}
-
-bool pmap_equal_u64(const void *a, const void *b)
-{
-    return *(const uint64_t *)a == *(const uint64_t *)b;
-}
-
 uint64_t pmap_hash_slice(const void *key)
 {
     const struct slice *s = key;

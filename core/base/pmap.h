@@ -22,11 +22,7 @@ struct pmap_type {
     void (*unref)(void *value);                  // one owner less; atomic
 };
 
-// Key forms: key() gives a pointer to int32_t, uint64_t (or int64_t), struct slice, struct uuid.
-uint64_t pmap_hash_i32(const void *key);
-bool pmap_equal_i32(const void *a, const void *b);
-uint64_t pmap_hash_u64(const void *key);
-bool pmap_equal_u64(const void *a, const void *b);
+// Key forms: key() gives a pointer to a struct slice or a struct uuid.
 uint64_t pmap_hash_slice(const void *key);
 bool pmap_equal_slice(const void *a, const void *b);
 uint64_t pmap_hash_uuid(const void *key);

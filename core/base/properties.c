@@ -59,16 +59,6 @@ static void add(struct properties *p, struct slice key, struct slice value, uint
     p->items[p->count++] = (struct property){copy_text(p, key), copy_text(p, value), line, 0};
 }
 
-void properties_set(struct properties *p, struct slice key, struct slice value)
-{
-    add(p, key, value, 0);
-}
-
-const struct property *properties_find(const struct properties *p, struct slice key)
-{
-    return find(p, key);
-}
-
 struct slice properties_get(const struct properties *p, const char *key)
 {
     const struct property *item = find(p, slice_str(key));
@@ -304,10 +294,4 @@ void properties_write_line(struct strbuf *out, struct slice key, struct slice va
     strbuf_add_char(out, '=');
     write_escaped(out, value, false);
     strbuf_add_char(out, '\n');
-}
-
-void properties_write(struct strbuf *out, const struct properties *p)
-{
-    for (size_t i = 0; i < p->count; i++)
-        properties_write_line(out, p->items[i].key, p->items[i].value);
 }

@@ -28,14 +28,10 @@ void properties_fini(struct properties *p);
 // Adds the entries of `text`; of a key that appears twice the last value counts. ERR_INVALID: a malformed \u
 // escape (the message has the line).
 int properties_parse(struct properties *p, struct slice text, struct errmsg *msg);
-void properties_set(struct properties *p, struct slice key,
-                    struct slice value); // adds or replaces; copies both
 // The value, NUL-terminated; SLICE_NULL where the key is absent.
 struct slice properties_get(const struct properties *p, const char *key);
-const struct property *properties_find(const struct properties *p, struct slice key); // NULL: absent
 
 // Appends the line "key=value\n", escaped so that Java and we read the same back.
 void properties_write_line(struct strbuf *out, struct slice key, struct slice value);
-void properties_write(struct strbuf *out, const struct properties *p); // all entries, in order
 
 #endif

@@ -218,35 +218,3 @@ int config_check_resource(enum config_kind kind, bool cluster_default, const str
 }
 
 // ---- lists
-
-static bool list_has_slice(struct slice list, struct slice element)
-{
-    struct slice one;
-    while (config_list_next(&list, &one)) {
-        if (slice_equal(one, element)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-struct slice config_list_change(struct slice list, struct slice change, bool append, struct arena *arena)
-{
-    struct strbuf out;
-    struct slice rest = list, one;
-    strbuf_init(&out);
-    while (config_list_next(&rest, &one)) {
-        if (append || !list_has_slice(change, one)) {
-            strbuf_printf(&out, "%s" SLICE_FMT, out.len ? "," : "", SLICE_ARG(one));
-        }
-    }
-    rest = change;
-    while (append && config_list_next(&rest, &one)) {
-        if (!list_has_slice(strbuf_slice(&out), one)) {
-            strbuf_printf(&out, "%s" SLICE_FMT, out.len ? "," : "", SLICE_ARG(one));
-        }
-    }
-    struct slice kept = slice_of(arena_dup(arena, strbuf_text(&out), out.len + 1), out.len);
-    strbuf_fini(&out);
-    return kept;
-}

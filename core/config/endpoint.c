@@ -9,11 +9,6 @@
 
 static const char *const protocols[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
 
-const char *security_protocol_name(enum security_protocol p)
-{
-    return (unsigned)p < 4 ? protocols[p] : "UNKNOWN";
-}
-
 bool security_protocol_parse(struct slice name, enum security_protocol *out)
 {
     for (int i = 0; i < 4; i++) {

@@ -16,7 +16,6 @@ enum security_protocol {
     SECURITY_SASL_PLAINTEXT = 2,
     SECURITY_SASL_SSL = 3,
 };
-const char *security_protocol_name(enum security_protocol p);
 bool security_protocol_parse(struct slice name, enum security_protocol *out); // any case
 
 struct config_endpoint {

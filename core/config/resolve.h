@@ -87,7 +87,4 @@ struct config_pair {
 int config_check_resource(enum config_kind kind, bool cluster_default, const struct config_pair *pairs,
                           size_t count, const struct config_chain *chain, struct errmsg *msg);
 
-// The list that results of APPEND (`append`) or SUBTRACT of the elements of `change`; in `arena`.
-struct slice config_list_change(struct slice list, struct slice change, bool append, struct arena *arena);
-
 #endif

@@ -50,11 +50,6 @@ struct image_snapshot *image_snapshot_create(const struct image *img)
     return s;
 }
 
-const struct image *image_snapshot_image(const struct image_snapshot *s)
-{
-    return s->img;
-}
-
 void image_snapshot_free(struct image_snapshot *s)
 {
     if (!s)

@@ -16,7 +16,6 @@ struct metadata_record; // core/protocol/metadata_record.h
 
 // Begins the walk; holds a reference to the visible image (image_visible). May run on any thread.
 struct image_snapshot *image_snapshot_create(const struct image *img);
-const struct image *image_snapshot_image(const struct image_snapshot *s); // the image that is written
 // Next record, with its version set. Lists that it needs are allocated in `arena`, the rest points into the
 // image. False at the end.
 bool image_snapshot_next(struct image_snapshot *s, struct arena *arena, struct metadata_record *out);

@@ -45,13 +45,10 @@ static void write_process(struct exposition *e)
     exposition_sample(e, LABEL(e, "reason", "dropped_audit"), m->opts.log_losses->dropped_audit);
 }
 
-static void registered_cb(void *data, const struct metric_def *def, const char *labels, int64_t number,
-                          const struct metric_histogram *h)
+static void registered_cb(void *data, const struct metric_def *def, const char *labels, int64_t number)
 {
     struct exposition *e = data;
     const char *name = arena_printf(&e->arena, "kraft_%s", def->name);
-    if (def->kind == METRIC_HISTOGRAM)
-        return;
     if (strcmp(def->name, "net_connections_refused_total") == 0) {
         e->refused_for_descriptors = number;
         return;

@@ -45,10 +45,6 @@ static inline bool kp__is_text_like(unsigned kind)
 {
     return kind == KP_STRING || kind == KP_BYTES;
 }
-static inline const struct kp_program *kp__program_of(const struct kp_message_type *t, int version)
-{
-    return &t->programs[t->by_version[version - t->min_version]];
-}
 static inline const struct kp_op *kp__ops_plain(const struct kp_message_type *t, const struct kp_program *p)
 {
     return t->ops + p->first;

@@ -62,13 +62,6 @@ static size_t write_frame(const struct metadata_record *m, uint8_t *p)
     return n + uvarint_write(p + n, (uint32_t)m->version);
 }
 
-int metadata_record_encode(const struct metadata_record *m, struct rope *out)
-{
-    uint8_t frame[3 * VARINT_BYTES_MAX];
-    rope_write(out, frame, write_frame(m, frame));
-    return kp_message_encode(kp_message_of_metadata((uint32_t)m->type), &m->body, out, m->version);
-}
-
 size_t metadata_record_size(const struct metadata_record *m)
 {
     uint8_t frame[3 * VARINT_BYTES_MAX];

@@ -31,11 +31,10 @@ void metadata_record_init(struct metadata_record *m, enum metadata_record_type t
 int metadata_record_decode(struct metadata_record *m, struct slice value, struct arena *arena,
                            struct errmsg *err);
 
-// Appends frame and body. ERR_UNSUPPORTED (no such version of the type), ERR_TOO_LARGE.
-int metadata_record_encode(const struct metadata_record *m, struct rope *out);
-// Bytes that encoding appends.
+// Bytes of frame and body.
 size_t metadata_record_size(const struct metadata_record *m);
-// Encodes into `out`, which has room for metadata_record_size() bytes; errors as metadata_record_encode.
+// Encodes into `out`, which has room for metadata_record_size() bytes.
+// Errors: ERR_UNSUPPORTED (no such version of the type), ERR_TOO_LARGE.
 int metadata_record_encode_into(const struct metadata_record *m, uint8_t *out);
 
 // Name of a type as the reference prints it, e.g. "PartitionChangeRecord"; "UnknownRecord" where there is

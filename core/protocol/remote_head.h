@@ -54,10 +54,6 @@ static inline bool remote_place_equal(const struct remote_place *a, const struct
 {
     return a->branch == b->branch && uuid_equal(a->topic, b->topic) && strcmp(a->cluster, b->cluster) == 0;
 }
-static inline bool remote_ref_equal(const struct remote_ref *a, const struct remote_ref *b)
-{
-    return remote_id_equal(a->id, b->id) && remote_place_equal(&a->place, &b->place);
-}
 static inline bool remote_head_is_off(const struct remote_head *h)
 {
     return h->branch == 0;

@@ -63,29 +63,3 @@ bool batch_iter_next(struct batch_iter *it)
     it->rest = slice_of(it->rest.data + it->size, it->rest.len - it->size);
     return true;
 }
-
-// Walks whole batches as long as they are good and follow each other.
-int batch_check_run(struct slice bytes, log_offset expected_base, size_t *whole, struct errmsg *msg)
-{
-    log_offset next = expected_base;
-    *whole = 0;
-    struct batch_iter it = batch_iter_of(bytes);
-    while (batch_iter_next(&it)) {
-        int rc = batch_check_crc(it.batch, msg);
-        if (rc) {
-            return rc;
-        }
-        if (batch_base_offset(it.batch) < next || batch_last_offset(it.batch) < batch_base_offset(it.batch)) {
-            return err_set(msg, ERR_CORRUPT, "batch has offsets %lld to %lld but %lld or later was expected",
-                           (long long)batch_base_offset(it.batch), (long long)batch_last_offset(it.batch),
-                           (long long)next);
-        }
-        next = batch_next_offset(it.batch);
-        *whole += it.size;
-    }
-    if (it.err && it.err != ERR_AGAIN) {
-        size_t size;
-        return batch_parse(it.rest, &size, msg);
-    }
-    return 0;
-}

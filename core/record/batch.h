@@ -236,11 +236,6 @@ static inline struct batch_iter batch_iter_of(struct slice bytes)
 }
 bool batch_iter_next(struct batch_iter *it);
 
-// Checks what a leader or another trusted writer sent (replica fetch, metadata log): structure and CRC of
-// each batch in `bytes`, offsets that rise from `expected_base` on. 0, ERR_CORRUPT or ERR_UNSUPPORTED; *whole
-// = bytes of the leading batches that are good, in each case (a partial tail is no error).
-int batch_check_run(struct slice bytes, log_offset expected_base, size_t *whole, struct errmsg *msg);
-
 // ---- records
 
 // One record, borrowed from the batch (or from the iterator's window until its next step).

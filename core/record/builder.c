@@ -178,18 +178,6 @@ int builder_finish(struct builder *b, struct slice *out, struct errmsg *msg)
     return 0;
 }
 
-struct chunk *builder_finish_chunk(struct builder *b, size_t *size)
-{
-    struct slice batch = SLICE_NULL;
-    if (builder_finish(b, &batch, NULL)) {
-        return NULL;
-    }
-    struct chunk *c = chunk_alloc(batch.len);
-    memcpy(c->data, batch.data, batch.len);
-    *size = batch.len;
-    return c;
-}
-
 // ---- control records
 
 #define CONTROL_KEY_BYTES 4 // version int16 (0), type int16

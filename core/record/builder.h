@@ -65,8 +65,6 @@ size_t builder_record_bound(struct slice key, struct slice value, const struct r
 // Ends the batch: packs, fills the header, seals. *out is borrowed until the next call on `b`. ERR_TOO_LARGE
 // past 2 GiB. After it only reset or fini.
 int builder_finish(struct builder *b, struct slice *out, struct errmsg *msg);
-// Ends the batch into a chunk of its own, one reference, *size bytes.
-struct chunk *builder_finish_chunk(struct builder *b, size_t *size);
 
 // ---- control records
 

@@ -14,9 +14,6 @@ uint32_t crc32c(const void *data, size_t len);
 // n).
 uint32_t crc32c_extend(uint32_t crc, const void *data, size_t len);
 
-// Checksum of A followed by B, from the checksum of each and the length of B, in O(log len_b).
-uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, uint64_t len_b);
-
 // The plain table version, for processors without the instruction and to test the others against.
 uint32_t crc32c_extend_portable(uint32_t crc, const void *data, size_t len);
 

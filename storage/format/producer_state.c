@@ -53,7 +53,6 @@ struct producer_states {
     struct budget_share *budget; // NULL: no limit
     uint64_t replaced;           // producers that gave way; moves the samples on
     time_ms swept;               // when idle producers were last looked for
-    log_offset end;              // everything below is in the state
 };
 
 struct producer_states *producer_states_new(void)
@@ -104,7 +103,6 @@ void producer_states_clear(struct producer_states *p)
     drop_verifications(p, INT64_MAX, PRODUCER_GUARD_NONE);
     list_init(&p->open);
     p->count = p->decided_count = 0;
-    p->end = 0;
 }
 
 void producer_states_free(struct producer_states *p)
@@ -241,15 +239,6 @@ unsigned producer_states_expire(struct producer_states *p, time_ms now, int64_t 
 bool producer_states_make_room(struct producer_states *p, time_ms now)
 {
     return (now < p->swept || now - p->swept >= SWEEP_MS) && producer_states_expire(p, now, INT64_MAX) > 0;
-}
-
-log_offset producer_states_end(const struct producer_states *p)
-{
-    return p->end;
-}
-void producer_states_set_end(struct producer_states *p, log_offset end)
-{
-    p->end = end;
 }
 
 // ---- sequences --------------------------------------------------------------------------------------------

@@ -112,8 +112,6 @@ unsigned producer_states_expire(struct producer_states *p, time_ms now,
                                 int64_t expiration_ms); // not while a transaction is open
 // After PRODUCER_NO_ROOM: whether it has forgotten idle producers. Most calls of a series do nothing.
 bool producer_states_make_room(struct producer_states *p, time_ms now);
-log_offset producer_states_end(const struct producer_states *p); // everything below is in the state
-void producer_states_set_end(struct producer_states *p, log_offset end);
 log_offset producer_states_first_open(
     const struct producer_states *p); // smallest first offset of an open transaction; -1 none
 const struct producer_entry *producer_states_oldest_open(const struct producer_states *p); // NULL none

@@ -205,8 +205,6 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
 
 // Rolls to a new segment now (segment.ms, snapshots). Nothing if the active one is empty.
 int plog_roll(struct partition_log *log, time_ms now, struct errmsg *msg);
-// Rolls if the active segment's age says so (for idle partitions; appends check by themselves).
-int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg);
 
 // ---- read -------------------------------------------------------------------------------------------------
 // What a pool has just verified for one reader (log_read_ahead.h). For a few seconds that reader gets it
@@ -255,7 +253,6 @@ struct plog_range {
 int plog_read(struct partition_log *log, const struct plog_read_args *args, struct plog_range *out,
               struct errmsg *msg);
 void plog_range_release(struct plog_range *r);              // no lock
-bool plog_range_cached(const struct plog_range *r);         // in the page cache? no lock
 int plog_range_readahead(const struct plog_range *r);       // may block; no lock
 int plog_range_copy(const struct plog_range *r, void *buf); // r->len bytes; may block; no lock
 

@@ -85,11 +85,6 @@ int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mu
     return s && is_old(log, s, now, now) ? plog__roll_at_end(log, now, lock, msg) : 0;
 }
 
-int plog_roll_if_old(struct partition_log *log, time_ms now, struct errmsg *msg)
-{
-    return plog_roll_if_old_unlocking(log, now, NULL, msg);
-}
-
 // ---- file work ahead of the append ------------------------------------------------------------------------
 void plog_prefetch(const struct partition_log *log)
 {

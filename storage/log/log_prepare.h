@@ -29,7 +29,8 @@ bool plog_first_flush_is_slow(const struct partition_log *log);
 // Creates the files of such a log, as a leader of epoch 0 would. A flush must follow. The log is loaded.
 // Slow.
 int plog_prepare_first_flush(struct partition_log *log, time_ms now, struct mutex *lock);
-// plog_roll_if_old that releases the lock. Slow.
+// Rolls if the age of the active segment says so (for idle partitions; appends check by themselves).
+// Releases the lock. Slow.
 int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mutex *lock,
                                struct errmsg *msg);
 // Writes the small files that plog_flush_begin would write under the lock. Appends go on meanwhile. Slow.

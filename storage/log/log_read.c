@@ -309,11 +309,6 @@ void plog_verified_release(struct plog_verified *v)
     *v = (struct plog_verified){0};
 }
 
-bool plog_range_cached(const struct plog_range *r)
-{
-    return !r->file || r->file->fs->ops->cached(r->file, r->pos, r->len);
-}
-
 int plog_range_readahead(const struct plog_range *r)
 {
     if (!r->file)

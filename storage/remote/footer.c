@@ -28,19 +28,6 @@ void remote_footer_fini(struct remote_footer *f)
     *f = (struct remote_footer){0};
 }
 
-uint32_t remote_chunk_search(const struct remote_footer *f, log_offset offset)
-{
-    uint32_t low = 0;
-    for (uint32_t high = f->chunks_count; low < high;) {
-        uint32_t middle = low + (high - low) / 2;
-        if (f->chunks[middle].end <= offset)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
 void remote_footer_encode(const struct remote_footer *f, struct strbuf *out)
 {
     envelope_begin(out, MAGIC);

@@ -37,9 +37,6 @@ struct remote_footer {
 };
 void remote_footer_fini(struct remote_footer *f); // empty and usable after
 
-// Index of the first chunk that ends above `offset`, or chunks_count.
-uint32_t remote_chunk_search(const struct remote_footer *f, log_offset offset);
-
 // One ranged read. Blocks; errors as in manifest.h.
 int remote_footer_load(struct object_store *s, const struct remote_entry *segment, partition_id partition,
                        struct remote_footer *out, const struct store_call *call, struct errmsg *msg);

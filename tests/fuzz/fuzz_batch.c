@@ -92,9 +92,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     struct batch_iter it = batch_iter_of(slice_of(copy, len));
     while (batch_iter_next(&it)) {
+        (void)batch_check_crc(it.batch, NULL);
         iterate(it.batch);
     }
-    (void)batch_check_run(slice_of(copy, len), 0, &whole, NULL);
     validate(copy, len, choice);
     mem_free(copy);
     return 0;

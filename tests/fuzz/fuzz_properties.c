@@ -16,7 +16,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (properties_parse(&p, slice_of(data, size), &msg) == 0) {
         strbuf_init(&text);
         properties_init(&again);
-        properties_write(&text, &p);
+        for (size_t i = 0; i < p.count; i++)
+            properties_write_line(&text, p.items[i].key, p.items[i].value);
         MUST(properties_parse(&again, strbuf_slice(&text), &msg) == 0);
         MUST(again.count == p.count);
         for (size_t i = 0; i < p.count; i++) {

@@ -42,7 +42,7 @@ static void footer(struct slice fields, struct strbuf *bytes)
     struct remote_footer f, again;
     if (remote_footer_decode(seal(bytes, "KRSF", fields), &segment, &f, NULL) != 0)
         return;
-    MUST(remote_chunk_search(&f, segment.end - 1) < f.chunks_count);
+    MUST(f.chunks_count > 0 && f.chunks[f.chunks_count - 1].end >= segment.end);
     remote_footer_encode(&f, bytes);
     MUST(remote_footer_decode(strbuf_slice(bytes), &segment, &again, NULL) == 0);
     remote_footer_fini(&again);

@@ -121,7 +121,6 @@ controller_node_image(struct controller_node *cn); // newest committed image; bo
 const struct image *controller_node_acls(struct controller_node *cn);
 const struct controller_opts *controller_node_opts_of(struct controller_node *cn);
 const struct server_config *controller_node_config(struct controller_node *cn);
-struct node_loop *controller_node_loop(struct controller_node *cn);
 bool controller_node_is_serving(
     const struct controller_node *cn); // active, and the first records of its term are committed
 // A heartbeat came over this request's connection: the broker is not taken for dead while that is open.

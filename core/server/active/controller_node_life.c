@@ -326,11 +326,6 @@ const struct server_config *controller_node_config(struct controller_node *cn)
     return cn->opts.config;
 }
 
-struct node_loop *controller_node_loop(struct controller_node *cn)
-{
-    return cn->opts.loop;
-}
-
 bool controller_node_is_serving(const struct controller_node *cn)
 {
     return cn->state == CONTROLLER_SERVING;

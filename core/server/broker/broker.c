@@ -33,13 +33,8 @@ const struct image *broker_image(struct broker *b)
     return image;
 }
 
-void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta)
-{
-    broker_publish_guarded(b, image, delta, NULL);
-}
-
-void broker_publish_guarded(struct broker *b, const struct image *image, const struct image_delta *delta,
-                            struct stall_guard *guard)
+void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta,
+                    struct stall_guard *guard)
 {
     // Partitions first: a loop that sees a partition in its image finds it.
     if (!replica_manager_apply(b->replicas, image, delta, guard)) {

@@ -99,11 +99,10 @@ void broker_fini(struct broker *b);
 
 // A newer image: starts, changes and deletes partitions (on the caller's thread and the pools), then lets
 // every data loop see it. Called by the image applier, from one thread at a time, in order. `delta` is from
-// the image published before. Takes one reference of `image` of its own.
-void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta);
-// The same under a watchdog. Publishes nothing if `guard` abandons the calling thread.
-void broker_publish_guarded(struct broker *b, const struct image *image, const struct image_delta *delta,
-                            struct stall_guard *guard);
+// the image published before. Takes one reference of `image` of its own. Publishes nothing if `guard`, which
+// may be NULL, abandons the calling thread.
+void broker_publish(struct broker *b, const struct image *image, const struct image_delta *delta,
+                    struct stall_guard *guard);
 
 // The newest image with a reference for the caller. Any thread. NULL before the first one.
 const struct image *broker_image(struct broker *b);

@@ -60,7 +60,7 @@ static void apply(struct node_job *j)
     if (job->stalled != NULL) {
         replica_manager_strand(b->replicas, job->stalled, &job->delta, job->applier->pool);
     }
-    broker_publish_guarded(b, job->to, &job->delta, &job->guard);
+    broker_publish(b, job->to, &job->delta, &job->guard);
 }
 
 static void pass(struct list *barriers)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "core/base/mem.h"
 #include "core/record/builder.h"
+#include "storage/log/log_prepare.h"
 #include "tests/sim/log/lm_life.h"
 
 #define RUN_MAX 4 // batches of one append
@@ -537,7 +538,7 @@ int lm_op_roll(struct lm_life *f, int k, struct errmsg *msg)
     }
     lm_note(f->run, "%d roll at %lld", k, (long long)f->books[k].end);
     return lm_one_in(f->run, 2) ? plog_roll(f->logs[k], f->now, msg)
-                                : plog_roll_if_old(f->logs[k], f->now, msg);
+                                : plog_roll_if_old_unlocking(f->logs[k], f->now, NULL, msg);
 }
 
 int lm_op_checkpoint(struct lm_life *f, struct errmsg *msg)

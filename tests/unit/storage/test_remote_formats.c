@@ -72,7 +72,8 @@ static void a_head_is_one_frozen_line(void **state)
     char text[REMOTE_HEAD_TEXT_BYTES];
     assert_true(remote_head_parse(SLICE_LIT(line), &head));
     assert_true(head.start == 5 && head.end == 90 && head.last_epoch == 3 &&
-                remote_ref_equal(&head.manifest, &ref));
+                remote_id_equal(head.manifest.id, ref.id) &&
+                remote_place_equal(&head.manifest.place, &ref.place));
     assert_true(slice_equal_str(remote_head_format(&head, text), line));
     for (size_t len = 0; len < strlen(line); len++)
         assert_false(remote_head_parse(slice_of(line, len), &head));
@@ -137,7 +138,6 @@ static void a_footer_must_cover_its_segment(void **state)
                               .aborted_count = 1};
     remote_footer_encode(&f, &bytes);
     check_damage_is_noticed(decode_footer);
-    assert_int_equal(remote_chunk_search(&f, 24), 1);
     chunks[1].bytes++;
     remote_footer_encode(&f, &bytes);
     assert_int_equal(decode_footer(strbuf_slice(&bytes)), ERR_CORRUPT);

@@ -7,10 +7,10 @@
 #include "core/server/api/controller_api.h"
 
 #include "core/base/bytes.h"
-#include "core/protocol/gen/default_principal.h"
 #include "core/protocol/gen/envelope_request.h"
 #include "core/protocol/gen/envelope_response.h"
 #include "core/base/address.h"
+#include "core/security/principal.h"
 #include "core/server/request/limits.h"
 
 static void answer(struct request *rq, struct slice data, enum kafka_error error)
@@ -40,23 +40,6 @@ static void embedded_done(struct request *rq, void *data)
         answer(outer, slice_of(bytes, rq->reply.len), KE_NONE);
 }
 
-// A serialized principal: int16 version (0), then DefaultPrincipalData of that version.
-static bool read_principal(struct request *rq, struct slice bytes, struct request_context *ctx)
-{
-    struct kp_default_principal p;
-    kp_default_principal_init(&p);
-    if (bytes.data == NULL || bytes.len < 2 || bytes_load_be16(bytes.data) != 0)
-        return false;
-    struct kp_reader r;
-    kp_reader_init(&r, slice_of(bytes.data + 2, bytes.len - 2), &rq->arena, NULL);
-    if (kp_default_principal_decode(&p, &r, 0) != 0)
-        return false;
-    ctx->principal_type = p.type;
-    ctx->principal_name = p.name;
-    ctx->token_authenticated = p.token_authenticated;
-    return true;
-}
-
 static bool read_address(struct request *rq, struct slice bytes, struct request_context *ctx)
 {
     char *text = arena_alloc(&rq->arena, ADDRESS_TEXT_BYTES);
@@ -73,7 +56,7 @@ void api_envelope(struct request *rq)
         return;
     struct request_context ctx = *rq->ctx;
     ctx.forwarded = true;
-    if (!read_principal(rq, in->request_principal, &ctx)) {
+    if (principal_deserialize(in->request_principal, &rq->arena, &ctx, NULL) != 0) {
         answer(rq, SLICE_NULL, KE_PRINCIPAL_DESERIALIZATION_FAILURE);
         return;
     }

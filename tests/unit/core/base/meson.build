@@ -9,7 +9,6 @@ groups = [
   'log_throttle',
   'pmap',
   'properties',
-  'pvec',
   'rope',
   'small',
   'uuid',

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/base/pmap.h"
 #include "tests/unit/test_group.h"
@@ -49,10 +50,14 @@ static const void *item_key(const void *v)
 }
 static uint64_t item_hash(const void *key)
 {
-    uint64_t h = pmap_hash_u64(key);
+    uint64_t h = hash_u64(*(const uint64_t *)key);
     return hash_bits == 64 ? h : h & ((1ull << hash_bits) - 1);
 }
-static const struct pmap_type item_type = {item_key, item_hash, pmap_equal_u64, item_ref, item_unref};
+static bool item_equal(const void *a, const void *b)
+{
+    return *(const uint64_t *)a == *(const uint64_t *)b;
+}
+static const struct pmap_type item_type = {item_key, item_hash, item_equal, item_ref, item_unref};
 
 static size_t nodes_alive;
 static void *count_alloc(void *d, size_t n)

@@ -106,7 +106,7 @@ static void all_line_ends_work_and_lines_are_counted(void **state)
     assert_value("a", "1");
     assert_value("b", "2");
     assert_value("c", "3");
-    assert_int_equal(properties_find(&p, SLICE_LIT("d"))->line, 5);
+    assert_int_equal(p.items[3].line, 5);
 }
 static void a_byte_order_mark_is_skipped(void **state)
 {
@@ -134,23 +134,22 @@ static void an_absent_key_is_null(void **state)
 }
 static void what_is_written_is_read_back(void **state)
 {
-    struct properties q;
+    const struct property written[] = {
+        {.key = SLICE_LIT("a key:=#!"), .value = SLICE_LIT("  two  spaces \t\n\\ \u20ac\U0001F600")},
+        {.key = SLICE_LIT("plain"), .value = SLICE_LIT("host1:9092")},
+        {.key = SLICE_LIT("empty"), .value = SLICE_LIT("")}};
     struct strbuf out;
-    properties_init(&q);
     strbuf_init(&out);
-    properties_set(&q, SLICE_LIT("a key:=#!"), SLICE_LIT("  two  spaces \t\n\\ \u20ac\U0001F600"));
-    properties_set(&q, SLICE_LIT("plain"), SLICE_LIT("host1:9092"));
-    properties_set(&q, SLICE_LIT("empty"), SLICE_LIT(""));
-    properties_write(&out, &q);
+    for (size_t i = 0; i < 3; i++)
+        properties_write_line(&out, written[i].key, written[i].value);
     assert_non_null(strstr(strbuf_text(&out), "plain=host1\\:9092\n"));
     parse(strbuf_text(&out));
     assert_int_equal(p.count, 3);
-    for (size_t i = 0; i < q.count; i++) {
-        assert_true(slice_equal(p.items[i].key, q.items[i].key));
-        assert_true(slice_equal(p.items[i].value, q.items[i].value));
+    for (size_t i = 0; i < 3; i++) {
+        assert_true(slice_equal(p.items[i].key, written[i].key));
+        assert_true(slice_equal(p.items[i].value, written[i].value));
     }
     strbuf_fini(&out);
-    properties_fini(&q);
 }
 
 TEST_GROUP("properties")

@@ -250,31 +250,24 @@ static void the_limiter_counts_what_it_drops(void **state)
 
 static void histogram_buckets_hold_what_falls_into_them(void **state)
 {
-    static const struct metric_def defs[] = {{"requests_total", METRIC_COUNTER, "requests"},
-                                             {"wait_us", METRIC_HISTOGRAM, "waits"}};
-    struct metrics m;
-    metrics_init(&m);
-    struct metric_set *s = metrics_register(&m, defs, 2, NULL);
-    metric_inc(s, 0);
-    metric_add(s, 0, 4);
-    assert_int_equal(metric_get(s, 0), 5);
+    struct metric_histogram h = {0};
     for (uint64_t v = 1; v <= 1000; v++)
-        metric_record(s, 1, v);
-    metric_record(s, 1, UINT64_MAX);
-    const struct metric_histogram *h = s->values[1].histogram;
-    assert_int_equal(h->count, 1001);
-    uint64_t p50 = metric_quantile(h, 0.5);
-    assert_true(p50 >= 500 && p50 <= 575);
-    assert_true(metric_quantile(h, 1.0) == UINT64_MAX);
-    assert_true(metric_quantile(h, 0) == 1);
+        metric_record_owned(&h, v, 1);
+    metric_record_owned(&h, UINT64_MAX, 1);
+    assert_int_equal(h.count, 1001);
+    assert_true(h.max == UINT64_MAX);
+    uint64_t within = 0;
+    for (unsigned i = 0; i < METRIC_HISTOGRAM_BUCKETS - 1; i++) {
+        uint64_t limit = metric_bucket_limit(i);
+        within += h.buckets[i];
+        assert_int_equal(within, limit < 1000 ? limit : 1000);
+    }
+    assert_int_equal(h.buckets[METRIC_HISTOGRAM_BUCKETS - 1], 1);
     for (unsigned i = 1; i < METRIC_HISTOGRAM_BUCKETS; i++)
         assert_true(metric_bucket_limit(i) > metric_bucket_limit(i - 1));
-    metrics_unregister(&m, s);
-    metrics_fini(&m);
 }
 
-static void each_metric(void *data, const struct metric_def *def, const char *labels, int64_t number,
-                        const struct metric_histogram *h)
+static void each_metric(void *data, const struct metric_def *def, const char *labels, int64_t number)
 {
     *(int64_t *)data += number + (long)strlen(labels);
 }
@@ -283,8 +276,13 @@ static void the_registry_lists_all_sets(void **state)
     static const struct metric_def defs[] = {{"a", METRIC_GAUGE, "a"}};
     struct metrics m;
     metrics_init(&m);
-    metric_set_value(metrics_register(&m, defs, 1, "x"), 0, 10);
-    metric_set_value(metrics_register(&m, defs, 1, "yy"), 0, 200);
+    metric_add(metrics_register(&m, defs, 1, "x"), 0, 10);
+    metric_add(metrics_register(&m, defs, 1, "yy"), 0, 200);
+    struct metric_set *gone = metrics_register(&m, defs, 1, NULL);
+    metric_add(gone, 0, 1);
+    metric_add(gone, 0, 4);
+    assert_int_equal(metric_get(gone, 0), 5);
+    metrics_unregister(&m, gone);
     int64_t sum = 0;
     metrics_each(&m, each_metric, &sum);
     assert_int_equal(sum, 213);

@@ -241,18 +241,6 @@ static void times_of_a_broker_are_judged_beside_the_table(void **state)
     }
 }
 
-static void lists_grow_and_shrink(void **state)
-{
-    struct arena arena;
-    arena_init(&arena);
-    struct slice l = config_list_change(SLICE_LIT("a, b"), SLICE_LIT("c,a"), true, &arena);
-    assert_true(slice_equal_str(l, "a,b,c"));
-    assert_true(slice_equal_str(config_list_change(l, SLICE_LIT("a,c"), false, &arena), "b"));
-    assert_true(slice_equal_str(config_list_change(SLICE_NULL, SLICE_LIT("x"), true, &arena), "x"));
-    assert_true(slice_equal_str(config_list_change(SLICE_LIT("x"), SLICE_LIT("x"), false, &arena), ""));
-    arena_fini(&arena);
-}
-
 #define TEST(f) cmocka_unit_test_setup_teardown(f, reset, clean)
 TEST_GROUP("resolve")
 {
@@ -269,7 +257,6 @@ TEST_GROUP("resolve")
         TEST(changes_are_judged_before_they_are_stored),
         TEST(entries_are_judged_together),
         TEST(times_of_a_broker_are_judged_beside_the_table),
-        TEST(lists_grow_and_shrink),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

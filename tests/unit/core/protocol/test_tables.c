@@ -167,19 +167,16 @@ static void the_response_header_of_api_versions_is_always_the_old_one(void **sta
 
 static void a_metadata_record_is_framed_and_read_back(void **state)
 {
-    struct rope rope;
     struct arena arena;
     struct errmsg err;
     struct metadata_record m, back;
     uint8_t bytes[256];
-    rope_init(&rope);
     arena_init(&arena);
     metadata_record_init(&m, METADATA_PARTITION_CHANGE, 1);
     m.body.partition_change.partition_id = 3;
     m.body.partition_change.leader = 2;
-    assert_int_equal(metadata_record_encode(&m, &rope), 0);
-    assert_int_equal(rope.len, metadata_record_size(&m));
-    struct slice value = flat(&rope, bytes);
+    assert_int_equal(metadata_record_encode_into(&m, bytes), 0);
+    struct slice value = slice_of(bytes, metadata_record_size(&m));
     assert_memory_equal(bytes, "\x01\x05\x01", 3);
     assert_int_equal(metadata_record_decode(&back, value, &arena, &err), 0);
     assert_int_equal(back.type, METADATA_PARTITION_CHANGE);

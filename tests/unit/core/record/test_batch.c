@@ -166,7 +166,7 @@ static void a_count_above_or_below_the_records_is_damage(void **state)
 
 static void consecutive_batches_are_walked_up_to_a_partial_tail(void **state)
 {
-    size_t a_size, b_size, whole;
+    size_t a_size, b_size;
     uint8_t *a = make_batch(CODEC_NONE, 3, 20, 1, &a_size), *b = make_batch(CODEC_ZSTD, 5, 20, 2, &b_size);
     batch_set_base_offset(b, 3);
     uint8_t *both = malloc(a_size + b_size);
@@ -177,12 +177,6 @@ static void consecutive_batches_are_walked_up_to_a_partial_tail(void **state)
     assert_int_equal(it.size, a_size);
     assert_false(batch_iter_next(&it));
     assert_int_equal(it.err, ERR_AGAIN);
-    assert_int_equal(batch_check_run(slice_of(both, a_size + b_size), 0, &whole, NULL), 0);
-    assert_int_equal(whole, a_size + b_size);
-    assert_int_equal(batch_check_run(slice_of(both, a_size + b_size), 1, &whole, NULL), ERR_CORRUPT);
-    both[a_size + BATCH_HEADER_BYTES] ^= 1;
-    assert_int_equal(batch_check_run(slice_of(both, a_size + b_size), 0, &whole, NULL), ERR_CORRUPT);
-    assert_int_equal(whole, a_size);
     free(a);
     free(b);
     free(both);

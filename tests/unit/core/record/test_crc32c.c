@@ -24,9 +24,8 @@ static void all_ways_agree_at_every_length(void **state)
         uint32_t want = crc32c_extend_portable(0, data + len % 9, len);
         assert_int_equal(crc32c(data + len % 9, len), want);
         size_t cut = len ? next_random(&seed) % len : 0;
-        uint32_t a = crc32c(data + len % 9, cut), b = crc32c(data + len % 9 + cut, len - cut);
+        uint32_t a = crc32c(data + len % 9, cut);
         assert_int_equal(crc32c_extend(a, data + len % 9 + cut, len - cut), want);
-        assert_int_equal(crc32c_combine(a, b, len - cut), want);
     }
 }
 

@@ -184,7 +184,7 @@ static void start_broker(void *data)
     struct image_delta delta;
     arena_init(&arena);
     image_diff(empty, f->image, &arena, &delta);
-    broker_publish(&f->broker, f->image, &delta);
+    broker_publish(&f->broker, f->image, &delta, NULL);
     arena_fini(&arena);
     image_unref(empty);
     txn_service_create(&f->broker);
@@ -292,7 +292,7 @@ static void publish_change(void *data)
     }
     struct image *next = image_builder_finish(b);
     image_diff(f->image, next, &arena, &delta);
-    broker_publish(&f->broker, next, &delta);
+    broker_publish(&f->broker, next, &delta, NULL);
     arena_fini(&arena);
     image_unref(f->image);
     f->image = next;

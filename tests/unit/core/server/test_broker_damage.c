@@ -400,7 +400,7 @@ static void bytes_that_another_reader_brings_back_are_not_trusted(void **state)
     struct plog_range range;
     assert_int_equal(plog_read(partition()->log, &args, &range, NULL), 0);
     assert_int_equal(plog_range_readahead(&range), 0);
-    assert_true(plog_range_cached(&range));
+    assert_true(range.file->fs->ops->cached(range.file, range.pos, range.len));
     plog_range_release(&range);
     assert_true(reads_of_a_fetch() > 1);
 }
