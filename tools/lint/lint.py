@@ -107,7 +107,7 @@ RAW_READS = {
 }
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
-def strip(text):
+def strip(text: str) -> str:
     """The text with comments and string contents blanked, line structure kept."""
     def blank(m):
         s = m.group(0)
@@ -241,7 +241,7 @@ class Lint:
         if room and room not in ('raft', 'net'):  # the controllers' log has a format and a reader of its own
             self.raw_reads(path, code)
 
-def tracked():
+def tracked() -> list[str]:
     """Files of the tree: what git tracks or would add; without git, all of it."""
     try:
         out = subprocess.run(['git', 'ls-files', '-co', '--exclude-standard'], cwd=TOP, check=True, capture_output=True, text=True).stdout

@@ -5,3 +5,6 @@ custom_target('lint',
   command: [python, files('lint.py'), '--gen', meson.project_build_root(), '--stamp', '@OUTPUT@'],
   build_by_default: true,
   build_always_stale: true)
+
+# This one reads the whole tree, which takes too long for every build.
+test('lint symbols', python, args: files('symbols.py'), suite: 'quick')
