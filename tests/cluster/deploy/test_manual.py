@@ -78,7 +78,8 @@ def test_the_guide_names_no_benchmark_row():
 def test_source_files_that_the_internals_name_exist():
     """A path may start at any folder, as each page says."""
     sources = [path for folder in ('core', 'net', 'raft', 'storage', 'tools') for path in (TOP / folder).rglob('*.[ch]')]
-    named = {name for page in DOCS.glob('internals/*.md') for name in re.findall(r'`(\w+/[\w/]+\.[ch])`', page.read_text())}
+    pages = [DOCS / 'architecture.md', *DOCS.glob('internals/*.md')]
+    named = {name for page in pages for name in re.findall(r'`(\w+/[\w/]+\.[ch])`', page.read_text())}
     assert named
     assert [name for name in named if not any(str(path).endswith(f'/{name}') for path in sources)] == []
 
