@@ -3,8 +3,8 @@
 //
 //   API(KEY, handler on a broker listener, handler on a controller listener, access[, option])
 //
-// KP_API_KEY is served in the stable versions of its schema. The row declares its handlers; `api_name` is in
-// api_name.c, in the folder of its subject. With NONE, that listener neither serves nor advertises the API.
+// KP_API_KEY is served in the stable versions of its schema. The row declares its handlers; `api_name` is
+// usually in api_name.c. With NONE, that listener neither serves nor advertises the API.
 //
 // `access` says who may call it on a node with an authorizer:
 //   CLUSTER(OPERATION)  those with this right on the cluster; access.c checks it before the handler runs

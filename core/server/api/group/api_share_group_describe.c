@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // ShareGroupDescribe: epochs, members and assignments of share groups.
 #include "core/protocol/gen/share_group_describe_request.h"
+#include "core/server/api/group/group_describe.h"
 #include "core/server/api/group/share_group_api.h"
+
+typedef struct kp_share_group_describe_response_described_group described_group;
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
 {
@@ -10,31 +13,7 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
     return group_describe_share(s, call, &out->groups[item]);
 }
 
-static void clear_group(struct kp_share_group_describe_response_described_group *g, struct slice id)
-{
-    kp_share_group_describe_response_described_group_init(g);
-    g->group_id = id;
-}
-
-static void reply(struct request *rq, const struct coordinator_item *items)
-{
-    struct exchange *x = rq->state;
-    struct kp_share_group_describe_request *in = x->in;
-    struct kp_share_group_describe_response *out = x->out;
-    for (int32_t i = 0; i < out->groups_count; i++) {
-        if (items[i].error != KE_NONE)
-            clear_group(&out->groups[i], in->group_ids[i]);
-        else if (in->include_authorized_operations)
-            out->groups[i].authorized_operations =
-                authorized_operations(rq->ctx, ACL_GROUP, in->group_ids[i]);
-        out->groups[i].error_code = items[i].error;
-        out->groups[i].error_message = slice_str(items[i].message);
-    }
-    out->throttle_time_ms = rq->throttle_ms;
-    group_api_reply(rq);
-}
-
-static const struct coordinator_op op = {.run = run, .reply = reply};
+GROUP_DESCRIBE_API(share_group_describe)
 
 void api_share_group_describe(struct request *rq)
 {
@@ -42,17 +21,8 @@ void api_share_group_describe(struct request *rq)
     if (!x)
         return;
     struct kp_share_group_describe_request *in = x->in;
-    struct kp_share_group_describe_response *out = x->out;
     struct coordinator_item *items =
-        share_group_api_items(rq, in->group_ids, in->group_ids_count, ACL_DESCRIBE, sizeof *out->groups);
-    if (!items)
-        return;
-    out->groups_count = in->group_ids_count;
-    out->groups = arena_alloc(&rq->arena, (size_t)out->groups_count * sizeof *out->groups);
-    for (int32_t i = 0; i < out->groups_count; i++) {
-        clear_group(&out->groups[i], in->group_ids[i]);
-        if (items[i].error == KE_NONE)
-            items[i].error = group_api_check_id(in->group_ids[i]);
-    }
-    coordinator_submit(request_broker(rq)->groups, rq, &op, items, out->groups_count);
+        share_group_api_items(rq, in->group_ids, in->group_ids_count, ACL_DESCRIBE, sizeof(described_group));
+    if (items)
+        submit(rq, items);
 }

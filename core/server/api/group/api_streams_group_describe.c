@@ -3,9 +3,11 @@
 #include "core/group/settings.h"
 #include "core/group/streams_requests.h"
 #include "core/protocol/gen/streams_group_describe_request.h"
-#include "core/server/api/group/group_api.h"
+#include "core/server/api/group/group_describe.h"
 
 #define DESCRIPTION_NOT_STORED 1 // Kafka needs a plug-in to store topology descriptions
+
+typedef struct kp_streams_group_describe_response_described_group described_group;
 
 static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_t item)
 {
@@ -17,31 +19,7 @@ static int16_t run(struct shard *s, struct shard_call *call, void *state, int32_
     return group_describe_streams(s, call, &out->groups[item]);
 }
 
-static void clear_group(struct kp_streams_group_describe_response_described_group *g, struct slice id)
-{
-    kp_streams_group_describe_response_described_group_init(g);
-    g->group_id = id;
-}
-
-static void reply(struct request *rq, const struct coordinator_item *items)
-{
-    struct exchange *x = rq->state;
-    struct kp_streams_group_describe_response *out = x->out;
-    struct kp_streams_group_describe_request *in = x->in;
-    for (int32_t i = 0; i < out->groups_count; i++) {
-        if (items[i].error != KE_NONE)
-            clear_group(&out->groups[i], in->group_ids[i]);
-        else if (in->include_authorized_operations)
-            out->groups[i].authorized_operations =
-                authorized_operations(rq->ctx, ACL_GROUP, in->group_ids[i]);
-        out->groups[i].error_code = items[i].error;
-        out->groups[i].error_message = slice_str(items[i].message);
-    }
-    out->throttle_time_ms = rq->throttle_ms;
-    group_api_reply(rq);
-}
-
-static const struct coordinator_op op = {.run = run, .reply = reply};
+GROUP_DESCRIBE_API(streams_group_describe)
 
 void api_streams_group_describe(struct request *rq)
 {
@@ -49,24 +27,17 @@ void api_streams_group_describe(struct request *rq)
     if (!x)
         return;
     struct kp_streams_group_describe_request *in = x->in;
-    struct kp_streams_group_describe_response *out = x->out;
     struct broker *b = request_broker(rq);
     struct errmsg why;
     const char *refusal = group_streams_enabled(request_image(rq), b->settings.config, &why)
                               ? NULL
                               : arena_printf(&rq->arena, "%s", why.text);
-    struct coordinator_item *items = group_api_items(rq, in->group_ids, in->group_ids_count, ACL_DESCRIBE,
-                                                     sizeof *out->groups + (refusal ? strlen(refusal) : 0));
+    struct coordinator_item *items =
+        group_api_items(rq, in->group_ids, in->group_ids_count, ACL_DESCRIBE,
+                        sizeof(described_group) + (refusal ? strlen(refusal) : 0));
     if (!items)
         return;
-    out->groups_count = in->group_ids_count;
-    out->groups = arena_alloc(&rq->arena, (size_t)out->groups_count * sizeof *out->groups);
-    for (int32_t i = 0; i < out->groups_count; i++) {
-        clear_group(&out->groups[i], in->group_ids[i]);
-        if (refusal)
-            items[i] = (struct coordinator_item){.error = KE_UNSUPPORTED_VERSION, .message = refusal};
-        else if (items[i].error == KE_NONE)
-            items[i].error = group_api_check_id(in->group_ids[i]);
-    }
-    coordinator_submit(b->groups, rq, &op, items, out->groups_count);
+    if (refusal)
+        group_api_refuse_disabled(items, in->group_ids_count, refusal);
+    submit(rq, items);
 }

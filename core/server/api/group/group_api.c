@@ -42,6 +42,14 @@ struct coordinator_item *group_api_items(struct request *rq, const struct slice 
     return items;
 }
 
+void group_api_refuse_disabled(struct coordinator_item *items, int32_t count, const char *message)
+{
+    for (int32_t i = 0; i < count; i++) {
+        items[i].error = KE_UNSUPPORTED_VERSION;
+        items[i].message = message;
+    }
+}
+
 void group_api_submit(struct request *rq, const struct coordinator_op *op, struct slice id,
                       enum acl_operation operation, int16_t error)
 {

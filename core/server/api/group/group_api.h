@@ -25,6 +25,8 @@ void group_api_reset(struct request *rq);
 // of one group's answer. NULL: there are too many and the request is gone.
 struct coordinator_item *group_api_items(struct request *rq, const struct slice *ids, int32_t count,
                                          enum acl_operation operation, size_t answer_bytes);
+// Fails every item, because this kind of group is turned off. `message` may be NULL.
+void group_api_refuse_disabled(struct coordinator_item *items, int32_t count, const char *message);
 // Submits a request about one group. With an `error`, or without the right, `op` only replies.
 void group_api_submit(struct request *rq, const struct coordinator_op *op, struct slice id,
                       enum acl_operation operation, int16_t error);

@@ -11,13 +11,8 @@ struct coordinator_item *share_group_api_items(struct request *rq, const struct 
     bool enabled = share_groups_enabled(request_image(rq), &why);
     struct coordinator_item *items =
         group_api_items(rq, ids, count, operation, answer_bytes + (enabled ? 0 : strlen(why.text)));
-    if (!items || enabled)
-        return items;
-    const char *message = arena_printf(&rq->arena, "%s", why.text);
-    for (int32_t i = 0; i < count; i++) {
-        items[i].error = KE_UNSUPPORTED_VERSION;
-        items[i].message = message;
-    }
+    if (items && !enabled)
+        group_api_refuse_disabled(items, count, arena_printf(&rq->arena, "%s", why.text));
     return items;
 }
 

@@ -72,20 +72,17 @@ static struct share_named name_partition(struct arena *arena, struct uuid topic_
 void api_share_fetch(struct request *rq)
 {
     const struct kp_share_fetch_request *in = REQUEST_DECODE(rq, share_fetch_request);
-    size_t count = 0;
-    for (int32_t i = 0; in && i < in->topics_count; i++)
-        count += (size_t)in->topics[i].partitions_count;
-    if (!in || !request_has_room(rq, count, SHARE_PARTITION_BYTES))
+    if (!in)
         return;
-    struct share_op *op = arena_alloc(&rq->arena, sizeof *op);
-    *op = (struct share_op){.rq = rq,
-                            .group = in->group_id,
-                            .member = in->member_id,
-                            .epoch = in->share_session_epoch,
-                            .renewing = in->is_renew_ack,
-                            .named = arena_alloc(&rq->arena, count * sizeof *op->named),
-                            .fetch = in,
-                            .encode = encode};
+    size_t count = 0;
+    for (int32_t i = 0; i < in->topics_count; i++)
+        count += (size_t)in->topics[i].partitions_count;
+    struct share_op *op = share_op_new(rq, in->group_id, in->member_id, in->share_session_epoch, count);
+    if (!op)
+        return;
+    op->renewing = in->is_renew_ack;
+    op->fetch = in;
+    op->encode = encode;
     for (int32_t i = 0; i < in->topics_count; i++)
         for (int32_t k = 0; k < in->topics[i].partitions_count; k++)
             op->named[op->named_count++] =

@@ -437,6 +437,17 @@ static int16_t screen(const struct share_op *op, const char **message)
     return *message ? KE_INVALID_REQUEST : KE_NONE;
 }
 
+struct share_op *share_op_new(struct request *rq, struct slice group, struct slice member, int32_t epoch,
+                              size_t partitions)
+{
+    if (!request_has_room(rq, partitions, SHARE_PARTITION_BYTES))
+        return NULL;
+    struct share_op *op = arena_alloc(&rq->arena, sizeof *op);
+    *op = (struct share_op){.rq = rq, .group = group, .member = member, .epoch = epoch};
+    op->named = arena_alloc(&rq->arena, partitions * sizeof *op->named);
+    return op;
+}
+
 void share_op_start(struct share_op *op)
 {
     struct request *rq = op->rq;

@@ -53,7 +53,7 @@ enum share_op_state {
 };
 
 struct share_op {
-    // Set by the handler.
+    // Set by share_op_new and the handler.
     struct request *rq;
     struct slice group, member;
     int32_t epoch;
@@ -89,6 +89,9 @@ struct share_op {
 #define SHARE_PARTITION_BYTES 512
 
 // share_op.c
+// An operation with room for `partitions` named ones. NULL: they are too many, and the request is gone.
+struct share_op *share_op_new(struct request *rq, struct slice group, struct slice member, int32_t epoch,
+                              size_t partitions);
 void share_op_start(struct share_op *op); // takes over the request
 struct share_answer *share_op_answer(struct share_op *op, struct session_item_key key,
                                      struct session_item *item);
