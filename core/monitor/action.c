@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
-#include "core/monitor/leader_call.h"
+#include "core/monitor/console_client.h"
 #include "core/monitor/reply.h"
 #include "core/monitor/viewer.h"
 #include "core/protocol/json.h"
@@ -35,7 +35,7 @@ static const struct action_type {
 };
 
 struct action_call {
-    struct leader_call call;
+    struct broker_request call;
     struct action *action;
 };
 
@@ -51,7 +51,8 @@ static void end(struct action *a, const char *refusal)
         audit_change(m->server->log, &a->viewer, "console action", "action=%s %s=%s outcome=%s suppressed=%u",
                      a->type->name, a->type->subject, AUDIT_TEXT(slice_str(a->subject)),
                      refusal ? refusal : "done", suppressed);
-    leader_calls_release(m, &a->viewer);
+    broker_client_close(&a->brokers);
+    list_remove(&a->link);
     m->actions_running--;
     json_decref(a->input);
     json_decref(a->responses);
@@ -168,19 +169,20 @@ static void count_answer(struct action *a)
         a->next(a);
 }
 
-static void answered_cb(struct leader_call *call, int err, int16_t version, struct slice body)
+static void answered_cb(struct broker_request *call, const struct broker_response *answer)
 {
     struct action *a = LIST_ENTRY(call, struct action_call, call)->action;
-    const struct kp_message_type *type = kp_message_of_api(call->type->key, KP_RESPONSE);
+    const struct kp_message_type *type = kp_message_of_api(call->api, KP_RESPONSE);
     void *response = arena_alloc(&a->arena, type->size);
     struct kp_reader reader;
-    kp_reader_init(&reader, body, &a->arena, NULL);
-    if (err == 0 && kp_message_decode(type, response, &reader, version) != 0)
+    int err = answer->err;
+    kp_reader_init(&reader, answer->body, &a->arena, NULL);
+    if (err == 0 && kp_message_decode(type, response, &reader, call->version) != 0)
         err = ERR_MALFORMED;
     if (err != 0) {
-        note_lost(a, call->broker, err, body);
+        note_lost(a, call->broker, err, answer->body);
     } else {
-        json_t *json = kp_message_to_json(type, response, version), *error = find_error(json);
+        json_t *json = kp_message_to_json(type, response, call->version), *error = find_error(json);
         if (error)
             note_error(a, error);
         json_array_append_new(a->responses, json);
@@ -202,14 +204,13 @@ void action_send(struct action *a, broker_id broker, int api, int16_t version, c
 {
     struct action_call *c = arena_alloc(&a->arena, sizeof *c);
     *c = (struct action_call){.call = {.broker = broker == ANY_BROKER ? any_broker(a) : broker,
-                                       .type = kp_message_of_api(api, KP_REQUEST),
-                                       .request = request,
+                                       .api = (int16_t)api,
+                                       .message = request,
                                        .version_min = version,
                                        .version_max = version,
-                                       .viewer = &a->viewer,
                                        .done = answered_cb},
                               .action = a};
-    int err = leader_call_send(a->monitor, &c->call);
+    int err = broker_client_send(&a->brokers, &c->call);
     if (err != 0)
         note_lost(a, c->call.broker, err, SLICE_NULL);
     else
@@ -362,6 +363,14 @@ void action_serve(struct monitor *m, struct http_call *call)
     json_object_del(input, "action");
     json_object_del(input, "dry_run");
     json_object_del(input, type->subject);
+    console_client_init(&a->brokers, m, &a->viewer);
+    list_add_tail(&m->actions, &a->link);
     m->actions_running++;
     type->start(a);
+}
+
+void action_stop_all(struct monitor *m)
+{
+    for (struct list_node *n; (n = list_pop(&m->actions));)
+        broker_client_stop(&LIST_ENTRY(n, struct action, link)->brokers);
 }

@@ -23,11 +23,13 @@ struct action;
 typedef void action_step(struct action *a);
 
 struct action {
+    struct list_node link; // in monitor->actions
     struct monitor *monitor;
     struct http_call *call;
     const struct action_type *type;
     struct request_context viewer; // with the ACLs of `image`
     const struct image *image;     // one reference
+    struct broker_client brokers;  // acts for `viewer`
     struct arena arena;
     json_t *input;       // the request's object
     const char *subject; // the topic, the group or the principal in it

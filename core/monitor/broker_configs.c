@@ -2,14 +2,13 @@
 // /api/v1/broker-configs: a broker's settings, which only that broker knows. It withholds the secret ones.
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
-#include "core/monitor/leader_call.h"
 #include "core/monitor/table.h"
 #include "core/monitor/viewer.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 
 struct lookup {
-    struct leader_call call;
+    struct broker_request call;
     struct monitor *monitor;
     struct http_call *http;
     struct arena arena;
@@ -45,13 +44,15 @@ static void fill_configs(struct table *t)
 static const struct table_type table_broker_configs = {
     fill_configs, {"name", "value", "source", "description"}, SOURCE_METADATA};
 
-static void answered_cb(struct leader_call *call, int err, int16_t version, struct slice body)
+static void answered_cb(struct broker_request *call, const struct broker_response *answer)
 {
     struct lookup *l = LIST_ENTRY(call, struct lookup, call);
     struct kp_describe_configs_response r = {0};
     struct kp_reader reader;
-    kp_reader_init(&reader, body, &l->arena, NULL);
-    if (err == 0 && (kp_describe_configs_response_decode(&r, &reader, version) != 0 || r.results_count != 1))
+    int err = answer->err;
+    kp_reader_init(&reader, answer->body, &l->arena, NULL);
+    if (err == 0 &&
+        (kp_describe_configs_response_decode(&r, &reader, call->version) != 0 || r.results_count != 1))
         err = ERR_MALFORMED;
     if (err != 0)
         reply_error(l->http, 503, "broker_unavailable", "Broker %d does not answer (%s).", call->broker,
@@ -78,8 +79,8 @@ void broker_configs_serve(struct monitor *m, struct http_call *call)
     struct lookup *l = mem_alloc(sizeof *l);
     *l = (struct lookup){
         .call = {.broker = (broker_id)id,
-                 .type = &kp_describe_configs_request_type,
-                 .request = &l->request,
+                 .api = KP_API_DESCRIBE_CONFIGS,
+                 .message = &l->request,
                  .version_min = 1,
                  .version_max = 4,
                  .done = answered_cb},
@@ -89,7 +90,7 @@ void broker_configs_serve(struct monitor *m, struct http_call *call)
         .request = {.resources = &l->resource, .resources_count = 1, .include_documentation = true}};
     arena_init(&l->arena);
     l->resource.resource_name = slice_str(arena_printf(&l->arena, "%d", l->call.broker));
-    int err = leader_call_send(m, &l->call);
+    int err = broker_client_send(&m->brokers, &l->call);
     if (err != 0)
-        answered_cb(&l->call, err, -1, SLICE_NULL);
+        answered_cb(&l->call, &(struct broker_response){.err = err});
 }

@@ -7,6 +7,7 @@
 #include "core/group/pattern.h"
 #include "core/monitor/autopilot_view.h"
 #include "core/monitor/exposition.h"
+#include "core/monitor/console_client.h"
 #include "core/monitor/reading.h"
 #include "core/monitor/restart_check.h"
 #include "core/monitor/schemas.h"
@@ -282,7 +283,7 @@ int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct
     list_init(&m->restart_checks);
     list_init(&m->scrapes);
     list_init(&m->readings);
-    list_init(&m->leader_lines);
+    list_init(&m->actions);
     m->render.fire = render_cb;
     mutex_init(&m->probed_lock, LOCK_PROBES);
     probe_publish(m);
@@ -305,6 +306,7 @@ static void attach_cb(struct node_task *t)
     m->server = message->server;
     m->broker = m->config->is_broker ? &m->server->broker : NULL;
     m->controllers = server_open_channel(m->server, m->loop, "monitor", QUORUM_QUERY_MS, NULL);
+    console_client_init(&m->brokers, m, NULL);
     loop_watch_create_all(m);
     tick_cb(&m->tick);
     survey_start(m);
@@ -329,7 +331,9 @@ static void stop_cb(struct node_task *t)
     for (struct list_node *n; (n = list_pop(&m->scrapes));)
         answer(LIST_ENTRY(n, struct message, link));
     restart_check_cancel_all(m);
-    leader_calls_stop(m);
+    action_stop_all(m);
+    if (m->server)
+        broker_client_stop(&m->brokers);
     schemas_stop(m->schemas);
     view_drop(m);
     survey_stop(m);

@@ -6,6 +6,7 @@
 #include "core/monitor/loop_watch.h"
 #include "core/monitor/monitor.h"
 #include "core/monitor/survey.h"
+#include "core/server/link/broker_client.h"
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/server_priv.h"
 
@@ -62,8 +63,9 @@ struct monitor {
     struct list readings;      // that wait for their turn
     unsigned readings_running; // the others
     unsigned actions_running;
-    struct list leader_lines; // the connections of both
-    struct schemas *schemas;  // NULL without a schema registry
+    struct list actions;          // those that are running
+    struct broker_client brokers; // asks as this node; set up with `server`
+    struct schemas *schemas;      // NULL without a schema registry
 
     struct mutex probed_lock;  // guards `probed`
     struct probe_state probed; // see probe_publish
@@ -117,6 +119,7 @@ void probe_serve(struct monitor *m, probe_handler *probe, struct http_call *call
 typedef void route_handler(struct monitor *m, struct http_call *call);
 route_handler restart_check_start, overview_serve, acls_serve;
 route_handler action_serve, history_serve, clients_serve, broker_configs_serve;
+void action_stop_all(struct monitor *m); // their requests end with ERR_CANCELED
 void metrics_render(struct monitor *m, struct strbuf *out);
 
 #endif

@@ -81,7 +81,7 @@ void reading_refuse_memory(struct reading *r)
     reading_end(r);
 }
 
-void reading_prepare_offsets(struct reading *r, struct leader_call *call, bool committed,
+void reading_prepare_offsets(struct reading *r, struct broker_request *call, bool committed,
                              struct kp_list_offsets_request_list_offsets_partition *partitions, int32_t count)
 {
     struct kp_list_offsets_request_list_offsets_topic topic = {
@@ -90,8 +90,8 @@ void reading_prepare_offsets(struct reading *r, struct leader_call *call, bool c
                                               .isolation_level = committed,
                                               .topics = arena_dup(&r->arena, &topic, sizeof topic),
                                               .topics_count = 1};
-    call->type = &kp_list_offsets_request_type;
-    call->request = arena_dup(&r->arena, &request, sizeof request);
+    call->api = KP_API_LIST_OFFSETS;
+    call->message = arena_dup(&r->arena, &request, sizeof request);
     call->version_min = 2; // the first with an isolation level
     call->version_max = 7;
 }
@@ -107,7 +107,7 @@ const char *reading_explain(struct reading *r, broker_id leader, int err, int16_
     if (err == ERR_MALFORMED)
         return arena_printf(a,
                             "The response of broker %d is malformed or over %u MiB. Use kraft-admin consume.",
-                            leader, LEADER_RESPONSE_BYTES_MAX >> 20);
+                            leader, CONSOLE_RESPONSE_BYTES_MAX >> 20);
     if (err != 0)
         return arena_printf(a, "Broker %d does not answer (%s).", leader, err_text(err));
     if (code == KE_TOPIC_AUTHORIZATION_FAILED)

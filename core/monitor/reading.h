@@ -8,7 +8,7 @@
 #ifndef KRAFT_MONITOR_READING_H
 #define KRAFT_MONITOR_READING_H
 
-#include "core/monitor/leader_call.h"
+#include "core/monitor/console_client.h"
 #include "core/monitor/record_page.h"
 #include "core/protocol/gen/list_offsets_request.h"
 
@@ -36,10 +36,10 @@ void reading_end(struct reading *r);           // after the reply; frees it
 void reading_refuse_memory(struct reading *r); // replies and ends
 
 // Prepares `call` to ask for offsets of `partitions`, whose timestamps the caller has set.
-void reading_prepare_offsets(struct reading *r, struct leader_call *call, bool committed,
+void reading_prepare_offsets(struct reading *r, struct broker_request *call, bool committed,
                              struct kp_list_offsets_request_list_offsets_partition *partitions,
                              int32_t count);
-// A sentence for a failed leader call (`err`) or else for a Kafka error code, in the arena.
+// A sentence for a failed request (`err`) or else for a Kafka error code, in the arena.
 const char *reading_explain(struct reading *r, broker_id leader, int err, int16_t code);
 
 route_handler positions_serve, records_serve, record_serve;

@@ -30,7 +30,7 @@ struct positions {
 };
 
 struct leader {
-    struct leader_call call;
+    struct broker_request call;
     struct positions *positions;
     enum question question;
     struct kp_list_offsets_request_list_offsets_partition *partitions;
@@ -81,7 +81,7 @@ static void ask(struct leader *l)
     for (int32_t i = 0; i < l->count; i++)
         l->partitions[i].timestamp = times[l->question];
     reading_prepare_offsets(&p->base, &l->call, l->question == ASK_STABLE, l->partitions, l->count);
-    int err = leader_call_send(p->base.monitor, &l->call);
+    int err = broker_client_send(&p->base.monitor->brokers, &l->call);
     if (err != 0)
         fail(l, err);
 }
@@ -109,10 +109,10 @@ static int take_offsets(struct leader *l, int16_t version, struct slice body)
     return 0;
 }
 
-static void answered_cb(struct leader_call *call, int err, int16_t version, struct slice body)
+static void answered_cb(struct broker_request *call, const struct broker_response *answer)
 {
     struct leader *l = LIST_ENTRY(call, struct leader, call);
-    err = err ? err : take_offsets(l, version, body);
+    int err = answer->err ? answer->err : take_offsets(l, call->version, answer->body);
     if (err != 0)
         fail(l, err);
     else if (++l->question == QUESTIONS)

@@ -29,7 +29,7 @@
 struct browsing {
     struct reading base;
     struct record_query query;
-    struct leader_call call;
+    struct broker_request call;
     bool asked_start; // the offset was out of range
     bool undecided;   // the fetch is read_uncommitted
     int download_fetches;
@@ -48,26 +48,26 @@ static void fail(struct browsing *b, int err, int16_t code)
 
 static void submit(struct browsing *b)
 {
-    int err = leader_call_send(b->base.monitor, &b->call);
+    int err = broker_client_send(&b->base.monitor->brokers, &b->call);
     if (err != 0)
         fail(b, err, KE_NONE);
 }
 
 // ---- finding the offset
 
-static void offset_cb(struct leader_call *call, int err, int16_t version, struct slice body)
+static void offset_cb(struct broker_request *call, const struct broker_response *answer)
 {
     struct browsing *b = LIST_ENTRY(call, struct browsing, call);
     struct kp_list_offsets_response response;
     struct kp_reader reader;
-    if (err != 0) {
-        fail(b, err, KE_NONE);
+    if (answer->err != 0) {
+        fail(b, answer->err, KE_NONE);
         return;
     }
-    kp_reader_init(&reader, body, &b->base.arena, NULL);
+    kp_reader_init(&reader, answer->body, &b->base.arena, NULL);
     reader.elements_left = RESPONSE_ELEMENTS_MAX;
-    if (kp_list_offsets_response_decode(&response, &reader, version) != 0 || response.topics_count != 1 ||
-        response.topics->partitions_count != 1) {
+    if (kp_list_offsets_response_decode(&response, &reader, call->version) != 0 ||
+        response.topics_count != 1 || response.topics->partitions_count != 1) {
         fail(b, ERR_MALFORMED, KE_NONE);
         return;
     }
@@ -193,22 +193,22 @@ static void take_fetched(struct browsing *b, int32_t throttle_ms)
     }
 }
 
-static void fetched_cb(struct leader_call *call, int err, int16_t version, struct slice body)
+static void fetched_cb(struct broker_request *call, const struct broker_response *answer)
 {
     struct browsing *b = LIST_ENTRY(call, struct browsing, call);
     struct kp_fetch_response response;
     struct kp_reader reader;
-    if (err != 0) {
-        fail(b, err, KE_NONE);
+    if (answer->err != 0) {
+        fail(b, answer->err, KE_NONE);
         return;
     }
-    if (!memory_claim_add(&b->base.memory, (int64_t)body.len)) {
+    if (!memory_claim_add(&b->base.memory, (int64_t)answer->body.len)) {
         reading_refuse_memory(&b->base);
         return;
     }
-    kp_reader_init(&reader, arena_dup_slice(&b->base.arena, body), &b->base.arena, NULL);
+    kp_reader_init(&reader, arena_dup_slice(&b->base.arena, answer->body), &b->base.arena, NULL);
     reader.elements_left = RESPONSE_ELEMENTS_MAX;
-    if (kp_fetch_response_decode(&response, &reader, version) != 0) {
+    if (kp_fetch_response_decode(&response, &reader, call->version) != 0) {
         fail(b, ERR_MALFORMED, KE_NONE);
     } else if (response.responses_count == 1 && response.responses->partitions_count == 1) {
         b->fetched = response.responses->partitions;
@@ -236,8 +236,8 @@ static void fetch(struct browsing *b)
     partition->partition_max_bytes = request->max_bytes;
     *request->topics = (struct kp_fetch_request_fetch_topic){
         .topic = topic_name(b->base.topic), .partitions = partition, .partitions_count = 1};
-    b->call.type = &kp_fetch_request_type;
-    b->call.request = request;
+    b->call.api = KP_API_FETCH;
+    b->call.message = request;
     b->call.version_min = 10; // the first with zstd
     b->call.version_max = 12; // the last with topic names, which the viewer's rights are for
     b->call.done = fetched_cb;

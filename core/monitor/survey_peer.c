@@ -5,9 +5,6 @@
 #include "core/config/check.h"
 #include "core/metadata/release.h"
 #include "core/monitor/monitor_priv.h"
-#include "core/server/link/broker_endpoint.h"
-#include "core/server/link/outbound.h"
-#include "core/server/link/peer_line.h"
 
 #define CONNECT_MS 2000
 #define REPORT_BYTES_MAX (128u << 20)
@@ -20,82 +17,61 @@ struct local_request {
 struct survey_peer {
     struct monitor *monitor;
     broker_id id;
-    bool waiting; // for an answer
-    struct peer_line line;
-    struct rope body;  // to send once the line is ready
-    unsigned attempts; // picks the endpoint when several may do
+    bool waiting;                // for an answer
+    struct broker_client client; // without timeouts, since the end of a step cancels the request
+    struct broker_request request;
+    stats_request message; // its arrays are in the round
     struct local_request *local;
 };
 
 static void deliver(struct survey_peer *p, struct slice body)
 {
-    rope_clear(&p->body);
     if (p->waiting)
         survey_answered(p->monitor, p->id, body);
     p->waiting = false;
 }
 
-static void ready_cb(struct peer_line *l)
+static void ask_remote_cb(struct broker_request *request, const struct broker_response *response)
 {
-    (void)peer_line_send(l, KP_API_DESCRIBE_BROKER_STATS, 0, &LIST_ENTRY(l, struct survey_peer, line)->body);
+    deliver(LIST_ENTRY(request, struct survey_peer, request), response->body);
 }
 
-static int answer_cb(struct peer_line *l, int32_t correlation, struct slice frame)
+static bool locate(struct broker_client *c, broker_id broker, uint32_t *cursor, struct broker_address *out)
 {
-    struct slice body;
-    int err = outbound_response_body(frame, KP_API_DESCRIBE_BROKER_STATS, 0, &body);
-    if (err == 0)
-        deliver(LIST_ENTRY(l, struct survey_peer, line), body);
-    return err;
-}
-
-static void lost_cb(struct peer_line *l, int err, bool was_ready)
-{
-    deliver(LIST_ENTRY(l, struct survey_peer, line), SLICE_NULL);
+    const struct monitor *m = c->opts.data;
+    return broker_client_find_listener(c, image_broker(m->survey.running->image, broker), cursor, out);
 }
 
 static struct survey_peer *peer_of(struct monitor *m, broker_id id)
 {
-    static const struct peer_line_ops ops = {.ready = ready_cb, .answer = answer_cb, .lost = lost_cb};
     struct survey_peer *p = hmap_get_u64(&m->survey.peers, (uint64_t)id);
     if (p)
         return p;
     p = mem_zalloc(sizeof *p);
     p->monitor = m;
     p->id = id;
-    rope_init(&p->body);
-    peer_line_init(&p->line, &(struct peer_line_opts){.loop = m->loop,
-                                                      .ops = &ops,
-                                                      .client_id = "kraft-monitor",
-                                                      .connect_timeout_ms = CONNECT_MS,
-                                                      .frame_bytes_max = REPORT_BYTES_MAX,
-                                                      .security = &m->server->to_brokers});
+    p->request = (struct broker_request){
+        .api = KP_API_DESCRIBE_BROKER_STATS, .broker = id, .message = &p->message, .done = ask_remote_cb};
+    broker_client_init(&p->client, &(struct broker_client_opts){.loop = m->loop,
+                                                                .client_id = "kraft-monitor",
+                                                                .security = &m->server->to_brokers,
+                                                                .connect_timeout_ms = CONNECT_MS,
+                                                                .frame_bytes_max = REPORT_BYTES_MAX,
+                                                                .locate = locate,
+                                                                .data = m});
     (void)hmap_put_u64(&m->survey.peers, (uint64_t)id, p);
     return p;
-}
-
-static bool dial(struct survey_peer *p, const struct image_broker *b)
-{
-    const struct image_endpoint *e =
-        broker_endpoint(b, p->line.opts.security, ENDPOINT_FOR_REQUESTS, &p->attempts);
-    if (!e)
-        return false;
-    p->attempts++;
-    broker_endpoint_dial(&p->line, e);
-    return true;
 }
 
 static bool ask_remote(struct survey_peer *p, const struct image_broker *b, const stats_request *request)
 {
     int16_t release = release_of(b->features, b->features_count);
+    struct broker_address unused;
     if (release == RELEASE_FIRST || release == RELEASE_STOCK ||
-        (p->line.state == PEER_LINE_CLOSED && !dial(p, b)))
+        !broker_client_find_listener(&p->client, b, NULL, &unused))
         return false;
-    (void)kp_describe_broker_stats_request_encode(request, &p->body,
-                                                  0); // it has nothing that could be too long
-    if (p->line.state == PEER_LINE_READY)
-        ready_cb(&p->line);
-    return true;
+    p->message = *request;
+    return broker_client_send(&p->client, &p->request) == 0;
 }
 
 static void ask_local_cb(void *data, struct rope *body)
@@ -135,14 +111,14 @@ void survey_peers_cancel(struct monitor *m)
     for (const struct hmap_slot *slot; (slot = hmap_next(&m->survey.peers, &at));) {
         struct survey_peer *p = slot->value;
         bool gone = m->stopped || !image_broker(m->image, p->id);
-        if (p->waiting || gone)
-            peer_line_close(&p->line);
+        broker_request_cancel(&p->request);
         if (p->local)
             p->local->peer = NULL;
         p->local = NULL;
         p->waiting = false;
-        rope_clear(&p->body);
-        if (gone)
+        if (gone) {
+            broker_client_close(&p->client);
             mem_free(hmap_remove_u64(&m->survey.peers, (uint64_t)p->id));
+        }
     }
 }

@@ -39,7 +39,7 @@ static struct copy *member(struct list_node *n)
 
 static void advance(struct source_fetcher *f)
 {
-    if (cluster_call_is_active(&f->fetch) || node_timer_running(&f->pause) || f->fetching == 0)
+    if (broker_request_is_active(&f->fetch) || node_timer_running(&f->pause) || f->fetching == 0)
         return;
     int32_t pause_ms = f->source->service->waiting_bytes > WAITING_BYTES_MAX
                            ? DISK_PAUSE_MS
@@ -103,7 +103,7 @@ static void forget_partition(struct kp_fetch_request *q, struct copy *c)
                                                   .partitions_count = 1};
 }
 
-static void build(struct cluster_call *call, void *request, struct arena *arena)
+static void build(struct broker_request *call, void *request, struct arena *arena)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, fetch);
     struct kp_fetch_request *q = request;
@@ -199,14 +199,15 @@ static void fail(struct source_fetcher *f, const char *reason)
     }
 }
 
-static void done(struct cluster_call *call, const void *response, const char *failure)
+static void done(struct broker_request *call, const struct broker_response *response)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, fetch);
-    const struct kp_fetch_response *r = response;
+    const struct kp_fetch_response *r = response->message;
+    struct errmsg buffer;
     node_timer_stop(loop_of(f), &f->silence);
     if (!r || r->error_code != KE_NONE) {
         f->session_id = r ? 0 : f->session_id;
-        fail(f, r ? kafka_error_name(r->error_code) : failure);
+        fail(f, r ? kafka_error_name(r->error_code) : cluster_client_explain(call, response, &buffer));
         return;
     }
     f->session_id = r->session_id;
@@ -264,7 +265,7 @@ void source_fetcher__join(struct mirror_source *s, broker_id leader, struct copy
     list_add_tail(&f->members, &c->member);
     c->recheck = false;
     if (uuid_is_zero(c->source_key.topic_id) && f->without_id++ == 0) { // the version changes
-        cluster_call_cancel(&f->fetch);
+        broker_request_cancel(&f->fetch);
         f->session_broken = true;
     }
 }
@@ -293,8 +294,8 @@ void source_fetcher__free(struct source_fetcher *f)
     MUST(list_is_empty(&f->members));
     node_timer_stop(loop_of(f), &f->pause);
     node_timer_stop(loop_of(f), &f->silence);
-    cluster_call_cancel(&f->fetch);
-    cluster_call_cancel(&f->offsets);
+    broker_request_cancel(&f->fetch);
+    broker_request_cancel(&f->offsets);
     list_remove(&f->link);
     mem_free(f);
 }

@@ -67,7 +67,7 @@ struct copy {
 struct source_fetcher {
     struct list_node link; // in the source's `fetchers`
     struct mirror_source *source;
-    struct cluster_call fetch, offsets;
+    struct broker_request fetch, offsets;
     struct list members, changed;
     struct list asking, asked; // for ListOffsets
     size_t fetching;           // members in that state
@@ -92,7 +92,7 @@ struct mirror_source {
     bool paused, keep;
     uint64_t pass;
     struct cluster_client *client;
-    struct cluster_call metadata;
+    struct broker_request metadata;
     mono_us metadata_sent;
     struct list locating, located; // copies that wait for Metadata, and that the request in flight is for
     bool refreshes;                // the next Metadata is for all copies

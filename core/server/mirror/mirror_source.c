@@ -27,7 +27,7 @@ static void retry_all(struct list *copies, const char *reason)
 
 // ---- Metadata
 
-static void build_metadata(struct cluster_call *call, void *request, struct arena *arena)
+static void build_metadata(struct broker_request *call, void *request, struct arena *arena)
 {
     struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
     struct kp_metadata_request *q = request;
@@ -90,13 +90,14 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
     }
 }
 
-static void metadata_done(struct cluster_call *call, const void *response, const char *failure)
+static void metadata_done(struct broker_request *call, const struct broker_response *response)
 {
     struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
-    const struct kp_metadata_response *r = response;
+    const struct kp_metadata_response *r = response->message;
+    struct errmsg buffer;
     if (!r) {
         list_splice_tail(&s->located, &s->locating);
-        retry_all(&s->located, failure);
+        retry_all(&s->located, cluster_client_explain(call, response, &buffer));
         return;
     }
     mono_us took = node_now(s->service->loop) - s->metadata_sent + 1;
@@ -105,7 +106,7 @@ static void metadata_done(struct cluster_call *call, const void *response, const
     for (int32_t i = 0; i < r->topics_count; i++)
         read_topic(s, &r->topics[i]);
     retry_all(&s->located, "the source has no such partition");
-    if (!list_is_empty(&s->locating) && !cluster_call_is_active(call))
+    if (!list_is_empty(&s->locating) && !broker_request_is_active(call))
         cluster_client_send(s->client, call);
 }
 
@@ -115,20 +116,20 @@ void source__locate(struct mirror_source *s, struct copy *c)
         list_add_tail(&s->locating, &c->wait);
     else
         s->refreshes = true;
-    if (cluster_call_is_active(&s->metadata))
+    if (broker_request_is_active(&s->metadata))
         return;
-    s->metadata = (struct cluster_call){.api = KP_API_METADATA,
-                                        .version_min = METADATA_VERSION_MIN,
-                                        .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                        .broker = CLUSTER_ANY_BROKER,
-                                        .build = build_metadata,
-                                        .done = metadata_done};
+    s->metadata = (struct broker_request){.api = KP_API_METADATA,
+                                          .version_min = METADATA_VERSION_MIN,
+                                          .version_max = KP_METADATA_REQUEST_MAX_VERSION,
+                                          .broker = CLUSTER_ANY_BROKER,
+                                          .build = build_metadata,
+                                          .done = metadata_done};
     cluster_client_send(s->client, &s->metadata);
 }
 
 // ---- ListOffsets
 
-static void build_offsets(struct cluster_call *call, void *request, struct arena *arena)
+static void build_offsets(struct broker_request *call, void *request, struct arena *arena)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
     struct kp_list_offsets_request *q = request;
@@ -148,11 +149,12 @@ static void build_offsets(struct cluster_call *call, void *request, struct arena
     }
 }
 
-static void offsets_done(struct cluster_call *call, const void *response, const char *failure)
+static void offsets_done(struct broker_request *call, const struct broker_response *response)
 {
     struct source_fetcher *f = LIST_ENTRY(call, struct source_fetcher, offsets);
     struct mirror_service *service = f->source->service;
-    const struct kp_list_offsets_response *r = response;
+    const struct kp_list_offsets_response *r = response->message;
+    struct errmsg buffer;
     for (int32_t t = 0; r && t < r->topics_count; t++) {
         for (int32_t i = 0; i < r->topics[t].partitions_count; i++) {
             const struct kp_list_offsets_response_list_offsets_partition_response *p =
@@ -168,8 +170,9 @@ static void offsets_done(struct cluster_call *call, const void *response, const 
     }
     if (!r)
         list_splice_tail(&f->asked, &f->asking);
-    retry_all(&f->asked, r ? "the ListOffsets response omits the partition" : failure);
-    if (!list_is_empty(&f->asking) && !cluster_call_is_active(call))
+    retry_all(&f->asked, r ? "the ListOffsets response omits the partition"
+                           : cluster_client_explain(call, response, &buffer));
+    if (!list_is_empty(&f->asking) && !broker_request_is_active(call))
         cluster_client_send(f->source->client, call);
 }
 
@@ -177,13 +180,13 @@ void source__ask(struct source_fetcher *f, struct copy *c)
 {
     c->asked = false;
     list_add_tail(&f->asking, &c->wait);
-    if (cluster_call_is_active(&f->offsets))
+    if (broker_request_is_active(&f->offsets))
         return;
-    f->offsets = (struct cluster_call){.api = KP_API_LIST_OFFSETS,
-                                       .version_min = LIST_OFFSETS_VERSION_MIN,
-                                       .version_max = KP_LIST_OFFSETS_REQUEST_MAX_VERSION,
-                                       .broker = f->fetch.broker,
-                                       .build = build_offsets,
-                                       .done = offsets_done};
+    f->offsets = (struct broker_request){.api = KP_API_LIST_OFFSETS,
+                                         .version_min = LIST_OFFSETS_VERSION_MIN,
+                                         .version_max = KP_LIST_OFFSETS_REQUEST_MAX_VERSION,
+                                         .broker = f->fetch.broker,
+                                         .build = build_offsets,
+                                         .done = offsets_done};
     cluster_client_send(f->source->client, &f->offsets);
 }

@@ -29,7 +29,7 @@ struct mirror_sync {
 };
 
 struct sync_call {
-    struct cluster_call call; // first member
+    struct broker_request call; // first member
     struct sync_task *task;
     const struct sync_api *api;
     void *data;
@@ -191,12 +191,13 @@ static void finish(void *data, const void *response, const char *failure)
     run(t);
 }
 
-static void call_done(struct cluster_call *call, const void *response, const char *failure)
+static void call_done(struct broker_request *call, const struct broker_response *response)
 {
-    finish(call, response, failure);
+    struct errmsg buffer;
+    finish(call, response->message, cluster_client_explain(call, response, &buffer));
 }
 
-static void call_build(struct cluster_call *call, void *request, struct arena *arena)
+static void call_build(struct broker_request *call, void *request, struct arena *arena)
 {
     const struct sync_call *c = LIST_ENTRY(call, struct sync_call, call);
     if (c->api->build)
@@ -214,12 +215,12 @@ void sync__send(struct sync_task *t, struct cluster_client *to, broker_id broker
                 void *data)
 {
     struct sync_call *c = new_call(t, api, data);
-    c->call = (struct cluster_call){.api = api->key,
-                                    .version_min = api->version_min,
-                                    .version_max = api->version_max,
-                                    .broker = broker,
-                                    .build = call_build,
-                                    .done = call_done};
+    c->call = (struct broker_request){.api = api->key,
+                                      .version_min = api->version_min,
+                                      .version_max = api->version_max,
+                                      .broker = broker,
+                                      .build = call_build,
+                                      .done = call_done};
     cluster_client_send(to, &c->call);
 }
 

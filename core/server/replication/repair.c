@@ -22,8 +22,7 @@
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/server/link/broker_endpoint.h"
-#include "core/server/link/peer_line.h"
+#include "core/server/link/broker_client.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
@@ -43,9 +42,8 @@ struct running {
     struct repair *repair;           // whose
     struct repair_attempt *attempt;  // its state
     struct repair_command command;   // of the last step
-    struct peer_line line;           // to `peer`
-    broker_id peer;                  // -1 none
-    int16_t version;                 // of the fetch in flight; -1 none
+    struct broker_client client;     // has at most one connection
+    struct broker_request fetch;     // to the last source
     bool answered;                   // `response` is for the next step
     struct repair_response response; // its records are in `records`
     uint8_t *records;                // a copy, since the frame is gone after the turn
@@ -72,48 +70,29 @@ struct repairer {
     struct list attempts; // struct running
 };
 
-static void run_step(struct running *run)
-{
-    task_resume(&run->repair->task, task_next(TASK_AGAIN));
-}
-
 // ---- fetching -------------------------------------------------------------------------------------------
 
-static int take_response(struct peer_line *line, const void *response);
-
-static void send_fetch(struct peer_line *line)
+static void build_fetch(struct broker_request *fetch, void *message, struct arena *arena)
 {
-    struct running *run = LIST_ENTRY(line, struct running, line);
+    const struct running *run = LIST_ENTRY(fetch, struct running, fetch);
     const struct repair_command *c = &run->command;
-    run->version = peer_line_version(line, KP_API_FETCH, FETCH_VERSION_MIN, KP_FETCH_REQUEST_MAX_VERSION);
-    if (run->version < 0) {
-        peer_line_close(line);
-        run_step(run);
-        return;
-    }
-    struct kp_fetch_request_fetch_partition partition;
-    kp_fetch_request_fetch_partition_init(&partition);
-    partition.partition = run->repair->partition->index;
-    partition.current_leader_epoch = c->epoch;
-    partition.fetch_offset = c->offset;
-    partition.last_fetched_epoch = c->last_epoch;
-    partition.partition_max_bytes = c->max_bytes;
+    struct kp_fetch_request_fetch_partition *partition = arena_alloc(arena, sizeof *partition);
+    kp_fetch_request_fetch_partition_init(partition);
+    partition->partition = run->repair->partition->index;
+    partition->current_leader_epoch = c->epoch;
+    partition->fetch_offset = c->offset;
+    partition->last_fetched_epoch = c->last_epoch;
+    partition->partition_max_bytes = c->max_bytes;
     struct kp_fetch_request_fetch_topic topic = {
-        .topic_id = run->repair->partition->topic_id, .partitions = &partition, .partitions_count = 1};
-    struct kp_fetch_request request;
-    kp_fetch_request_init(&request);
-    request.max_wait_ms = FETCH_WAIT_MS;
-    request.min_bytes = 1;
-    request.max_bytes = c->max_bytes;
-    request.topics = &topic;
-    request.topics_count = 1;
-    struct arena arena;
-    arena_init(&arena);
-    kp_tag_add_repair(&request.unknown_tags, c->unverified ? KP_REPAIR_UNVERIFIED : KP_REPAIR_VERIFIED,
-                      &arena);
-    peer_line_call(line, KP_API_FETCH, run->version, &request, take_response);
-    arena_fini(&arena);
-    peer_line_expect(line, RESPONSE_TIMEOUT_MS);
+        .topic_id = run->repair->partition->topic_id, .partitions = partition, .partitions_count = 1};
+    struct kp_fetch_request *request = message;
+    request->max_wait_ms = FETCH_WAIT_MS;
+    request->min_bytes = 1;
+    request->max_bytes = c->max_bytes;
+    request->topics = arena_dup(arena, &topic, sizeof topic);
+    request->topics_count = 1;
+    kp_tag_add_repair(&request->unknown_tags, c->unverified ? KP_REPAIR_UNVERIFIED : KP_REPAIR_VERIFIED,
+                      arena);
 }
 
 static void keep_response(struct running *run, const struct kp_fetch_response *in)
@@ -137,47 +116,28 @@ static void keep_response(struct running *run, const struct kp_fetch_response *i
     }
 }
 
-static int take_response(struct peer_line *line, const void *response)
+static void fetch_cb(struct broker_request *fetch, const struct broker_response *response)
 {
-    struct running *run = LIST_ENTRY(line, struct running, line);
-    keep_response(run, response);
-    run_step(run);
-    return 0;
+    struct running *run = LIST_ENTRY(fetch, struct running, fetch);
+    if (response->err == 0)
+        keep_response(run, response->message);
+    task_resume(&run->repair->task, task_next(TASK_AGAIN));
 }
 
-// A connection that is lost while a step runs is dialed again for the next fetch.
-static void line_lost(struct peer_line *line, int err, bool was_ready)
+static bool locate(struct broker_client *c, broker_id source, uint32_t *cursor, struct broker_address *out)
 {
-    struct running *run = LIST_ENTRY(line, struct running, line);
-    if (!was_ready || run->version >= 0)
-        run_step(run);
-}
-
-static const struct peer_line_ops line_ops = {.ready = send_fetch, .lost = line_lost};
-
-static bool dial(struct running *run)
-{
-    struct broker *b = run->repair->owner->broker;
-    const struct image_broker *peer = image_broker(b->loops[0].image, run->peer);
-    const struct image_endpoint *endpoint =
-        peer != NULL && !peer->fenced ? broker_endpoint(peer, b->peer_security, ENDPOINT_FOR_REQUESTS, NULL)
-                                      : NULL;
-    if (endpoint != NULL)
-        broker_endpoint_dial(&run->line, endpoint);
-    return endpoint != NULL;
+    const struct broker *b = c->opts.data;
+    const struct image_broker *peer = image_broker(b->loops[0].image, source);
+    return peer != NULL && !peer->fenced && broker_client_find_listener(c, peer, NULL, out);
 }
 
 static void fetch(struct task *t)
 {
     struct running *run = LIST_ENTRY(t, struct repair, task)->running;
-    if (run->peer == run->command.source && run->line.state == PEER_LINE_READY) {
-        send_fetch(&run->line);
-        return;
-    }
-    peer_line_close(&run->line);
-    run->peer = run->command.source;
-    if (!dial(run))
-        run_step(run);
+    if (run->fetch.broker != run->command.source)
+        broker_client_close(&run->client);
+    run->fetch.broker = run->command.source;
+    (void)broker_client_send(&run->client, &run->fetch); // the client is never stopped
 }
 
 // ---- attempts -------------------------------------------------------------------------------------------
@@ -206,7 +166,7 @@ static struct task_next end_attempt(struct running *run)
 {
     struct repair *repair = run->repair;
     struct repair_command c = run->command;
-    peer_line_close(&run->line);
+    broker_client_close(&run->client);
     running_free(run);
     if (c.kind == REPAIR_CUT) {
         replica_fetchers_cut(repair->owner->fetchers, repair->partition, c.source, c.epoch, &c.cut);
@@ -240,20 +200,25 @@ static void begin_attempt(struct repair *repair)
     struct running *run = mem_alloc(sizeof *run);
     *run = (struct running){.repair = repair,
                             .attempt = repair_attempt_new(repair->partition, &repair->history),
-
-                            .peer = -1};
+                            .fetch = {.api = KP_API_FETCH,
+                                      .version_min = FETCH_VERSION_MIN,
+                                      .version_max = KP_FETCH_REQUEST_MAX_VERSION,
+                                      .build = build_fetch,
+                                      .done = fetch_cb}};
     uint64_t frame_bytes =
         (uint64_t)r->broker->config->request_bytes_max + REPAIR_FETCH_BYTES_MAX + HEADERS_BYTES_MAX;
-    struct peer_line_opts opts = {.loop = r->scheduler.loop,
-                                  .ops = &line_ops,
-                                  .security = r->broker->peer_security,
-                                  .client_id = r->client_id,
-                                  .connect_timeout_ms = CONNECT_TIMEOUT_MS,
-                                  .versions_timeout_ms = CONNECT_TIMEOUT_MS,
-                                  .decoded_bytes_max = HEADERS_BYTES_MAX,
-                                  .frame_bytes_max =
-                                      frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX};
-    peer_line_init(&run->line, &opts);
+    struct broker_client_opts opts = {.loop = r->scheduler.loop,
+                                      .security = r->broker->peer_security,
+                                      .client_id = r->client_id,
+                                      .connect_timeout_ms = CONNECT_TIMEOUT_MS,
+                                      .handshake_timeout_ms = CONNECT_TIMEOUT_MS,
+                                      .response_timeout_ms = RESPONSE_TIMEOUT_MS,
+                                      .decoded_bytes_max = HEADERS_BYTES_MAX,
+                                      .frame_bytes_max =
+                                          frame_bytes < INT32_MAX ? (uint32_t)frame_bytes : INT32_MAX,
+                                      .locate = locate,
+                                      .data = r->broker};
+    broker_client_init(&run->client, &opts);
     repair->running = run;
     repair->again = false;
     list_add_tail(&r->attempts, &run->link);
@@ -264,7 +229,6 @@ static struct task_next prepare(struct task *t)
     struct repair *repair = LIST_ENTRY(t, struct repair, task);
     if (repair->running == NULL)
         begin_attempt(repair);
-    repair->running->version = -1;
     return task_next(TASK_AGAIN);
 }
 
@@ -319,7 +283,7 @@ void repairer_stop(struct repairer *r)
     scheduler_stop(&r->scheduler);
     LIST_FOR_EACH(node, &r->attempts)
     {
-        peer_line_close(&LIST_ENTRY(node, struct running, link)->line);
+        broker_client_close(&LIST_ENTRY(node, struct running, link)->client);
     }
 }
 
