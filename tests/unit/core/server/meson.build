@@ -10,6 +10,7 @@ groups = [
   'address',
   'broker',
   'broker_aside',
+  'broker_client',
   'broker_damage',
   'broker_dir_reports',
   'broker_disk',
