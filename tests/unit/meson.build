@@ -4,8 +4,6 @@
 # that the ThreadSanitizer build compiles.
 test_group_lib = static_library('test_group', 'test_group.c', include_directories: root_inc)
 test_group_dep = declare_dependency(link_with: test_group_lib, include_directories: root_inc, dependencies: [cmocka_dep])
-# Test files spend their time in the product and the fixtures' libraries, so optimizing them would only slow the build.
-test_options = ['optimization=0']
 
 # One line for each room; tests of a room lie under the same path as the room.
 subdir('core/base')

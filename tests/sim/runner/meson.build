@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 sim_runner_lib = static_library('sim_runner', files('batch.c', 'child.c', 'clone.c', 'closed_port.c', 'damage.c', 'events.c', 'life.c', 'loss.c', 'mirror.c', 'recovery.c', 'repair.c', 'shrink.c', 'sim.c', 'trace.c', 'voter_damage.c'),
-  include_directories: root_inc, implicit_include_directories: false,
+  include_directories: root_inc, implicit_include_directories: false, override_options: test_options,
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
 sim_runner_dep = declare_dependency(link_with: sim_runner_lib, include_directories: root_inc,
   dependencies: [sim_cluster_dep, sim_check_dep, sim_load_dep, plan_dep])
