@@ -43,7 +43,7 @@ static void check_epochs(const struct epoch_cache *epochs)
 
 void plog__check_invariant(struct partition_log *log)
 {
-    if (log_dir_is_offline(log->dir)) // a failed write may have left a change half done
+    if (log_dir__has_failed(log->dir)) // a failed write may have left a change half done
         return;
     check_offsets(log);
     // A long log is walked at its load and then only now and then. A wrong size or order stays until then.

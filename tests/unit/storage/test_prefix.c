@@ -12,6 +12,7 @@
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_future.h"
+#include "storage/log/log_impl.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_tiered.h"
@@ -194,7 +195,7 @@ static void krafts_own_tier_is_not_taken_for_kafkas(void **state)
 
 // The cut falls into the batch that holds the local start, so the log must be emptied after its later
 // segments have gone. That begins with a write of the prefix.
-static void a_truncation_that_cannot_be_completed_takes_the_directory_offline(void **state)
+static struct partition_log *half_cut(void)
 {
     struct partition_log *log = filled(1);
     store_append_ok(&s, log, &(struct batch_spec){.base = 12, .count = 5, .epoch = 6});
@@ -205,7 +206,24 @@ static void a_truncation_that_cannot_be_completed_takes_the_directory_offline(vo
     vfs_faulty_fail_path(s.disk, REMOTE_PREFIX_NAME);
     vfs_faulty_fail(s.disk, VFS_CALL_CREATE, 1, ERR_BUSY, true, false);
     assert_int_not_equal(plog_truncate_to(log, 15, NULL), 0);
+    return log;
+}
+
+static void a_truncation_that_cannot_be_completed_takes_the_directory_offline(void **state)
+{
+    struct partition_log *log = half_cut();
     assert_true(log_dir_is_offline(s.dir));
+    finish(log);
+}
+
+// The thread that saw the first failure still waits for the disk, so the directory is not offline yet.
+static void a_half_cut_log_in_a_failing_directory_is_not_held_to_the_invariant(void **state)
+{
+    struct partition_log *log = half_cut();
+    atomic_store(&s.dir->is_offline, false);
+    assert_true(plog__load(&log->recovery) > plog_end_offset(log));
+    plog__check_invariant(log);
+    atomic_store(&s.dir->is_offline, true);
     finish(log);
 }
 
@@ -218,6 +236,7 @@ TEST_GROUP("prefix")
         cmocka_unit_test(a_copy_for_another_directory_begins_with_the_prefix_and_the_producers),
         cmocka_unit_test(krafts_own_tier_is_not_taken_for_kafkas),
         cmocka_unit_test(a_truncation_that_cannot_be_completed_takes_the_directory_offline),
+        cmocka_unit_test(a_half_cut_log_in_a_failing_directory_is_not_held_to_the_invariant),
     };
     mutex_init(&lock, LOCK_PARTITION);
     return cmocka_run_group_tests(tests, NULL, NULL);
