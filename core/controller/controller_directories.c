@@ -2,6 +2,7 @@
 // AssignReplicasToDirs: a broker tells in which of its directories a replica lies.
 #include "core/controller/controller_priv.h"
 #include "core/controller/lost_logs.h"
+#include "core/controller/reassignment.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_response.h"
 
@@ -42,7 +43,8 @@ void controller__lose_unassigned(struct controller *c, broker_id id, struct reco
 }
 
 static enum kafka_error assign(struct controller *c, const struct image_broker *b, struct uuid dir,
-                               const struct image_topic *t, partition_id index, struct record_list *records)
+                               const struct image_topic *t, partition_id index, struct hmap *assigned,
+                               struct record_list *records)
 {
     if (!t)
         return KE_UNKNOWN_TOPIC_ID;
@@ -53,6 +55,8 @@ static enum kafka_error assign(struct controller *c, const struct image_broker *
         return KE_NOT_LEADER_OR_FOLLOWER;
     if (records->count + 1 >= CONTROLLER_RECORDS_MAX)
         return KE_REQUEST_TIMED_OUT; // the broker asks again
+    if (controller__seen(assigned, reassignment__key(c->arena, topic_id(t), index)))
+        return KE_NONE; // a second decision would not see the first
     struct partition_change change;
     partition_change__init(&change, c, t, index, p);
     partition_change__set_directory(&change, b->id, dir);
@@ -93,6 +97,8 @@ void controller_assign_replicas_to_dirs(struct controller *c,
         out->directories[d].topics =
             arena_zalloc(c->arena, (size_t)topics * sizeof *out->directories[d].topics + 1);
         out->directories[d].topics_count = topics;
+        struct hmap assigned;
+        hmap_init_for_peers(&assigned, HMAP_SLICE);
         for (int32_t i = 0; i < topics; i++) {
             const struct kp_assign_replicas_to_dirs_request_topic_data *asked = &in->directories[d].topics[i];
             struct kp_assign_replicas_to_dirs_response_topic_data *topic = &out->directories[d].topics[i];
@@ -105,9 +111,10 @@ void controller_assign_replicas_to_dirs(struct controller *c,
                 partition_id index = asked->partitions[k].partition_index;
                 topic->partitions[k].partition_index = index;
                 topic->partitions[k].error_code =
-                    (int16_t)assign(c, b, in->directories[d].id, t, index, records);
+                    (int16_t)assign(c, b, in->directories[d].id, t, index, &assigned, records);
             }
         }
+        hmap_fini(&assigned);
     }
     controller__stage_end(c, &stage);
 }

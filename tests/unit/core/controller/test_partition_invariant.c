@@ -124,6 +124,29 @@ static void a_lost_directory_stays_with_its_replica_when_a_reassignment_ends(voi
     assert_true(uuid_equal(partition_directory_of(p, 2), UUID_DIR_LOST));
 }
 
+static void a_partition_that_is_named_twice_for_a_directory_is_decided_once(void **state)
+{
+    struct cluster *k = *state;
+    k->opts.unclean_election = true;
+    inherit(k, 0, (struct shape){.leader = 2, .isr = ON(1, 2, 3), .adding = ON(3), .removing = ON(1)});
+    struct kp_assign_replicas_to_dirs_request_partition_data twice[2] = {0};
+    struct kp_assign_replicas_to_dirs_request_topic_data topic = {
+        .topic_id = topic_id(image_topic_named(k->img, SLICE_LIT("a"))),
+        .partitions = twice,
+        .partitions_count = 2};
+    struct kp_assign_replicas_to_dirs_request_directory_data directory = {
+        .id = UUID_DIR_LOST, .topics = &topic, .topics_count = 1};
+    struct kp_assign_replicas_to_dirs_request in = {.broker_id = 2,
+                                                    .broker_epoch = image_broker(k->img, 2)->epoch,
+                                                    .directories = &directory,
+                                                    .directories_count = 1};
+    struct kp_assign_replicas_to_dirs_response out;
+    controller_assign_replicas_to_dirs(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    assert_int_equal(out.directories[0].topics[0].partitions[1].error_code, KE_NONE);
+    assert_list(k, "a", replicas, ON(2, 3));
+}
+
 static void the_records_of_a_formatted_checkpoint_are_no_decision(void **state)
 {
     struct cluster *k = *state;
@@ -142,6 +165,7 @@ TEST_GROUP("partition_invariant")
         moves_test(an_inherited_flaw_does_not_stop_an_election),
         moves_test(a_leader_that_is_not_registered_gives_way_to_the_preferred_one),
         moves_test(a_lost_directory_stays_with_its_replica_when_a_reassignment_ends),
+        moves_test(a_partition_that_is_named_twice_for_a_directory_is_decided_once),
         moves_test(the_records_of_a_formatted_checkpoint_are_no_decision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
