@@ -97,7 +97,9 @@ static bool locate_here(struct broker_client *brokers, broker_id broker, uint32_
 {
     const struct cluster_client *c = brokers->opts.data;
     broker_id id = broker >= 0 ? broker : c->home->broker->settings.id;
-    return broker_client_find_listener(brokers, image_broker(c->home->image, id), NULL, out);
+    if (!broker_client_find_listener(brokers, image_broker(c->home->image, id), NULL, out))
+        return false;
+    return out->host[0] != '\0' && out->port != 0;
 }
 
 // ---- calls
