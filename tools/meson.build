@@ -50,7 +50,6 @@ admin_sources = files(
   'kraft-admin/session/no_quorum.c', 'kraft-admin/session/profile.c', 'kraft-admin/session/profile_options.c',
   'kraft-admin/session/session.c', 'kraft-admin/session/waiting.c',
   'kraft-admin/cluster/cluster.c', 'kraft-admin/cluster/diagnostics.c', 'kraft-admin/cluster/health.c',
-  'kraft-admin/cluster/health_logs.c',
   'kraft-admin/topics/configs.c', 'kraft-admin/topics/elect_preview.c', 'kraft-admin/topics/offsets.c',
   'kraft-admin/topics/partitions.c', 'kraft-admin/topics/topics.c', 'kraft-admin/topics/topics_delete.c',
   'kraft-admin/topics/topics_describe.c', 'kraft-admin/topics/topics_list.c', 'kraft-admin/topics/topics_trim.c',
@@ -87,7 +86,7 @@ admin_sources = files(
 kraft_admin = executable('kraft-admin', admin_sources,
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, controller_dep, group_dep, record_dep, protocol_dep, base_dep, jansson_dep,
+  dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, health_dep, controller_dep, group_dep, record_dep, protocol_dep, base_dep, jansson_dep,
                  schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 

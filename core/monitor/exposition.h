@@ -61,6 +61,7 @@ void metrics_requests(struct exposition *e);
 void metrics_quorum(struct exposition *e);
 void metrics_replicas(struct exposition *e);
 void metrics_damage(struct exposition *e);
+void metrics_problems(struct exposition *e);
 void metrics_failover(struct exposition *e);
 void metrics_autopilot(struct exposition *e);
 void metrics_tier(struct exposition *e);

@@ -1,231 +1,111 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster's problems in words, each with the table that shows it and the command to run next.
-#include "core/monitor/view_tier.h"
+// The console's list of problems: those that the nodes report, and those that this node sees itself.
+#include <ctype.h>
+
+#include "core/health/image_problems.h"
+#include "core/health/problems_wire.h"
+#include "core/monitor/view.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/recovery/founding.h"
 #include "core/server/server_priv.h"
 
-#define LINKS_NAMED 4 // the others are counted
+#define SENTENCES_MAX 4 // of a problem whose findings do not add up; more of them are only counted
 
-enum problem {
-    LOADING,
-    NO_CONTROLLER,
-    PARTITIONS_OFFLINE,
-    PARTITIONS_UNDER_MIN,
-    REPLICAS_UNREPAIRABLE,
-    DISKS_OFFLINE,
-    DISKS_FULL,
-    BROKERS_DOWN,
-    BROKERS_SILENT,
-    VOTERS_BEHIND,
-    VOTERS_FEW,
-    REPLICAS_DAMAGED,
-    PARTITIONS_UNDER,
-    DEAD_LETTERS_BLOCKED,
-    STORES_FAILING,
-    TIERS_FAILING,
-    TIERS_LATE,
-    MIRRORS_STOPPED,
-    MIRRORS_AHEAD,
-    MIRRORS_FAILING,
-    MIRRORS_LATE,
-    NEEDS_UNMET,
-    CLEANUP_PAUSED,
-    DISKS_LOW,
-    PROBLEMS
-};
-#define LAST_CRITICAL DISKS_FULL
-
-static const struct {
-    const char *one;  // may have %lld for a node's id
-    const char *many; // has %lld for the count
-    const char *table, *command;
-} problems[PROBLEMS] = {
-    [LOADING] = {"This node is loading its logs", NULL, "brokers", NULL},
-    [NO_CONTROLLER] = {"No active controller: this is the last known state", NULL, "quorum",
-                       "kraft-admin quorum describe"},
-    [PARTITIONS_OFFLINE] = {"1 partition is offline", "%lld partitions are offline", "partitions",
-                            "kraft-admin topics describe --unhealthy"},
-    [PARTITIONS_UNDER_MIN] = {"1 partition has too few in-sync replicas for acks=all",
-                              "%lld partitions have too few in-sync replicas for acks=all", "partitions",
-                              "kraft-admin topics describe --unhealthy"},
-    [REPLICAS_UNREPAIRABLE] = {"A replica on broker %lld is damaged and has no good copy",
-                               "%lld replicas are damaged and have no good copy", "brokers",
-                               "kraft-admin partitions verify"},
-    [DISKS_OFFLINE] = {"A disk of broker %lld has failed", "%lld disks have failed", "disks",
-                       "kraft-admin log-dirs"},
-    [DISKS_FULL] = {"A disk of broker %lld is full", "%lld disks are full", "disks", "kraft-admin log-dirs"},
-    [BROKERS_DOWN] = {"Broker %lld is down", "%lld brokers are down", "brokers", "kraft-admin brokers list"},
-    [BROKERS_SILENT] = {"Broker %lld does not answer", "%lld brokers do not answer", "brokers",
-                        "kraft-admin brokers list"},
-    [VOTERS_BEHIND] = {"Controller %lld is down or behind", "%lld controllers are down or behind", "quorum",
-                       "kraft-admin quorum describe"},
-    [VOTERS_FEW] = {"Controller %lld has no vote, and the quorum survives no failure",
-                    "%lld controllers have no vote, and the quorum survives no failure", "quorum",
-                    "kraft-admin quorum add NODE"},
-    [REPLICAS_DAMAGED] = {"A replica on broker %lld is damaged and awaits repair",
-                          "%lld replicas are damaged and await repair", "brokers",
-                          "kraft-admin partitions verify"},
-    [PARTITIONS_UNDER] = {"1 partition is under-replicated", "%lld partitions are under-replicated",
-                          "partitions", "kraft-admin topics describe --unhealthy"},
-    [DEAD_LETTERS_BLOCKED] = {"The dead letters of a share partition cannot be written",
-                              "The dead letters of %lld share partitions cannot be written", "shares",
-                              "kraft-admin groups describe GROUP"},
-    [STORES_FAILING] = {"Broker %lld gets errors from the object store",
-                        "%lld brokers get errors from the object store", "tiers", "kraft-admin tier status"},
-    [TIERS_FAILING] = {"Tiered storage fails for 1 partition", "Tiered storage fails for %lld partitions",
-                       "tiers", "kraft-admin tier status"},
-    [TIERS_LATE] = {"1 partition is behind with its uploads", "%lld partitions are behind with their uploads",
-                    "tiers", "kraft-admin tier status"},
-    [MIRRORS_STOPPED] = {"The mirror of 1 partition has stopped",
-                         "The mirrors of %lld partitions have stopped", "mirrors",
-                         "kraft-admin mirror status"},
-    [MIRRORS_AHEAD] = {"The old source of a promoted mirror has records that this cluster lacks",
-                       "The old sources of %lld promoted mirrors have records that this cluster lacks",
-                       "mirrors", "kraft-admin mirror status"},
-    [MIRRORS_FAILING] = {"1 mirror has errors in following its source",
-                         "%lld mirrors have errors in following their sources", "mirrors",
-                         "kraft-admin mirror status"},
-    [MIRRORS_LATE] = {"1 mirror is over a minute behind", "%lld mirrors are over a minute behind", "mirrors",
-                      "kraft-admin mirror status"},
-    [NEEDS_UNMET] = {"Broker %lld cannot do what a topic's configs ask for",
-                     "%lld brokers cannot do what a topic's configs ask for", "brokers",
-                     "kraft-admin health"},
-    [CLEANUP_PAUSED] = {"Retention and compaction are paused on broker %lld",
-                        "Retention and compaction are paused on %lld brokers", "brokers",
-                        "kraft-admin cleanup resume"},
-    [DISKS_LOW] = {"A disk of broker %lld is almost full", "%lld disks are almost full", "disks",
-                   "kraft-admin log-dirs"},
-};
-
-struct finding {
-    long long count, node;
-};
-
-static void note(struct finding *f, long long count, node_id node)
+static void examine_quorum(struct problems *list, const struct quorum_query *q)
 {
-    if (count > 0)
-        *f = (struct finding){f->count + count, node};
-}
-
-static void examine_nodes(const struct view *v, struct finding found[PROBLEMS])
-{
-    const struct quorum_query *q = &v->round->quorum;
-    note(&found[v->monitor->server ? NO_CONTROLLER : LOADING], !q->state, -1);
-    for (int32_t i = 0; q->state && i < q->state->current_voters_count; i++) {
+    for (int32_t i = 0; i < q->state->current_voters_count; i++) {
         const quorum_replica *voter = &q->state->current_voters[i];
-        note(&found[VOTERS_BEHIND], voter->last_caught_up_timestamp < q->leader_time - VOTER_BEHIND_MS,
-             voter->replica_id);
+        if (voter->last_caught_up_timestamp < q->leader_time - VOTER_BEHIND_MS)
+            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(voter->replica_id), NULL);
     }
-    for (int32_t i = 0; q->state && q->state->current_voters_count < 3 && i < q->state->observers_count;
-         i++) {
+    bool recovered = q->state->leader_epoch >= FOUNDING_TERM_JUMP;
+    for (int32_t i = 0;
+         q->state->current_voters_count < VOTERS_FOR_A_FAILURE && i < q->state->observers_count; i++) {
         const quorum_replica *o = &q->state->observers[i];
-        note(&found[VOTERS_FEW],
-             kp_tag_get(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER).len > 0 &&
-                 o->last_fetch_timestamp >= q->leader_time - VOTER_BEHIND_MS,
-             o->replica_id);
-    }
-    for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
-        const struct report *r = round_report(v->round, b->id);
-        note(&found[BROKERS_DOWN], b->fenced, b->id);
-        note(&found[BROKERS_SILENT], view_is_unreachable(v, b), b->id);
-        if (r) {
-            note(&found[NEEDS_UNMET], r->tier.unmet_topics > 0, b->id);
-            note(&found[CLEANUP_PAUSED], r->tier.cleanup_paused, b->id);
-            note(&found[REPLICAS_UNREPAIRABLE], r->stats.unrepairable_replicas, b->id);
-            note(&found[REPLICAS_DAMAGED],
-                 (long long)r->stats.damaged_replicas - r->stats.unrepairable_replicas, b->id);
-        }
-        for (int32_t i = 0; r && i < r->stats.share_windows_count; i++)
-            note(&found[DEAD_LETTERS_BLOCKED], has_blocked_dead_letters(&r->stats.share_windows[i]), b->id);
-        for (int32_t i = 0; r && i < r->stats.dirs_count; i++) {
-            note(&found[DISKS_OFFLINE], r->stats.dirs[i].state == DISK_OFFLINE, b->id);
-            note(&found[DISKS_FULL], r->stats.dirs[i].state == DISK_FULL, b->id);
-            note(&found[DISKS_LOW], r->stats.dirs[i].state == DISK_LOW, b->id);
-        }
+        if (kp_tag_get(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER).len > 0 &&
+            o->last_fetch_timestamp >= q->leader_time - VOTER_BEHIND_MS)
+            problems_add(list, recovered ? PROBLEM_TOO_FEW_VOTERS : PROBLEM_CONTROLLER_WITHOUT_VOTE,
+                         OF_NODE(o->replica_id), NULL);
     }
 }
 
-static void examine_mirrors(const mirrors_report *all, struct finding found[PROBLEMS])
+// A broker before 0.4.0 reports only figures.
+static void examine_older_broker(struct problems *list, const struct view *v, const struct report *r)
 {
-    for (const mirror_report *m = all->mirrors; m < all->mirrors + all->mirrors_count; m++) {
-        struct mirror_sum sum = mirror_sum_of(m);
-        bool sync_fails = m->problems_count > 0 && slice_equal_str(m->state, "mirroring");
-        note(&found[MIRRORS_STOPPED], sum.stopped, -1);
-        note(&found[MIRRORS_AHEAD], m->source_ahead > 0, -1);
-        note(&found[MIRRORS_FAILING], sync_fails || sum.retrying > 0, -1);
-        note(&found[MIRRORS_LATE], sum.late > 0, -1);
-    }
+    problems_of_stats(list, &r->stats, v->monitor->config->http.blocking_ms);
+    problems_of_tier(list, r->broker->id, &r->tier);
+    struct finding damage = {.subject = OF_NODE(r->broker->id), .detail = ""};
+    damage.type = &problem_types[PROBLEM_UNREADABLE_RECORDS];
+    damage.count = r->stats.unrepairable_replicas;
+    if (damage.count > 0)
+        problems_merge(list, &damage);
+    damage.type = &problem_types[PROBLEM_DAMAGED_REPLICAS];
+    damage.count = (int64_t)r->stats.damaged_replicas - r->stats.unrepairable_replicas;
+    if (damage.count > 0)
+        problems_merge(list, &damage);
 }
 
-static void append_link_problem(json_t *list, json_t *message)
+// What the reports repeat of the findings before them is left out.
+static void examine(struct problems *list, const struct view *v)
 {
-    json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s}", "severity", "warning", "message", message,
-                                          "table", "brokers", "command", "kraft-admin health"));
-}
-
-static void name_broken_links(const struct view *v, json_t *list)
-{
-    struct broken_link links[REACH_LINKS_MAX];
+    const struct round *round = v->round;
     struct server *s = v->monitor->server;
-    uint32_t count = s ? reach_links(s->reach, node_clock(s->node), links) : 0;
-    for (uint32_t i = 0; i < count && i < LINKS_NAMED; i++)
-        append_link_problem(
-            list, json_sprintf("Node %d cannot connect to the %s listener of node %d", links[i].from,
-                               links[i].to_controller ? "controller" : "broker", links[i].to));
-    if (count > LINKS_NAMED)
-        append_link_problem(list, json_sprintf("%u links between nodes are broken in all", count));
+    if (round->quorum.state)
+        examine_quorum(list, &round->quorum);
+    else
+        problems_add(list, s ? PROBLEM_NO_CONTROLLER : PROBLEM_LOADING, OF_CLUSTER,
+                     s ? "this is the last known state" : NULL);
+    problems_of_image(list, v->image, v->monitor->min_isr);
+    if (s)
+        problems_of_links(list, s->reach, node_clock(s->node));
+    for (int32_t i = 0; i < round->mirrors.mirrors_count; i++)
+        problems_of_mirror(list, &round->mirrors.mirrors[i], true);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(v->image, b));) {
+        const struct report *r = round_report(round, b->id);
+        if (view_is_unreachable(v, b))
+            problems_add(list, PROBLEM_BROKER_UNREACHABLE, OF_NODE(b->id), NULL);
+        if (r && r->problems)
+            problems_take_response(list, r->problems);
+        else if (r && r->answered)
+            examine_older_broker(list, v, r);
+    }
+    if (round->problems.answer)
+        problems_take_response(list, round->problems.answer);
 }
 
-// Readers of committed records cannot pass the first record of an open transaction.
-static void name_blocking_transaction(const struct view *v, json_t *list)
+// `first` lends its subject to the next step of all `count` cases.
+static json_t *problem_json(const struct finding *first, int64_t count, struct arena *arena)
 {
-    const struct kp_describe_broker_stats_response_transaction *oldest = NULL;
-    long long count = 0;
-    for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++) {
-        for (int32_t i = 0; i < r->stats.transactions_count; i++) {
-            const struct kp_describe_broker_stats_response_transaction *t = &r->stats.transactions[i];
-            if (t->open_ms < v->monitor->config->http.blocking_ms || t->partitions == 0)
-                continue;
-            oldest = count++ == 0 || t->open_ms > oldest->open_ms ? t : oldest;
-        }
-    }
-    if (!oldest)
-        return;
-    struct strbuf text = {0};
-    long long seconds = oldest->open_ms / 1000;
-    strbuf_printf(&text, "Transaction " SLICE_FMT " has blocked readers of " SLICE_FMT " for %lld %s",
-                  SLICE_ARG(oldest->name), SLICE_ARG(oldest->topics), seconds < 120 ? seconds : seconds / 60,
-                  seconds < 120 ? "s" : "min");
-    if (count > 1)
-        strbuf_printf(&text, ", and %lld more %s open too long", count - 1, plural(count - 1, "is", "are"));
-    json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s}", "severity", "warning", "message",
-                                          reply_string(strbuf_slice(&text)), "table", "transactions",
-                                          "command", "kraft-admin txn blockers"));
-    strbuf_fini(&text);
+    struct finding all = *first;
+    all.count = count;
+    char *message = arena_printf(arena, "%s", finding_sentence(&all, arena));
+    message[0] = (char)toupper((unsigned char)message[0]);
+    return json_pack("{s:o, s:s, s:o, s:o, s:s, s:o, s:o}", "problem",
+                     reply_string(slice_str(all.type->code)), "severity", problem_severity_name(all.type),
+                     "message", reply_string(slice_str(message)), "detail",
+                     reply_string(slice_str(finding_message(first, arena))), "table", all.type->table, "next",
+                     reply_string(slice_str(finding_next_step(first, arena))), "command",
+                     reply_string(slice_str(finding_command(first, arena))));
 }
 
 json_t *health_problems(const struct view *v)
 {
-    struct finding found[PROBLEMS] = {[PARTITIONS_OFFLINE].count = v->partitions[OFFLINE],
-                                      [PARTITIONS_UNDER_MIN].count = v->partitions[UNDER_MIN_ISR],
-                                      [PARTITIONS_UNDER].count = v->partitions[UNDER_REPLICATED]};
-    examine_nodes(v, found);
-    examine_mirrors(&v->round->mirrors, found);
-    struct tier_totals tier = view_tier_totals(v);
-    note(&found[STORES_FAILING], tier.failing_stores, tier.failing_store);
-    note(&found[TIERS_FAILING], tier.failing, -1);
-    note(&found[TIERS_LATE], tier.late, -1);
-    json_t *list = json_array();
-    for (int i = 0; i < PROBLEMS; i++) {
-        if (found[i].count == 0)
-            continue;
-        json_t *message = found[i].count == 1 ? json_sprintf(problems[i].one, found[i].node)
-                                              : json_sprintf(problems[i].many, found[i].count);
-        json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:s?}", "severity",
-                                              i <= LAST_CRITICAL ? "critical" : "warning", "message", message,
-                                              "table", problems[i].table, "command", problems[i].command));
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    examine(&list, v);
+    json_t *out = json_array();
+    for (const struct finding *first = list.first, *end; first; first = end) {
+        int64_t count = 0;
+        int sentences = 0;
+        for (end = first; end && end->type == first->type; end = end->next) {
+            count = add_known(count, end->count);
+            if (!problem_adds_up(end->type) && sentences++ < SENTENCES_MAX)
+                json_array_append_new(out, problem_json(end, end->count, &arena));
+        }
+        if (sentences == 0 || sentences > SENTENCES_MAX)
+            json_array_append_new(out, problem_json(first, count, &arena));
     }
-    name_broken_links(v, list);
-    name_blocking_transaction(v, list);
-    return list;
+    arena_fini(&arena);
+    return out;
 }

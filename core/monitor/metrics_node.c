@@ -192,6 +192,7 @@ void metrics_render(struct monitor *m, struct strbuf *out)
         metrics_replicas(&e);
         write_key_sets(&e);
         metrics_damage(&e);
+        metrics_problems(&e);
         metrics_failover(&e);
         metrics_autopilot(&e);
     }

@@ -2,7 +2,7 @@
 // Metrics about tiered storage and the cleanup of logs. A broker with neither a store nor a tiered partition
 // has only the latter.
 #include "core/monitor/exposition.h"
-#include "core/server/api/tier_report.h"
+#include "core/server/health/tier_report.h"
 #include "core/server/remote/remote_cache.h"
 #include "core/server/tier/tier_figures.h"
 #include "storage/remote/store_stats.h"

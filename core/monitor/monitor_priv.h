@@ -3,6 +3,7 @@
 #ifndef KRAFT_MONITOR_MONITOR_PRIV_H
 #define KRAFT_MONITOR_MONITOR_PRIV_H
 
+#include "core/health/image_problems.h"
 #include "core/monitor/loop_watch.h"
 #include "core/monitor/monitor.h"
 #include "core/monitor/survey.h"
@@ -86,14 +87,6 @@ void monitor_refresh_image(struct monitor *m);
 void monitor_surveyed(struct monitor *m); // a round has ended
 // The topic's min.insync.replicas, and what that demands of one partition.
 int32_t monitor_min_isr(const struct monitor *m, const struct image_topic *t);
-static inline int32_t required_isr(const struct image_partition *p, int32_t min_isr)
-{
-    return min_isr < p->replicas_count ? min_isr : p->replicas_count;
-}
-static inline bool is_under_replicated(const struct image_partition *p) // a move's new replicas do not count
-{
-    return p->isr_count < p->replicas_count - p->adding_count;
-}
 const char *monitor_address(const struct image_broker *b, struct arena *arena); // of its first listener
 
 // access.c: false if the call was refused and answered.

@@ -3,11 +3,11 @@
 #ifndef KRAFT_MONITOR_QUORUM_QUERY_H
 #define KRAFT_MONITOR_QUORUM_QUERY_H
 
+#include "core/health/report_problems.h"
 #include "core/protocol/gen/describe_quorum_response.h"
 #include "core/server/controller_client/controller_channel.h"
 
 #define QUORUM_QUERY_MS 2000
-#define VOTER_BEHIND_MS 2000 // the default of controller.quorum.fetch.timeout.ms
 
 typedef struct kp_describe_quorum_response_partition_data quorum_report;
 typedef struct kp_describe_quorum_response_replica_state quorum_replica;

@@ -4,6 +4,8 @@
 
 #include "core/base/mem.h"
 #include "core/monitor/monitor_priv.h"
+#include "core/protocol/gen/apis.h"
+#include "core/server/link/outbound.h"
 
 #define FIRST_ROUND_MS 500
 #define QUIET_PAUSE_MS 5000
@@ -29,11 +31,18 @@ static void quorum_cb(struct quorum_query *q)
     count_answer(LIST_ENTRY(q, struct round, quorum)->monitor);
 }
 
+static void problems_cb(struct problems_query *q)
+{
+    count_answer(LIST_ENTRY(q, struct round, problems)->monitor);
+}
+
 static struct round *round_create(struct monitor *m)
 {
     struct round *r = mem_alloc(sizeof *r);
-    *r = (struct round){
-        .monitor = m, .image = image_ref(m->image), .quorum = {.arena = &r->arena, .done = quorum_cb}};
+    *r = (struct round){.monitor = m,
+                        .image = image_ref(m->image),
+                        .quorum = {.arena = &r->arena, .done = quorum_cb},
+                        .problems = {.arena = &r->arena, .done = problems_cb}};
     arena_init(&r->arena);
     r->arena.limit = ROUND_BYTES_MAX;
     r->reports = mem_calloc((size_t)image_broker_count(r->image), sizeof *r->reports);
@@ -115,6 +124,8 @@ void survey_answered(struct monitor *m, broker_id id, struct slice body)
     kp_reader_init(&reader, response.tier, &r->arena, NULL);
     if (response.tier.len > 0 && kp_describe_tier_response_decode(&report->tier, &reader, 0) != 0)
         report->tier = (tier_report){0};
+    if (response.problems.len > 0)
+        report->problems = outbound_decode(response.problems, KP_API_DESCRIBE_PROBLEMS, 0, &r->arena);
     take_mirrors(r, id, response.mirrors);
     for (int32_t i = 0; i < response.topics_count; i++)
         (void)hmap_put_uuid(&report->topics, response.topics[i].topic_id, &response.topics[i]);
@@ -145,7 +156,10 @@ static void ask_for_reports(struct monitor *m)
         s->outstanding += report->asked;
     }
     server_teach_controllers(m->controllers, r->image);
+    s->outstanding += r->detailed;
     quorum_query_send(&r->quorum, m->controllers);
+    if (r->detailed)
+        problems_query_send(&r->problems, m->controllers);
 }
 
 static void voters_cb(void *data, const struct voter_report *report)
@@ -232,8 +246,10 @@ static void end_step(struct monitor *m)
     if (m->survey.voters)
         voter_survey_cancel(m->survey.voters);
     m->survey.voters = NULL;
-    if (m->survey.running)
+    if (m->survey.running) {
         controller_channel_cancel(m->controllers, &m->survey.running->quorum.request);
+        controller_channel_cancel(m->controllers, &m->survey.running->problems.request);
+    }
 }
 
 static void timer_cb(struct node_timer *t)

@@ -13,10 +13,11 @@
 #include "core/base/hmap.h"
 #include "core/metadata/image.h"
 #include "core/monitor/history.h"
+#include "core/monitor/problems_query.h"
 #include "core/monitor/quorum_query.h"
 #include "core/protocol/mirror_report.h"
-#include "core/server/api/cluster/broker_stats.h"
-#include "core/server/api/tier_report.h"
+#include "core/server/health/broker_stats.h"
+#include "core/server/health/tier_report.h"
 #include "core/server/controller_client/voter_survey.h"
 
 #define HISTORY_POINTS 320 // a little over ten minutes of detailed rounds
@@ -57,11 +58,6 @@ static inline int64_t count_groups_left_out(const stats_response *stats)
 static inline bool is_share_group(const group_stats *g)
 {
     return slice_equal_str(g->protocol, "share");
-}
-
-static inline bool has_blocked_dead_letters(const share_window_stats *w)
-{
-    return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
 }
 
 struct rates {
@@ -113,12 +109,13 @@ struct report {
     const struct image_broker *broker;
     bool asked, answered;
     mono_us received;
-    stats_response stats;       // empty unless answered
-    tier_report tier;           // decoded from `stats`; may be empty
-    struct hmap topics;         // id -> topic_stats
-    struct rates rates;         // since the previous round
-    struct latency latency;     // the same
-    struct offset_lag *offsets; // in the partitions that it leads
+    stats_response stats;                                 // empty unless answered
+    tier_report tier;                                     // decoded from `stats`; may be empty
+    const struct kp_describe_problems_response *problems; // the same; NULL if it has none
+    struct hmap topics;                                   // id -> topic_stats
+    struct rates rates;                                   // since the previous round
+    struct latency latency;                               // the same
+    struct offset_lag *offsets;                           // in the partitions that it leads
     int32_t offsets_count;
 };
 
@@ -130,8 +127,9 @@ struct round {
     bool whole;   // it covers the traffic and the groups of all brokers
     time_ms time; // of its start
     struct quorum_query quorum;
-    struct voter_report voters; // empty unless the round is detailed and no active controller answered
-    struct report *reports;     // for each registered broker, by id
+    struct problems_query problems; // only if the round is detailed
+    struct voter_report voters;     // empty unless the round is detailed and no active controller answered
+    struct report *reports;         // for each registered broker, by id
     int32_t reports_count;
     struct group_lag *groups;
     int32_t groups_count;

@@ -3,8 +3,6 @@
 // reports from either side of a leader change do not count it twice.
 #include "core/monitor/view_tier.h"
 
-#define LATE_MS 900000 // as in the alert KraftTierUploadsLate
-
 struct tier_row {
     const struct report *leader;
     const struct image_topic *topic;
@@ -35,19 +33,13 @@ static void total_cb(void *data, const struct tier_row *row)
 {
     struct tier_totals *totals = data;
     totals->remote_bytes = add_known(totals->remote_bytes, row->partition->remote_bytes);
-    totals->failing += !slice_is_null(row->partition->error);
-    totals->late += row->partition->lag_ms > LATE_MS;
 }
 
 struct tier_totals view_tier_totals(const struct view *v)
 {
-    struct tier_totals totals = {.failing_store = -1};
-    for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++) {
+    struct tier_totals totals = {0};
+    for (const struct report *r = v->round->reports; r < v->round->reports + v->round->reports_count; r++)
         totals.in_use |= !tier_report_is_empty(&r->tier);
-        totals.failing_stores += r->tier.failing;
-        if (r->tier.failing)
-            totals.failing_store = r->broker->id;
-    }
     visit_rows(v, total_cb, &totals);
     return totals;
 }
@@ -78,7 +70,7 @@ static void table_row_cb(void *data, const struct tier_row *row)
         return;
     const tier_report *broker = &row->leader->tier;
     struct slice error = slice_is_null(p->error) && broker->failing ? broker->last_error : p->error;
-    bool failing = !slice_is_null(p->error), late = p->lag_ms > LATE_MS;
+    bool failing = !slice_is_null(p->error), late = p->lag_ms > UPLOAD_LATE_MS;
     struct cell cells[] = {cell_slice(topic_name(row->topic)),
                            cell_number(p->partition_index),
                            failing ? cell_text("failing")

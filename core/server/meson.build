@@ -30,9 +30,10 @@ subdir('coordinator')
 subdir('share')
 subdir('tier')
 subdir('mirror')
+subdir('health')
 subdir('api')
 
-server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, autopilot_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep, recovery_dep]
+server_deps = [base_dep, protocol_dep, record_dep, config_dep, security_dep, metadata_dep, controller_dep, autopilot_dep, health_dep, replica_dep, group_dep, txn_dep, storage_dep, raft_room_dep, recovery_dep]
 server_lib = static_library('server', server_sources,
   include_directories: root_inc,
   dependencies: server_deps)

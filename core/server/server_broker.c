@@ -313,8 +313,10 @@ static void on_applied(void *data, struct image *image, const struct image_delta
         report_cordoned(s);
     if (!s->published || delta->configs_count > 0 || delta->quotas_changed)
         server_quotas_update(s, image);
-    if (!s->published)
+    if (!s->published) {
         upkeep_start(&s->broker);
+        problem_watch_broker(&s->broker_watch, s->broker_loop, &s->broker);
+    }
     if (!s->published || delta->brokers_count > 0)
         server_failover_image(s, image);
     image_unref(s->published);
@@ -659,6 +661,7 @@ void server_broker_start(struct server *s)
 
 void server_broker_stop(struct server *s)
 {
+    problem_watch_stop(&s->broker_watch);
     if (!s->leaving) {
         s->leaving = true;
         server_copies_end_waiting(s->copies);

@@ -77,6 +77,7 @@ static void on_stopped(void *data)
 void server_controller_stop(struct server *s)
 {
     atomic_store(&s->controller_accepts, false);
+    problem_watch_stop(&s->controller_watch);
     roll_call_client_stop(s->roll_call);
     server_observer_stop(s);
     if (s->membership)
@@ -222,5 +223,6 @@ void server_controller_start(struct server *s)
     server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
     register_controller(s);
     server_observer_start(s);
+    problem_watch_controller(&s->controller_watch, s->controller_loop, s->controller, s->log);
     atomic_store(&s->controller_accepts, true);
 }

@@ -35,6 +35,7 @@
 #include "core/server/liveness/roll_call_client.h"
 #include "core/server/controller_client/voter_directory.h"
 #include "core/server/replication/replica_fetchers.h"
+#include "core/server/health/problem_watch.h"
 #include "core/server/liveness/reach.h"
 #include "core/server/liveness/suspects.h"
 #include "core/server/request/admission.h"
@@ -154,6 +155,8 @@ struct server {
     struct controller_membership *membership;         // its place in a dynamic quorum
     struct server_observer *observer;                 // follows the quorum while this controller is no voter
     struct config_endpoint controller_endpoint;       // as others reach it, with the port that was got
+
+    struct problem_watch broker_watch, controller_watch; // each on the loop of its half
 
     // access control
     struct authorizer authorizer; // in use if config->authorizer

@@ -37,6 +37,8 @@ void txn_summarize(struct shard *s, time_ms now, struct txn_summary *summary)
     for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));) {
         const struct txn *t = slot->value;
         bool is_open = t->state == TXN_ONGOING || txn_is_ending(t);
+        if (summary->only_open && !is_open)
+            continue;
         if (summary->listed[is_open] == TXN_SUMMARY_ROWS_MAX) {
             out->transactions_left_out++;
             continue;

@@ -12,6 +12,7 @@ struct txn_summary {
     struct kp_describe_broker_stats_response *out; // the transactions and their count left out are filled
     struct arena *arena;                           // holds them
     int32_t listed[2];                             // without an open transaction, and with
+    bool only_open;                                // leave out the ids that have no open transaction
 };
 
 void txn_summarize(struct shard *s, time_ms now, struct txn_summary *summary); // changes nothing in the shard

@@ -4,6 +4,24 @@
 groups:
   - name: kraft
     rules:
+      - alert: KraftCriticalProblem
+        expr: max by (kafka_cluster, code) (kraft_problems{severity="critical"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The cluster has the critical problem {{ $labels.code }}'
+          description: A node has reported a critical problem for 2 minutes.
+          runbook: Run `kraft-admin health`, which prints the problem and the next step.
+
+      - alert: KraftLastingProblem
+        expr: max by (kafka_cluster, code) (kraft_problems{severity="warning", code!="single_replica"}) > 0
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: 'The cluster has had the problem {{ $labels.code }} for 2 hours'
+          description: A node has reported a warning other than `single_replica` for 2 hours.
+          runbook: Run `kraft-admin health`, which prints the problem and the next step.
+
       - alert: KraftNodeDown
         expr: up{job="kraft"} == 0
         for: 1m

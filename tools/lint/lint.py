@@ -14,8 +14,8 @@ import time
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'autopilot', 'replica', 'shard', 'share',
-            'group', 'txn']
+ALL_CORE = ['base', 'protocol', 'record', 'config', 'metadata', 'security', 'planner', 'controller', 'autopilot', 'health', 'replica', 'shard',
+            'share', 'group', 'txn']
 DECIDERS = ['security', 'metadata', 'protocol', 'record', 'config', 'base']
 
 def core(*names):
@@ -35,6 +35,7 @@ ROOMS = {
     'core/planner': (core('base'), []),
     'core/controller': (core('planner', *DECIDERS), []),
     'core/autopilot': (core('controller', 'planner', *DECIDERS), []),
+    'core/health': (core('controller', 'planner', *DECIDERS), []),
     'core/replica': (core(*DECIDERS), []),
     'core/shard': (core(*DECIDERS), []),
     'core/share': (core('shard', *DECIDERS), []),
@@ -50,7 +51,7 @@ ROOMS['core/recovery'] = (STORAGE + core('controller', *DECIDERS), [])
 BELOW_SERVER = ['raft', 'core/recovery'] + STORAGE + core(*ALL_CORE)
 REPLICA_LAYERS = core(*('server/' + layer for layer in ('scheduler', 'remote', 'partition', 'replicas', 'broker', 'upkeep')))
 SERVER = core('server/request') + REPLICA_LAYERS + core(*('server/' + layer for layer in (
-    'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'api')))
+    'link', 'controller_client', 'liveness', 'replication', 'active', 'coordinator', 'share', 'tier', 'mirror', 'health', 'api')))
 APIS = core(*('server/api/' + subject for subject in (
     'data', 'group', 'txn', 'share', 'config', 'security', 'topic', 'cluster', 'quorum', 'moves', 'tier', 'mirror')))
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))

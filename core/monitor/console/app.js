@@ -25,9 +25,9 @@ const atLeast = (whole, part, format) => whole !== null ? format(whole) : part ?
 
 function drawSummary() {
   const {problems, totals, quorum} = overview, [worst] = problems, tiered = totals.remote_size_reported !== null;
-  const links = problems.map(problem => el('a', {href: `#${problem.table}`}, problem.message));
+  const links = problems.map(problem => el('a', {href: `#${problem.table}`, title: `${problem.detail}\nNext: ${problem.next}`}, problem.message));
   const repairs = totals.repairs ? [el('a', {href: '#brokers'}, `Damage was repaired ${totals.repairs > 1 ? `${count(totals.repairs)} times` : 'once'}`)] : [];
-  if (worst) showHealth(worst.severity, ...links, ...worst.command ? [command(worst.command)] : []);
+  if (worst) showHealth(worst.severity, ...links, `Next: ${worst.next}`, ...worst.command ? [command(worst.command)] : []);
   else showHealth('good', 'The cluster is healthy', 'Every node is up and every replica is in sync.', ...repairs);
   const total = (label, value, className = '') => el('div', {class: className}, el('dt', {}, label), el('dd', {}, value));
   const share = (label, part, whole) => total(label, `${part} / ${whole}`, part < whole ? 'warning' : '');

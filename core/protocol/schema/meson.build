@@ -97,6 +97,7 @@ schema_files = files(
   'kraft/describe_clients.schema',
   'kraft/describe_followers.schema',
   'kraft/describe_mirrors.schema',
+  'kraft/describe_problems.schema',
   'kraft/describe_move_plan.schema',
   'kraft/describe_remote_topics.schema',
   'kraft/describe_replicas.schema',

@@ -3,7 +3,6 @@ server_sources += files(
   'api_versions.c',
   'cluster_view.c',
   'request_table.c',
-  'tier_report.c',
 )
 subdir('data')
 subdir('group')

@@ -25,6 +25,8 @@ static void measure(struct broker *b, struct partition *p, struct replica_sample
         return;
     if (p->log) {
         out->measured = true;
+        out->damaged = p->damage.ranges > 0;
+        out->expects_repair = partition_expects_repair_locked(p);
         out->segments = plog_is_loaded(p->log) ? plog_segments(p->log) : 0;
         out->size = (int64_t)plog_size(p->log);
         out->moved_bytes = p->move ? (int64_t)p->move->copied_bytes : -1;

@@ -10,6 +10,8 @@
 struct replica_sample {
     partition_id index;
     bool measured;             // false: the replica is offline or its lock is busy, and the rest is unset
+    bool damaged;              // its log has a range that cannot be read
+    bool expects_repair;       // another replica may have a good copy of that
     unsigned segments;         // 0 until the log is loaded
     const struct log_dir *dir; // NULL: offline. Always set
     int64_t size;

@@ -11,6 +11,7 @@ import sys
 from pathlib import Path
 
 import kraft
+import pytest
 
 TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
@@ -65,7 +66,7 @@ def test_no_page_of_the_guide_outgrows_one_task():
 
 def test_the_guide_names_no_source_file():
     """Users run the files in deploy/ and tests/run.sh, so the guide may name those."""
-    assert found_in_guide(r'(?<![\w/.-])(?:core|net|raft|storage|tools/(?!generate/alerts)|tests/(?!run\.sh))(?:/|(?<=/))[\w/.-]+') == []
+    assert found_in_guide(r'(?<![\w/.-])(?:core|net|raft|storage|tools/(?!generate/(?:alerts|problems))|tests/(?!run\.sh))(?:/|(?<=/))[\w/.-]+') == []
     assert found_in_guide(r'\b\w+\.[ch]\b(?!\.)|\btest_\w+\.py') == []
 
 
@@ -84,9 +85,10 @@ def test_source_files_that_the_internals_name_exist():
     assert [name for name in named if not any(str(path).endswith(f'/{name}') for path in sources)] == []
 
 
-def test_the_alerts_page_follows_the_rules():
-    page = subprocess.run([sys.executable, TOP / 'tools/generate/alerts_manual.py'], stdout=subprocess.PIPE, text=True, check=True).stdout
-    assert (DOCS / 'alerts.md').read_text() == page
+@pytest.mark.parametrize('name', ['alerts', 'problems'])
+def test_a_generated_page_follows_its_source(name):
+    page = subprocess.run([sys.executable, TOP / f'tools/generate/{name}_manual.py'], stdout=subprocess.PIPE, text=True, check=True).stdout
+    assert (DOCS / f'{name}.md').read_text() == page
 
 
 @functools.cache

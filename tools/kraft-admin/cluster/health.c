@@ -1,56 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
 //
-// It works against Apache Kafka too. A check that the user lacks the rights for is reported as not made.
-#include <stdarg.h>
-
+// It lists the problems that the nodes report, and those that a client can see by itself. The latter are all
+// that there is for Apache Kafka and for Kraft before 0.4.0. A check that the user lacks the rights for is
+// reported as not made.
+#include "core/health/problems_wire.h"
+#include "core/health/report_problems.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/gen/describe_problems_request.h"
+#include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/list_partition_reassignments_request.h"
 #include "core/protocol/gen/list_partition_reassignments_response.h"
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
 #include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/cluster/health_logs.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/session/waiting.h"
 
-#define ANSWER_MS 5000     // a node that takes longer is unhealthy, unless --timeout is given
-#define PARTITIONS_NAMED 8 // in a message
+#define ANSWER_MS 5000 // a node that takes longer is unhealthy, unless --timeout is given
 #define WAIT_SECONDS_MAX (7 * 86400)
 
-#define VOTERS_FOR_A_FAILURE 3
-
 struct health {
-    struct admin *a;     // the command
-    int64_t expected;    // --brokers
-    json_t *report;      // of the last check; NULL if no server answered
-    bool may_describe;   // the user may describe the cluster
-    json_t *moving;      // table of the partitions that are being moved, with their "adding" replicas
-    const char *warning; // of the last check; NULL none
+    struct admin *a;       // the command
+    int64_t expected;      // --brokers
+    json_t *report;        // of the last check; NULL if no server answered
+    bool may_describe;     // the user may describe the cluster
+    json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
+    struct problems found; // by the last check
 };
-
-struct partition_tally {
-    int count;         // partitions in this state
-    const char *names; // the first of them
-};
-
-static void __attribute__((format(printf, 3, 4)))
-add_problem(struct health *h, const char *kind, const char *fmt, ...)
-{
-    struct errmsg message;
-    va_list args;
-    va_start(args, fmt);
-    (void)vsnprintf(message.text, sizeof message.text, fmt, args);
-    va_end(args);
-    json_array_append_new(
-        json_object_get(h->report, "problems"),
-        json_pack("{s:s, s:o}", "problem", kind, "message", admin_text(slice_str(message.text))));
-}
 
 static void set_number(struct health *h, const char *key, int64_t value)
 {
@@ -73,9 +55,8 @@ static bool read_moves(struct health *h)
     if (rc == ERR_UNSUPPORTED || !h->may_describe)
         return h->may_describe;
     if (rc != 0 || r.error_code) {
-        add_problem(h, "no_controller",
-                    "no active controller answers (%s); see 'kraft-admin quorum describe'",
-                    rc ? h->a->err.text : kafka_error_name(r.error_code));
+        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s",
+                     rc ? h->a->err.text : kafka_error_name(r.error_code));
         return false;
     }
     for (int32_t i = 0; i < r.topics_count; i++) {
@@ -89,54 +70,88 @@ static bool read_moves(struct health *h)
     return true;
 }
 
-static void check_quorum(struct health *h)
+// Returns whether an active controller answers.
+static bool check_quorum(struct health *h)
 {
     struct quorum_health quorum;
-    h->warning = NULL;
     if (!read_moves(h))
-        return;
+        return false;
     if (quorum_check_health(h->a, -1, &quorum) != ADMIN_OK) {
-        add_problem(h, "no_controller", "%s", h->a->said.text);
-        return;
+        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s", h->a->said.text);
+        return false;
     }
     set_number(h, "controller", quorum.leader);
     for (int32_t i = 0; i < quorum.voters.count; i++)
         if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]))
-            add_problem(h, "voter_behind", "voter %d is down or behind", quorum.voters.ids[i]);
-    if (quorum.voters.count >= VOTERS_FOR_A_FAILURE || quorum.idle_controller < 0)
+            problems_add(&h->found, PROBLEM_VOTER_BEHIND, OF_NODE(quorum.voters.ids[i]), NULL);
+    // After a recovery this is an unfinished step. Otherwise it may be meant.
+    bool recovered = quorum.epoch >= FOUNDING_TERM_JUMP;
+    if (quorum.voters.count < VOTERS_FOR_A_FAILURE && quorum.idle_controller >= 0)
+        problems_add(&h->found, recovered ? PROBLEM_TOO_FEW_VOTERS : PROBLEM_CONTROLLER_WITHOUT_VOTE,
+                     OF_NODE(quorum.idle_controller), NULL);
+    return true;
+}
+
+static void ask_controller(struct health *h)
+{
+    const struct kp_describe_problems_request q = {.cluster = true};
+    struct kp_describe_problems_response r = {0};
+    int rc = admin_call(h->a, KP_API_DESCRIBE_PROBLEMS, &q, &r);
+    if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
         return;
-    // After a recovery this is an unfinished step. Otherwise it may be meant, so it is only a warning.
-    const char *advice = arena_printf(
-        &h->a->arena,
-        "the quorum has %d voter%s and survives no failure, while controller %d runs without a vote; "
-        "run 'kraft-admin quorum add %d'",
-        quorum.voters.count, quorum.voters.count == 1 ? "" : "s", quorum.idle_controller,
-        quorum.idle_controller);
-    if (quorum.epoch >= FOUNDING_TERM_JUMP)
-        add_problem(h, "too_few_voters", "%s", advice);
-    else
-        h->warning = advice;
+    if (rc != 0 || r.error_code)
+        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s",
+                     rc ? h->a->err.text : kafka_error_name(r.error_code));
+    problems_take_response(&h->found, &r);
+}
+
+// These return an error of the call, or 0 with the broker's own error in *error.
+static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
+{
+    const struct kp_describe_log_dirs_request no_topics = {0};
+    struct kp_describe_log_dirs_response r = {0};
+    int rc = admin_call_node(h->a, id, KP_API_DESCRIBE_LOG_DIRS, -1, &no_topics, &r);
+    if (rc != 0)
+        return rc;
+    for (int32_t i = 0; i < r.results_count; i++) {
+        struct slice path = r.results[i].log_dir;
+        if (r.results[i].error_code)
+            problems_add(&h->found, PROBLEM_LOG_DIR_OFFLINE, OF_NODE(id), SLICE_FMT, SLICE_ARG(path));
+        else if (kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DIR_FULL))
+            problems_add(&h->found, PROBLEM_LOG_DIR_FULL, OF_NODE(id), SLICE_FMT, SLICE_ARG(path));
+    }
+    const struct kp_describe_tier_request all = {.topic = SLICE_NULL};
+    struct kp_describe_tier_response tier;
+    rc = admin_call_node(h->a, id, KP_API_DESCRIBE_TIER, -1, &all, &tier);
+    if (rc != 0)
+        return rc == ERR_UNSUPPORTED ? 0 : rc;
+    *error = tier.error_code;
+    if (tier.error_code == KE_NONE)
+        problems_of_tier(&h->found, id, &tier);
+    return 0;
+}
+
+static int ask_broker(struct health *h, broker_id id, int16_t *error)
+{
+    const struct kp_describe_problems_request q = {.cluster = false};
+    struct kp_describe_problems_response r;
+    int rc = admin_call_node(h->a, id, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
+    if (rc != 0)
+        return rc == ERR_UNSUPPORTED ? ask_older_broker(h, id, error) : rc;
+    *error = r.error_code;
+    problems_take_response(&h->found, &r);
+    return 0;
 }
 
 // Returns whether the broker answers.
 static bool check_broker(struct health *h, broker_id id)
 {
-    const struct kp_describe_log_dirs_request no_topics = {0};
-    struct kp_describe_log_dirs_response r = {0};
     struct kclient_conn *conn;
-    int rc = h->may_describe ? admin_call_node(h->a, id, KP_API_DESCRIBE_LOG_DIRS, -1, &no_topics, &r)
-                             : kclient_node(h->a->client, id, &conn, &h->a->err);
-    if (rc != 0)
-        add_problem(h, "broker_unreachable", "broker %d does not answer: %s", id, h->a->err.text);
-    for (int32_t i = 0; rc == 0 && i < r.results_count; i++)
-        if (r.results[i].error_code)
-            add_problem(h, "log_dir_offline", "broker %d: " SLICE_FMT " is offline", id,
-                        SLICE_ARG(r.results[i].log_dir));
-        else if (kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DIR_FULL))
-            add_problem(h, "log_dir_full", "broker %d: the disk of " SLICE_FMT " is full", id,
-                        SLICE_ARG(r.results[i].log_dir));
-    if (rc == 0 && h->may_describe)
-        health_check_logs(h->a, id, h->report);
+    int16_t error = KE_NONE;
+    int rc = h->may_describe ? ask_broker(h, id, &error) : kclient_node(h->a->client, id, &conn, &h->a->err);
+    if (rc != 0 || error != KE_NONE)
+        problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(id), "%s",
+                     rc ? h->a->err.text : kafka_error_name(error));
     return rc == 0;
 }
 
@@ -145,15 +160,15 @@ static void check_brokers(struct health *h, const struct kp_describe_cluster_res
     int up = 0;
     for (int32_t i = 0; i < cluster->brokers_count; i++) {
         if (cluster->brokers[i].is_fenced)
-            add_problem(h, "broker_down", "broker %d is down", cluster->brokers[i].broker_id);
+            problems_add(&h->found, PROBLEM_BROKER_DOWN, OF_NODE(cluster->brokers[i].broker_id), NULL);
         else
             up += check_broker(h, cluster->brokers[i].broker_id);
     }
     set_number(h, "brokers", cluster->brokers_count);
     set_number(h, "brokers_up", up);
     if (up < h->expected)
-        add_problem(h, "too_few_brokers", "%d of the %lld expected brokers %s up", up, (long long)h->expected,
-                    up == 1 ? "is" : "are");
+        problems_add(&h->found, PROBLEM_TOO_FEW_BROKERS, OF_CLUSTER, "%d of the %lld expected brokers %s up",
+                     up, (long long)h->expected, up == 1 ? "is" : "are");
 }
 
 static void check_links(struct health *h, const struct kp_describe_cluster_response *cluster)
@@ -166,9 +181,9 @@ static void check_links(struct health *h, const struct kp_describe_cluster_respo
     if (bytes.len == 0 || kp_reach_report_decode(&report, &reader, 0) != 0)
         return;
     for (int32_t i = 0; i < report.links_count; i++)
-        add_problem(h, "broken_link", "node %d cannot connect to the %s listener of node %d",
-                    report.links[i].from_id, report.links[i].to_controller ? "controller" : "broker",
-                    report.links[i].to_id);
+        problems_add(&h->found, PROBLEM_BROKEN_LINK, OF_NODE(report.links[i].from_id),
+                     "the %s listener of node %d", report.links[i].to_controller ? "controller" : "broker",
+                     report.links[i].to_id);
 }
 
 // A replica that a move is still copying does not count.
@@ -186,54 +201,46 @@ static bool lacks_replica(const struct kp_metadata_response_metadata_response_pa
     return false;
 }
 
-static void tally(struct health *h, struct partition_tally *t, const char *topic, int32_t partition)
-{
-    if (++t->count <= PARTITIONS_NAMED)
-        t->names =
-            arena_printf(&h->a->arena, "%s%s%s-%d", t->names, t->count > 1 ? ", " : "", topic, partition);
-}
-
-static void report_tally(struct health *h, const char *kind, const char *state,
-                         const struct partition_tally *t)
-{
-    set_number(h, kind, t->count);
-    if (t->count > 0)
-        add_problem(h, kind, "%d partition%s %s: %s%s", t->count, t->count == 1 ? " is" : "s are", state,
-                    t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
-}
-
-static void warn_of_single_replicas(struct health *h, const struct partition_tally *t)
-{
-    const char *message = arena_printf(
-        &h->a->arena,
-        "%d partition%s only one replica: %s%s; see 'kraft-admin topics alter --replication-factor'",
-        t->count, t->count == 1 ? " has" : "s have", t->names, t->count > PARTITIONS_NAMED ? ", ..." : "");
-    json_array_append_new(
-        json_object_get(h->report, "warnings"),
-        json_pack("{s:s, s:o}", "problem", "single_replica", "message", admin_text(slice_str(message))));
-}
-
 static void check_partitions(struct health *h, const struct kp_metadata_response *m)
 {
-    struct partition_tally offline = {0, ""}, under = {0, ""}, single = {0, ""};
-    int64_t total = 0;
+    int64_t total = 0, offline = 0, under_replicated = 0;
     for (int32_t i = 0; i < m->topics_count; i++) {
-        const char *topic = topic_text(h, m->topics[i].name);
+        struct slice name = m->topics[i].name;
+        const char *topic = topic_text(h, name);
         for (int32_t k = 0; k < m->topics[i].partitions_count; k++, total++) {
             const struct kp_metadata_response_metadata_response_partition *p = &m->topics[i].partitions[k];
             if (p->replica_nodes_count == 1 && m->brokers_count > 1)
-                tally(h, &single, topic, p->partition_index);
-            if (p->leader_id < 0)
-                tally(h, &offline, topic, p->partition_index);
-            else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index)))
-                tally(h, &under, topic, p->partition_index);
+                problems_add_partition(&h->found, PROBLEM_SINGLE_REPLICA, -1, name, p->partition_index);
+            if (p->leader_id < 0) {
+                problems_add_partition(&h->found, PROBLEM_OFFLINE_PARTITIONS, -1, name, p->partition_index);
+                offline++;
+            } else if (lacks_replica(p, group_find_row(h->moving, topic, p->partition_index))) {
+                problems_add_partition(&h->found, PROBLEM_UNDER_REPLICATED, -1, name, p->partition_index);
+                under_replicated++;
+            }
         }
     }
     set_number(h, "partitions", total);
-    report_tally(h, "offline_partitions", "offline", &offline);
-    report_tally(h, "under_replicated_partitions", "under-replicated", &under);
-    if (single.count > 0)
-        warn_of_single_replicas(h, &single);
+    set_number(h, "offline_partitions", offline);
+    set_number(h, "under_replicated_partitions", under_replicated);
+}
+
+// Those that fail the command are `problems`, and the others `warnings`.
+static void report_problems(struct health *h)
+{
+    struct arena *arena = &h->a->arena;
+    for (const struct finding *f = h->found.first; f; f = f->next) {
+        json_t *row = json_pack(
+            "{s:o, s:s, s:o, s:o, s:I}", "problem", admin_text(slice_str(f->type->code)), "severity",
+            problem_severity_name(f->type), "message", admin_text(slice_str(finding_message(f, arena))),
+            "next", admin_text(slice_str(finding_next_step(f, arena))), "count", (json_int_t)f->count);
+        if (f->subject.node >= 0)
+            json_object_set_new(row, "node", json_integer(f->subject.node));
+        if (f->subject.mirror.len > 0)
+            json_object_set_new(row, "mirror", admin_text(f->subject.mirror));
+        json_array_append_new(
+            json_object_get(h->report, f->type->severity == SEVERITY_WARNING ? "warnings" : "problems"), row);
+    }
 }
 
 // Fills h->report, or returns why the cluster cannot be asked.
@@ -254,12 +261,18 @@ static int survey(struct health *h)
     h->report = json_pack("{s:b, s:o, s:n, s:[], s:[]}", "healthy", false, "cluster_id",
                           admin_text(cluster.cluster_id), "controller", "problems", "warnings");
     json_object_clear(h->moving);
-    check_quorum(h);
-    check_brokers(h, &cluster);
+    h->found = (struct problems){.arena = &a->arena};
+    bool has_controller = check_quorum(h);
     check_links(h, &cluster);
     check_partitions(h, &m);
-    if (h->may_describe)
-        mirror_check_health(a, h->report);
+    json_t *mirrors = h->may_describe ? mirror_check_health(a, &h->found) : NULL;
+    if (mirrors)
+        json_object_set_new(h->report, "mirrors", mirrors);
+    // What the nodes repeat of the findings above is left out.
+    check_brokers(h, &cluster);
+    if (has_controller)
+        ask_controller(h);
+    report_problems(h);
     json_object_set_new(h->report, "complete", json_boolean(h->may_describe));
     return ADMIN_OK;
 }
@@ -282,14 +295,14 @@ static void print_report(struct admin *a, json_t *report)
     static const struct view verdict = {
         .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
                 "{partitions} partition{partitions#}, active controller {controller|unknown}"};
-    static const struct view problem = {.line = "  {message}"}, warning = {.line = "  warning: {message}"};
+    static const struct view problem = {.line = "  {severity}: {message}\n    next: {next}"};
     static const struct view mirror = {
         .line = "  mirror {mirror}: {state}, lag {lag_records|unknown} ({lag_ms} ms)"};
     (void)admin_print(a, json_incref(report), &verdict);
     if (!a->json) {
         view_print(&mirror, json_object_get(report, "mirrors"), stdout);
         view_print(&problem, json_object_get(report, "problems"), stdout);
-        view_print(&warning, json_object_get(report, "warnings"), stdout);
+        view_print(&problem, json_object_get(report, "warnings"), stdout);
     }
     if (!json_is_true(json_object_get(report, "complete")))
         (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster");
@@ -310,8 +323,6 @@ static int health(struct admin *a)
         print_report(a, h.report);
     else
         (void)admin_refused(a, "%s", a->said.text);
-    if (h.report && h.warning)
-        (void)admin_refused(a, "warning: %s", h.warning);
     json_decref(h.report);
     json_decref(h.moving);
     return status;

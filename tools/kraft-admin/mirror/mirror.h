@@ -4,6 +4,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_MIRROR_H
 #define KRAFT_TOOLS_ADMIN_MIRROR_H
 
+#include "core/health/problems.h"
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/mirror_report.h"
@@ -49,8 +50,8 @@ static inline bool mirror_is(const mirror_report *m, enum mirror_state state)
 // ---- mirror_status.c
 
 json_t *mirror_number(int64_t number); // null if negative
-// Adds the `mirrors` of a health report, if there are any, and appends to its `problems` and `warnings`.
-void mirror_check_health(struct admin *a, json_t *report);
+// Adds the problems of all mirrors to the list. Returns their summaries, or NULL if there are none.
+json_t *mirror_check_health(struct admin *a, struct problems *list);
 
 // ---- mirror_promote.c
 

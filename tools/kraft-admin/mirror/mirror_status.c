@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror status, and the mirrors' part of kraft-admin health.
+#include "core/health/report_problems.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/text/units.h"
@@ -9,46 +10,25 @@ json_t *mirror_number(int64_t number)
     return number < 0 ? json_null() : json_integer(number);
 }
 
-static bool is_not_stopped(const mirror_partition_report *p)
+// The lag is in the table. Only a stopped partition cannot recover without an operator of this cluster.
+static json_t *problems_json(struct admin *a, const mirror_report *m)
 {
-    return !slice_equal_str(p->state, "stopped");
-}
-
-static bool is_not_retrying(const mirror_partition_report *p)
-{
-    return !slice_equal_str(p->state, "retrying");
-}
-
-static bool is_reported(const mirror_partition_report *p)
-{
-    return !slice_equal_str(p->state, "unknown");
-}
-
-static void add_problem(json_t *list, const mirror_report *m, const char *kind, struct slice message)
-{
-    if (!slice_is_null(message))
-        json_array_append_new(list, json_pack("{s:s, s:o, s:o}", "problem", kind, "mirror",
-                                              admin_text(m->name), "message", admin_text(message)));
-}
-
-// Only a stopped partition cannot recover without an operator of this cluster.
-static void find_problems(struct admin *a, const mirror_report *m, json_t *lasting, json_t *others)
-{
-    const char *stopped = mirror_first_failing(a, m, is_not_stopped);
-    if (stopped)
-        add_problem(
-            lasting, m, "mirror_stopped",
-            slice_str(arena_printf(&a->arena, "%s; to copy the topic anew, delete it here", stopped)));
-    add_problem(others, m, "mirror_retrying", slice_str(mirror_first_failing(a, m, is_not_retrying)));
-    add_problem(others, m, "mirror_unreported", slice_str(mirror_first_failing(a, m, is_reported)));
-    for (int32_t i = 0; i < m->problems_count; i++)
-        add_problem(others, m, "mirror_sync", m->problems[i]);
-    if (m->source_ahead > 0)
-        add_problem(others, m, "mirror_source_ahead",
-                    slice_str(arena_printf(&a->arena,
-                                           "the old source has %lld record%s that this cluster lacks; stop "
-                                           "its producers, then see 'kraft-admin mirror reverse --help'",
-                                           (long long)m->source_ahead, m->source_ahead == 1 ? "" : "s")));
+    struct problems list = {.arena = &a->arena};
+    json_t *out = json_array();
+    problems_of_mirror(&list, m, true);
+    for (struct finding *f = list.first; f; f = f->next) {
+        if (f->type == &problem_types[PROBLEM_MIRROR_LAGGING])
+            continue;
+        const char *next_step = finding_next_step(f, &a->arena);
+        f->subject.mirror = SLICE_NULL;
+        const char *message = problem_adds_up(f->type) ? f->detail : finding_sentence(f, &a->arena);
+        if (f->type->severity != SEVERITY_WARNING)
+            message = arena_printf(&a->arena, "%s; %s", message, next_step);
+        json_array_append_new(out, json_pack("{s:s, s:o, s:o, s:o}", "problem", f->type->code, "mirror",
+                                             admin_text(m->name), "message", admin_text(slice_str(message)),
+                                             "next", admin_text(slice_str(next_step))));
+    }
+    return out;
 }
 
 static json_t *with_sum(json_t *row, const struct mirror_sum *sum)
@@ -95,7 +75,8 @@ static struct slice topic_state(const mirror_topic_report *t)
 
 static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *only_topic)
 {
-    json_t *out = summary_json(m), *settings = json_object(), *users = json_array(), *problems = json_array();
+    json_t *out = summary_json(m), *settings = json_object(), *users = json_array(),
+           *problems = problems_json(a, m);
     json_t *topics = json_array(), *partitions = json_array();
     for (int32_t i = 0; i < m->settings_count; i++)
         json_object_set_new(settings, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->settings[i].name)),
@@ -114,7 +95,6 @@ static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *
     }
     admin_sort(topics, "topic");
     admin_sort(partitions, "topic");
-    find_problems(a, m, problems, problems);
     json_object_update_new(out, json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "source_cluster_id",
                                           admin_text(m->source_cluster_id), "settings", settings,
                                           "sync_age_ms", mirror_number(m->sync_age_ms), "source_ahead",
@@ -207,29 +187,17 @@ static int mirror_status(struct admin *a)
     return status;
 }
 
-void mirror_check_health(struct admin *a, json_t *report)
+json_t *mirror_check_health(struct admin *a, struct problems *list)
 {
     mirrors_report all;
     if (mirror_survey(a, NULL, &all) != ADMIN_OK || all.mirrors_count == 0)
-        return; // Kafka or an older Kraft; the other checks report a broker that does not answer
-    json_t *lists[] = {json_object_get(report, "problems"), json_object_get(report, "warnings")};
-    json_t *mirrors = json_array(), *problem;
+        return NULL; // Kafka or an older Kraft; the other checks report a broker that does not answer
+    json_t *mirrors = json_array();
     for (const mirror_report *m = all.mirrors; m < all.mirrors + all.mirrors_count; m++) {
-        struct mirror_sum sum = mirror_sum_of(m);
         json_array_append_new(mirrors, summary_json(m));
-        find_problems(a, m, lists[0], lists[1]);
-        if (sum.late > 0)
-            add_problem(
-                lists[1], m, "mirror_lagging",
-                slice_str(arena_printf(&a->arena, "it is %s behind", units_duration(sum.lag_ms).text)));
+        problems_of_mirror(list, m, true);
     }
-    for (size_t k = 0; k < 2; k++)
-        for (size_t i = 0; (problem = json_array_get(lists[k], i)); i++)
-            if (json_object_get(problem, "mirror"))
-                json_object_set_new(problem, "message",
-                                    json_sprintf("mirror %s: %s", field_text(problem, "mirror"),
-                                                 field_text(problem, "message")));
-    json_object_set_new(report, "mirrors", mirrors);
+    return mirrors;
 }
 
 static const struct args_option options[] = {{"mirror", "NAME", "show this mirror's settings and topics"},

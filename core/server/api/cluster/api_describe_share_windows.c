@@ -8,7 +8,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
-#include "core/server/api/stats_limit.h"
+#include "core/server/health/stats_limit.h"
 #include "core/server/share/share_figures.h"
 #include "core/shard/printable.h"
 

@@ -12,6 +12,7 @@ server_sources += files(
   'api_describe_cluster.c',
   'api_describe_followers.c',
   'api_describe_log_dirs.c',
+  'api_describe_problems.c',
   'api_describe_replicas.c',
   'api_describe_share_windows.c',
   'api_elect_leaders.c',

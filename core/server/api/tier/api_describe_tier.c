@@ -4,8 +4,8 @@
 #include "core/protocol/gen/describe_tier_request.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/api/api.h"
-#include "core/server/api/stats_limit.h"
-#include "core/server/api/tier_report.h"
+#include "core/server/health/stats_limit.h"
+#include "core/server/health/tier_report.h"
 
 #define IN_PROGRESS_MAX 16  // leaves room for the collections of the monitors
 #define PARTITION_BYTES 320 // that the answer needs for one partition

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <cmocka.h>
 
-#include "core/server/api/tier_report.h"
+#include "core/server/health/tier_report.h"
 #include "storage/remote/presence.h"
 #include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/tier_fixture.h"

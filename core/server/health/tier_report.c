@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Joins the figures of the store, the uploader, the read cache and the local logs.
-#include "core/server/api/tier_report.h"
+#include "core/server/health/tier_report.h"
 
 #include "core/config/tier_config.h"
 #include "core/metadata/image.h"

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+// Looks for problems in the brokers, partitions and settings of an image.
+#include "core/health/image_problems.h"
+
+#include "core/config/check.h"
+#include "core/controller/autopilot_state.h"
+#include "core/metadata/release.h"
+
+static int32_t min_isr_of(const struct image *image, enum config_resource_type type, struct slice name,
+                          int32_t otherwise)
+{
+    struct slice text = image_config_value(image, type, name, SLICE_LIT("min.insync.replicas"));
+    int64_t value;
+    return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
+}
+
+static void examine_topic(struct problems *list, const struct image_topic *t, int32_t min_isr,
+                          bool has_other_brokers)
+{
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        if (!p)
+            continue;
+        if (p->replicas_count == 1 && has_other_brokers)
+            problems_add_partition(list, PROBLEM_SINGLE_REPLICA, -1, topic_name(t), i);
+        if (p->leader == LEADER_NONE) {
+            problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
+            continue;
+        }
+        if (p->isr_count < required_isr(p, min_isr))
+            problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
+        if (is_under_replicated(p))
+            problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
+    }
+}
+
+// Apache Kafka counts as older than any Kraft, since a cluster moves from it to Kraft.
+static int release_order(const struct image_feature_range *features, int32_t count)
+{
+    int16_t level = release_of(features, count);
+    return level == RELEASE_STOCK ? -1 : level;
+}
+
+static void examine_releases(struct problems *list, const struct image *image)
+{
+    int newest = -1;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
+        if (release_order(b->features, b->features_count) > newest)
+            newest = release_order(b->features, b->features_count);
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c));)
+        if (release_order(c->features, c->features_count) > newest)
+            newest = release_order(c->features, c->features_count);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));)
+        if (release_order(b->features, b->features_count) < newest)
+            problems_add(list, PROBLEM_MIXED_RELEASES, OF_CLUSTER, "broker %d", b->id);
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c));)
+        if (!image_broker(image, c->id) && release_order(c->features, c->features_count) < newest)
+            problems_add(list, PROBLEM_MIXED_RELEASES, OF_CLUSTER, "controller %d", c->id);
+}
+
+void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr)
+{
+    int32_t brokers_up = 0;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b));) {
+        if (b->fenced)
+            problems_add(list, PROBLEM_BROKER_DOWN, OF_NODE(b->id), NULL);
+        else
+            brokers_up++;
+    }
+    int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
+    for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
+        examine_topic(list, t, min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
+                      brokers_up > 1);
+    examine_releases(list, image);
+    if (autopilot_paused(image))
+        problems_add(list, PROBLEM_AUTOPILOT_PAUSED, OF_CLUSTER, NULL);
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+// Every problem that a cluster can have, the worst first. Define PROBLEM, then include this file.
+//
+// PROBLEM(ID, code, severity, table, one, many, next step)
+//
+// code       Scripts and alerts depend on it, so it never changes.
+// severity   CRITICAL: it stops reads or writes, has lost records, or will do so at the next restart.
+//            FAILING: a warning that fails `kraft-admin health`. WARNING: one that does not. Scripts rely on
+//            that exit status, so a new problem is CRITICAL or a WARNING.
+// table      The console's table that shows more.
+// one, many  The sentence for a count of one, and for more. Findings of one node are added up, unless `one`
+//            has {detail}.
+// next step  Its commands, in single quotes, must work whenever the problem is listed, and destroy nothing.
+//
+// The texts may have {count}, {node}, {topic}, {partition} and {mirror}; `many` only the first.
+// docs/problems.md is generated from this file, and each row needs a case in tests/cluster/health/.
+
+// clang-format off
+PROBLEM(NO_CONTROLLER, "no_controller", CRITICAL, "quorum",
+    "no active controller answers", "no active controller answers",
+    "start voters until a majority runs; 'kraft-admin quorum describe' shows which of them answer")
+PROBLEM(OFFLINE_PARTITIONS, "offline_partitions", CRITICAL, "partitions",
+    "1 partition is offline", "{count} partitions are offline",
+    "start the broker that 'kraft-admin partitions explain {topic} {partition}' names")
+PROBLEM(UNDER_MIN_ISR, "under_min_isr_partitions", CRITICAL, "partitions",
+    "1 partition has too few in-sync replicas for acks=all",
+    "{count} partitions have too few in-sync replicas for acks=all",
+    "bring a replica back; 'kraft-admin partitions explain {topic} {partition}' says what each one needs")
+PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
+    "a replica on broker {node} is damaged and has no good copy",
+    "{count} replicas are damaged and have no good copy",
+    "start every replica of the partition; 'kraft-admin partitions explain {topic} {partition}' names the "
+    "damaged offsets, and the troubleshooting guide says how to skip them if they are gone for good")
+PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
+    "a disk of broker {node} has failed", "{count} disks have failed",
+    "repair or replace the disk, then run 'kraft-admin log-dirs retry --broker {node}'")
+PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
+    "a disk of broker {node} is full", "{count} disks are full",
+    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+PROBLEM(STORE_FAILING, "store_failing", CRITICAL, "tiers",
+    "broker {node} cannot use the object store", "{count} brokers cannot use the object store",
+    "give the broker the store of this cluster; 'kraft-admin tier status' shows what each broker finds")
+PROBLEM(REMOTE_SEGMENTS_MISSING, "remote_segments_missing", CRITICAL, "tiers",
+    "the object store has lost segments of 1 partition",
+    "the object store has lost segments of {count} partitions",
+    "put the objects back, or give their records up as the guide to tiered storage says; "
+    "'kraft-admin tier status {topic}' has the partitions")
+PROBLEM(DEAD_LETTERS_BLOCKED, "dead_letters_blocked", CRITICAL, "shares",
+    "the dead letters of a share partition cannot be written",
+    "the dead letters of {count} share partitions cannot be written",
+    "create or repair the dead letter topic of that group; 'kraft-admin groups list' has the groups")
+
+PROBLEM(BROKER_DOWN, "broker_down", FAILING, "brokers",
+    "broker {node} is down", "{count} brokers are down",
+    "start it; 'kraft-admin brokers list' says why it left")
+PROBLEM(BROKER_UNREACHABLE, "broker_unreachable", FAILING, "brokers",
+    "broker {node} does not answer", "{count} brokers do not answer",
+    "check its process, and that the address in 'kraft-admin cluster' can be reached from here")
+PROBLEM(TOO_FEW_BROKERS, "too_few_brokers", FAILING, "brokers",
+    "{detail}", "fewer brokers are up than --brokers asks for",
+    "start the missing ones; 'kraft-admin brokers list' has those that have registered")
+PROBLEM(VOTER_BEHIND, "voter_behind", FAILING, "quorum",
+    "voter {node} is down or behind", "{count} voters are down or behind",
+    "start it; 'kraft-admin quorum describe' shows how far it is")
+PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
+    "the recovered quorum survives no failure, while controller {node} runs without a vote",
+    "the recovered quorum survives no failure, while {count} controllers run without a vote",
+    "run 'kraft-admin quorum add {node}'")
+PROBLEM(BROKEN_LINK, "broken_link", FAILING, "brokers",
+    "node {node} cannot connect to {detail}", "{count} links between nodes are broken",
+    "open that port in the firewall, or correct the address that the node advertises")
+PROBLEM(UNDER_REPLICATED, "under_replicated_partitions", FAILING, "partitions",
+    "1 partition is under-replicated", "{count} partitions are under-replicated",
+    "'kraft-admin partitions explain {topic} {partition}' says what each replica needs")
+PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
+    "tiered storage fails for 1 partition", "tiered storage fails for {count} partitions",
+    "remove the cause that 'kraft-admin tier status {topic}' names; the broker keeps trying")
+PROBLEM(MIRROR_STOPPED, "mirror_stopped", FAILING, "mirrors",
+    "the mirror of 1 partition has stopped", "the mirrors of {count} partitions have stopped",
+    "if the source has all that you need of {topic}, delete it here, and it is copied anew")
+PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
+    "retention and compaction are paused on broker {node}",
+    "retention and compaction are paused on {count} brokers",
+    "check the retention of the topics, which a restore may have changed, then run "
+    "'kraft-admin cleanup resume'")
+
+PROBLEM(LOADING, "loading", WARNING, "brokers",
+    "this node is loading its logs", "this node is loading its logs",
+    "wait; the log of the node shows the progress")
+PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
+    "a replica on broker {node} is damaged and awaits repair", "{count} replicas are damaged and await repair",
+    "keep the other replicas running until it is repaired, and check the disk")
+PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
+    "controller {node} has no vote, and the quorum survives no failure",
+    "{count} controllers have no vote, and the quorum survives no failure",
+    "run 'kraft-admin quorum add {node}'")
+PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
+    "a disk of broker {node} is almost full", "{count} disks are almost full",
+    "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+PROBLEM(AUTOPILOT_BLOCKED, "autopilot_blocked", WARNING, "autopilot",
+    "the autopilot is blocked: {detail}", "the autopilot is blocked",
+    "remove that obstacle; 'kraft-admin autopilot' shows all that it waits for")
+PROBLEM(AUTOPILOT_PAUSED, "autopilot_paused", WARNING, "autopilot",
+    "the autopilot is paused, so no lost replica is replaced",
+    "the autopilot is paused, so no lost replica is replaced",
+    "when the maintenance is over, run 'kraft-admin autopilot resume'")
+PROBLEM(TRANSACTION_BLOCKING, "transaction_blocking", WARNING, "transactions",
+    "transaction {detail}", "{count} transactions have been open for long, and block readers",
+    "have its producer end it, or wait for its timeout; 'kraft-admin txn blockers' has the partitions")
+PROBLEM(STORE_ERRORS, "store_errors", WARNING, "tiers",
+    "broker {node} gets errors from the object store", "{count} brokers get errors from the object store",
+    "remove the cause that 'kraft-admin tier status' names; the broker keeps trying")
+PROBLEM(TIER_LATE, "tier_late", WARNING, "tiers",
+    "1 partition is behind with its uploads", "{count} partitions are behind with their uploads",
+    "check the store and the limit of the upload rate; 'kraft-admin tier status {topic}' shows what waits")
+PROBLEM(UNMET_NEED, "unmet_need", WARNING, "brokers",
+    "broker {node} cannot do what a topic's configs ask for",
+    "{count} brokers cannot do what a topic's configs ask for",
+    "give the broker what it lacks and restart it, or change the configs of the topic")
+PROBLEM(MIRROR_SOURCE_AHEAD, "mirror_source_ahead", WARNING, "mirrors",
+    "the old source has {detail} that this cluster lacks",
+    "the old sources of {count} promoted mirrors have records that this cluster lacks",
+    "stop the producers of the old source, then see 'kraft-admin mirror reverse --help'")
+PROBLEM(MIRROR_RETRYING, "mirror_retrying", WARNING, "mirrors",
+    "1 partition cannot be copied from its source", "{count} partitions cannot be copied from their sources",
+    "remove the cause that 'kraft-admin mirror status {mirror} {topic}' names; the mirror keeps trying")
+PROBLEM(MIRROR_SYNC, "mirror_sync", WARNING, "mirrors",
+    "{detail}", "mirrors have {count} errors in following their sources",
+    "remove that cause; 'kraft-admin mirror status {mirror}' shows the mirror, which keeps trying")
+PROBLEM(MIRROR_UNREPORTED, "mirror_unreported", WARNING, "mirrors",
+    "the state of 1 mirrored partition is unknown", "the state of {count} mirrored partitions is unknown",
+    "start the broker that 'kraft-admin partitions explain {topic} {partition}' names")
+PROBLEM(MIRROR_LAGGING, "mirror_lagging", WARNING, "mirrors",
+    "1 mirror is over a minute behind", "{count} mirrors are over a minute behind",
+    "check the link to the source and the rate limit in 'kraft-admin mirror status {mirror}'")
+PROBLEM(SINGLE_REPLICA, "single_replica", WARNING, "partitions",
+    "1 partition has only one replica", "{count} partitions have only one replica",
+    "run 'kraft-admin topics alter {topic} --replication-factor 2'")
+PROBLEM(MIXED_RELEASES, "mixed_releases", WARNING, "brokers",
+    "1 node runs an older release than others", "{count} nodes run an older release than others",
+    "finish the upgrade, and unregister nodes that are gone for good; 'kraft-admin cluster' lists the nodes")
+// clang-format on

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+// The problems in the figures that brokers report. A broker applies these rules to itself, and the console
+// and kraft-admin apply them to brokers that are too old for DescribeProblems.
+#ifndef KRAFT_HEALTH_REPORT_PROBLEMS_H
+#define KRAFT_HEALTH_REPORT_PROBLEMS_H
+
+#include "core/health/problems.h"
+#include "core/protocol/gen/describe_broker_stats_response.h"
+#include "core/protocol/gen/describe_tier_response.h"
+#include "core/protocol/mirror_report.h"
+
+#define VOTER_BEHIND_MS 2000   // the default of controller.quorum.fetch.timeout.ms
+#define VOTERS_FOR_A_FAILURE 3 // fewer do not survive one
+#define UPLOAD_LATE_MS 900000  // as in the alert KraftTierUploadsLate
+
+enum disk_state { DISK_FINE, DISK_LOW, DISK_FULL, DISK_OFFLINE };
+
+static inline bool has_blocked_dead_letters(const struct kp_describe_broker_stats_response_share_window *w)
+{
+    return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
+}
+
+// Disks, dead letters, and transactions that have been open for `blocking_ms`.
+void problems_of_stats(struct problems *list, const struct kp_describe_broker_stats_response *stats,
+                       int64_t blocking_ms);
+void problems_of_tier(struct problems *list, broker_id broker, const struct kp_describe_tier_response *tier);
+// `merged`: the report joins those of all brokers that answer, so every partition should have a state.
+void problems_of_mirror(struct problems *list, const mirror_report *m, bool merged);
+
+#endif

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// Looks for problems in a broker's replicas.
+#include "core/server/health/node_problems.h"
+
+#include "core/server/broker/replica_sample.h"
+#include "core/server/partition/partition_damage.h"
+
+static void examine_damage(struct problems *list, struct broker *b, const struct image *image)
+{
+    if (damage_stats(&b->env).damaged_replicas == 0)
+        return;
+    struct broker_sample all = replica_sample_all(b, image, list->arena);
+    for (const struct topic_sample *t = all.topics; t < all.topics + all.count; t++) {
+        for (const struct replica_sample *r = t->replicas; r < t->replicas + t->count; r++)
+            if (r->damaged)
+                problems_add_partition(
+                    list, r->expects_repair ? PROBLEM_DAMAGED_REPLICAS : PROBLEM_UNREADABLE_RECORDS,
+                    b->settings.id, topic_name(t->topic), r->index);
+    }
+}
+
+void problems_of_broker(struct problems *list, struct broker *b, const struct image *image)
+{
+    examine_damage(list, b, image);
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+// The problems that only a running node knows.
+#ifndef KRAFT_SERVER_NODE_PROBLEMS_H
+#define KRAFT_SERVER_NODE_PROBLEMS_H
+
+#include "core/health/problems.h"
+#include "core/server/active/controller_node.h"
+#include "core/server/broker/broker.h"
+
+// Those of a broker that its figures (report_problems.h) do not show. On a pool; see broker_stats_examine.
+void problems_of_broker(struct problems *list, struct broker *b, const struct image *image);
+// On the controller loop. The active controller adds those of the whole cluster.
+void problems_of_controller(struct problems *list, struct controller_node *cn);
+// The links between nodes that this node knows to be broken. Any thread.
+void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
+
+#endif

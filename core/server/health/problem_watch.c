@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counts the findings of each examination, and logs when a problem begins and ends.
+#include "core/server/health/problem_watch.h"
+
+#include "core/server/health/broker_stats.h"
+
+static void log_beginning(struct problem_watch *w, const struct finding *f, struct arena *arena)
+{
+    log_write(w->log, f->type->severity == SEVERITY_CRITICAL ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "health",
+              "found a problem", "code=%s severity=%s problem=\"%s\" next=\"%s\"", f->type->code,
+              problem_severity_name(f->type), finding_message(f, arena), finding_next_step(f, arena));
+}
+
+static void pause_watch(struct problem_watch *w)
+{
+    if (!w->stopped)
+        node_timer_start(w->loop, &w->timer, PROBLEM_WATCH_MS);
+}
+
+static void examined_cb(void *data, struct problems *list)
+{
+    struct problem_watch *w = data;
+    int64_t counts[PROBLEMS] = {0};
+    if (w->stopped)
+        return;
+    for (const struct finding *f = list->first; f; f = f->next) {
+        ptrdiff_t problem = f->type - problem_types;
+        if (counts[problem] == 0 && w->counts[problem] == 0)
+            log_beginning(w, f, list->arena);
+        counts[problem] += f->count;
+    }
+    for (int problem = 0; problem < PROBLEMS; problem++) {
+        if (counts[problem] == 0 && w->counts[problem] > 0)
+            log_info(w->log, "health", "no longer reports a problem", "code=%s", problem_types[problem].code);
+        w->counts[problem] = counts[problem];
+    }
+    pause_watch(w);
+}
+
+static void examine_broker_cb(struct node_timer *t)
+{
+    struct problem_watch *w = LIST_ENTRY(t, struct problem_watch, timer);
+    if (!broker_stats_examine(w->broker, w->loop, w, examined_cb))
+        pause_watch(w);
+}
+
+static void examine_controller_cb(struct node_timer *t)
+{
+    struct problem_watch *w = LIST_ENTRY(t, struct problem_watch, timer);
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    problems_of_controller(&list, w->controller);
+    examined_cb(w, &list);
+    arena_fini(&arena);
+}
+
+void problem_watch_broker(struct problem_watch *w, struct node_loop *loop, struct broker *b)
+{
+    w->loop = loop;
+    w->log = b->log;
+    w->broker = b;
+    w->timer.fire = examine_broker_cb;
+    pause_watch(w);
+}
+
+void problem_watch_controller(struct problem_watch *w, struct node_loop *loop, struct controller_node *cn,
+                              struct log_sink *log)
+{
+    w->loop = loop;
+    w->log = log;
+    w->controller = cn;
+    w->timer.fire = examine_controller_cb;
+    pause_watch(w);
+}
+
+void problem_watch_stop(struct problem_watch *w)
+{
+    w->stopped = true;
+    if (w->loop)
+        node_timer_stop(w->loop, &w->timer);
+}

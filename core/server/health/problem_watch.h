@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+// Examines one half of a node from time to time, for the metric and for the log.
+#ifndef KRAFT_SERVER_PROBLEM_WATCH_H
+#define KRAFT_SERVER_PROBLEM_WATCH_H
+
+#include "core/server/health/node_problems.h"
+
+#define PROBLEM_WATCH_MS 5000 // between two examinations
+
+// Embed it, zeroed. It has either `broker` or `controller`.
+struct problem_watch {
+    struct node_loop *loop;
+    struct log_sink *log;
+    struct broker *broker;
+    struct controller_node *controller;
+    struct node_timer timer;
+    bool stopped;
+    _Atomic int64_t counts[PROBLEMS]; // at the last examination; any thread may read them
+};
+
+// All on `loop`. A watch may be stopped before it was started, and more than once; it then stays stopped.
+void problem_watch_broker(struct problem_watch *w, struct node_loop *loop, struct broker *b);
+void problem_watch_controller(struct problem_watch *w, struct node_loop *loop, struct controller_node *cn,
+                              struct log_sink *log);
+void problem_watch_stop(struct problem_watch *w);
+
+#endif
