@@ -234,7 +234,7 @@ def test_a_broker_with_a_full_disk_gives_up_its_leaders_and_isrs_until_it_has_ro
     assert [replicated.partitions(other, topic)[0].isr for topic in ('strict', 'idle')] == [[1, 2], [1, 2]]
     kraft.admin(other.address, 'topics', 'elect', check=False)
     assert leaders() == {1} and other.log_tail(1000).count('handed over the leadership') == 1
-    assert f'broker 2: the disk of {full.data} is full' in kraft.admin(other.address, 'health', check=False).stdout
+    assert f'critical: a disk of broker 2 is full: {full.data}' in kraft.admin(other.address, 'health', check=False).stdout
 
     os.remove(ballast)
     kraft.wait_for('health', lambda: kraft.admin(other.address, 'health', check=False).returncode == 0, step=0.2)

@@ -237,7 +237,7 @@ def test_a_frozen_controller_is_left_for_its_successor(cluster):
     other = brokers[leader % 3 + 1]
     until('a quorum', lambda: get(other, '/api/v1/overview')['quorum'])
     brokers[leader].signal(signal.SIGSTOP)
-    until('the successor', lambda: f'Controller {leader} is down or behind' in problems(other))
+    until('the successor', lambda: f'Voter {leader} is down or behind' in problems(other))
 
 
 @pytest.mark.slow
