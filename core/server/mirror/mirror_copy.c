@@ -69,11 +69,12 @@ static void enter(struct copy *c, enum copy_state state, bool brief)
 
 void copy__note(struct copy *c, enum mirror_phase phase, const char *reason)
 {
+    bool is_current = !c->fetcher || !c->fetcher->held_back; // else the source may have grown unnoticed
     struct mirror_progress progress = {.phase = phase,
                                        .source_end = c->at.source_end,
                                        .whole_at = c->at.whole_at > 0 ? c->at.whole_at : c->at.began,
-                                       .is_whole =
-                                           phase == MIRROR_PHASE_COPYING && mirror_is_caught_up(&c->at)};
+                                       .is_whole = phase == MIRROR_PHASE_COPYING && is_current &&
+                                                   mirror_is_caught_up(&c->at)};
     for (size_t i = 0; reason && reason[i] && i < MIRROR_REASON_BYTES_MAX; i++) // it may quote the source
         progress.reason[i] = (char)(reason[i] >= ' ' && reason[i] <= '~' ? reason[i] : '?');
     partition_mirror_note(c->partition, c->epoch, &progress);

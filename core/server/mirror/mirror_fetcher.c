@@ -37,26 +37,6 @@ static struct copy *member(struct list_node *n)
     return LIST_ENTRY(n, struct copy, member);
 }
 
-static void advance(struct source_fetcher *f)
-{
-    if (broker_request_is_active(&f->fetch) || node_timer_running(&f->pause) || f->fetching == 0)
-        return;
-    int32_t pause_ms = f->source->service->waiting_bytes > WAITING_BYTES_MAX
-                           ? DISK_PAUSE_MS
-                           : throttle_ask(&f->source->throttle, node_now(loop_of(f))).wait_ms;
-    if (pause_ms > 0) {
-        node_timer_start(loop_of(f), &f->pause, (uint64_t)pause_ms);
-        return;
-    }
-    f->fetch.version_max = f->without_id > 0 ? VERSION_BY_NAME : KP_FETCH_REQUEST_MAX_VERSION;
-    cluster_client_send(f->source->client, &f->fetch);
-}
-
-static void pause_cb(struct node_timer *t)
-{
-    advance(LIST_ENTRY(t, struct source_fetcher, pause));
-}
-
 // Nobody knows any more whether an idle partition is whole.
 static void set_overdue(struct source_fetcher *f, bool overdue)
 {
@@ -70,6 +50,30 @@ static void set_overdue(struct source_fetcher *f, bool overdue)
         copy__note(c, overdue ? MIRROR_PHASE_RETRYING : MIRROR_PHASE_COPYING,
                    overdue ? "the source is slow to answer" : NULL);
     }
+}
+
+static void advance(struct source_fetcher *f)
+{
+    if (broker_request_is_active(&f->fetch) || node_timer_running(&f->pause) || f->fetching == 0)
+        return;
+    int32_t pause_ms = f->source->service->waiting_bytes > WAITING_BYTES_MAX
+                           ? DISK_PAUSE_MS
+                           : throttle_ask(&f->source->throttle, node_now(loop_of(f))).wait_ms;
+    if (pause_ms > 0 && !f->held_back && mirror__now(f->source->service) - f->answered > SILENCE_MS) {
+        f->held_back = true;
+        set_overdue(f, f->overdue);
+    }
+    if (pause_ms > 0) {
+        node_timer_start(loop_of(f), &f->pause, (uint64_t)pause_ms);
+        return;
+    }
+    f->fetch.version_max = f->without_id > 0 ? VERSION_BY_NAME : KP_FETCH_REQUEST_MAX_VERSION;
+    cluster_client_send(f->source->client, &f->fetch);
+}
+
+static void pause_cb(struct node_timer *t)
+{
+    advance(LIST_ENTRY(t, struct source_fetcher, pause));
 }
 
 static void silence_cb(struct node_timer *t)
@@ -218,11 +222,13 @@ static void done(struct broker_request *call, const struct broker_response *resp
             bytes += r->responses[t].partitions[i].records.bytes.len;
     throttle_charge(&f->source->throttle, (int64_t)bytes);
     resize(f, bytes);
+    bool was_held_back = f->held_back;
+    f->held_back = false;
     for (int32_t t = 0; t < r->responses_count; t++)
         for (int32_t i = 0; i < r->responses[t].partitions_count; i++)
             read_partition(f, &r->responses[t], &r->responses[t].partitions[i]);
     f->answered = mirror__now(f->source->service);
-    if (f->overdue)
+    if (f->overdue || was_held_back)
         set_overdue(f, false);
     advance(f);
 }

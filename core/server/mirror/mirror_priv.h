@@ -80,6 +80,7 @@ struct source_fetcher {
     time_ms answered;          // when the source last answered
     bool overdue;              // it is silent for longer than a long poll
     struct node_timer pause;   // for the throttle or the disk tasks
+    bool held_back;            // the throttle has kept it from asking for as long
     struct node_timer silence; // sets `overdue`
 };
 

@@ -103,6 +103,18 @@ def test_the_lag_shows_in_records_and_seconds(east, west):
     assert outcome['missing_records'] == 12 - outcome['fork_offset'] > 0
 
 
+@pytest.mark.slow
+def test_a_copy_that_the_throttle_keeps_from_asking_is_not_taken_for_whole(east, west):
+    east.create_topic('held', [[1]])
+    west.mirror('held', east, '--throttle', '1KB')
+    east.write('held', b'v' * 500_000)
+    west.wait_partition('held', 'held', end_offset=1)
+    east.write('held', b'unnoticed')
+    until('lag', lambda: west.status('held')['lag_ms'] >= 2500)
+    west.admin('mirror', 'alter', 'held', '--unset', 'throttle')
+    west.wait_partition('held', 'held', end_offset=2, lag_ms=0)
+
+
 def test_writes_to_the_source_after_a_promotion_are_reported(east, west):
     east.create_topic('ahead', [[1]])
     west.mirror('ahead', east)
