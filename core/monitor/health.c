@@ -34,15 +34,7 @@ static void examine_older_broker(struct problems *list, const struct view *v, co
 {
     problems_of_stats(list, &r->stats, v->monitor->config->http.blocking_ms);
     problems_of_tier(list, r->broker->id, &r->tier);
-    struct finding damage = {.subject = OF_NODE(r->broker->id), .detail = ""};
-    damage.type = &problem_types[PROBLEM_UNREADABLE_RECORDS];
-    damage.count = r->stats.unrepairable_replicas;
-    if (damage.count > 0)
-        problems_merge(list, &damage);
-    damage.type = &problem_types[PROBLEM_DAMAGED_REPLICAS];
-    damage.count = (int64_t)r->stats.damaged_replicas - r->stats.unrepairable_replicas;
-    if (damage.count > 0)
-        problems_merge(list, &damage);
+    problems_of_damage_counts(list, r->broker->id, &r->stats);
 }
 
 // What the reports repeat of the findings before them is left out.

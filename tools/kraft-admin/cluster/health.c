@@ -6,6 +6,7 @@
 // reported as not made.
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
+#include "core/protocol/gen/describe_broker_stats_request.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
@@ -105,6 +106,15 @@ static void ask_controller(struct health *h)
     problems_take_response(&h->found, &r);
 }
 
+// Such a broker only counts its damaged replicas, and only for a user with the rights of a node.
+static void ask_for_damage(struct health *h, broker_id id)
+{
+    const struct kp_describe_broker_stats_request q = {0};
+    struct kp_describe_broker_stats_response r;
+    if (admin_call_node(h->a, id, KP_API_DESCRIBE_BROKER_STATS, -1, &q, &r) == 0 && r.error_code == KE_NONE)
+        problems_of_damage_counts(&h->found, id, &r);
+}
+
 // These return an error of the call, or 0 with the broker's own error in *error.
 static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
 {
@@ -120,6 +130,7 @@ static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
         else if (kp_tag_has(&r.results[i].unknown_tags, KP_TAG_DIR_FULL))
             problems_add(&h->found, PROBLEM_LOG_DIR_FULL, OF_NODE(id), SLICE_FMT, SLICE_ARG(path));
     }
+    ask_for_damage(h, id);
     const struct kp_describe_tier_request all = {.topic = SLICE_NULL};
     struct kp_describe_tier_response tier;
     rc = admin_call_node(h->a, id, KP_API_DESCRIBE_TIER, -1, &all, &tier);

@@ -20,13 +20,16 @@ static void reply(void *request, struct problems *list)
     REQUEST_REPLY(rq, describe_problems_response, &out);
 }
 
-// The client must be able to tell a controller that lacks this API from one that does not answer.
+// The client must be able to tell a controller that lacks this API, and so finds the Envelope invalid, from
+// one that does not answer.
 static void forwarded_cb(struct request *rq, int16_t error, struct slice answer, void *data)
 {
-    if (slice_is_null(answer))
-        refuse(rq, (enum kafka_error)error);
-    else
+    if (!slice_is_null(answer))
         request_reply_raw(rq, answer);
+    else if (error == KE_INVALID_REQUEST)
+        refuse(rq, KE_UNSUPPORTED_VERSION);
+    else
+        refuse(rq, (enum kafka_error)error);
 }
 
 void api_describe_problems(struct request *rq)
