@@ -6,11 +6,13 @@ Usage: lint.py [--gen DIR] [--stamp FILE]    from anywhere; exits 1 with one lin
 The table of rooms is the one in docs/architecture.md; generated headers (--gen) are held to it as well.
 """
 import argparse
+import glob
 import os
 import re
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -106,6 +108,7 @@ RAW_READS = {
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files
         'storage/log/log_sync_point.c', 'storage/remote/directory_store.c'},
 }
+PROBLEM_TABLE, PROBLEM_CASES = 'core/health/problem_list.h', 'tests/cluster/health/cases_*.py'
 UNASSERTED_LOCK = re.compile(r'^(?:\w[^\n;(]*\b)?(\w+_locked)\([^;{]*\)\s*\{(?!\s*MUST_HOLD\()', re.M)
 
 def strip(text: str) -> str:
@@ -259,6 +262,16 @@ def last_pass(stamp: str | None) -> float:
     passed = os.path.getmtime(stamp) if stamp and os.path.exists(stamp) else 0
     return passed if os.path.getctime(__file__) < passed else 0
 
+def problems_without_a_case() -> list[str]:
+    """The codes of the table of problems that no case of its test produces. A tree without tests has none."""
+    cases = glob.glob(os.path.join(glob.escape(TOP), PROBLEM_CASES))
+    if not os.path.isdir(os.path.join(TOP, 'tests')):
+        return []
+    produced = ' '.join(' '.join(re.findall(r'^@case\(([^)]*)\)', Path(path).read_text(), re.M)) for path in cases)
+    codes = re.findall(r'^PROBLEM\(\w+, "(\w+)"', Path(TOP, PROBLEM_TABLE).read_text(), re.M)
+    return [code for code in codes if f"'{code}'" not in produced]
+
+
 def main():
     args = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     args.add_argument('--gen', help='build directory whose generated sources are checked too')
@@ -279,6 +292,8 @@ def main():
             if name.endswith(('.c', '.h')) and os.path.getctime(os.path.join(gen, name)) >= passed:
                 with open(os.path.join(gen, name), encoding='utf-8', errors='replace') as f:
                     lint.file(f'{folder}/{name}', f.read(), generated=True)
+    for code in problems_without_a_case():
+        lint.fail(PROBLEM_TABLE, 1, f'{code} needs a case in {PROBLEM_CASES}')
     for note in lint.notes:
         print('note: ' + note)
     for finding in lint.findings:

@@ -295,7 +295,7 @@ def test_failures_show_and_block_restarts(cluster):
     until('strict refusal', lambda: risks(three, strict=1, margin=1) == {'single_replica', 'under_margin'})
 
     three.kill()
-    expected = ['1 partition is offline', 'Broker 3 is down', 'Controller 3 is down or behind', '2 partitions are under-replicated']
+    expected = ['1 partition is offline', 'Broker 3 is down', 'Voter 3 is down or behind', '2 partitions are under-replicated']
     until('problems', lambda: problems(one)[:4] == expected)
     until('refusal', lambda: risks(one) == {'quorum', 'under_min_isr'})
     assert [(row['topic'], row['state']) for row in rows(one, 'partitions')][0] == ('lone', 'offline')

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Problems that hold up the readers of a topic."""
+import consumers
+import kraft
+import monitoring
+import replicated
+import share_wire
+import txn_wire
+import wire
+from problem_cases import case
+
+DEAD_LETTER_TOPIC = ('topics', 'create', 'dlq.jobs', '-p', '1', '--config', 'errors.deadletterqueue.group.enable=true')
+
+
+@case('transaction_blocking', slow=False)
+def forgotten_transaction(cluster, operator):
+    node = monitoring.single(cluster, {'transaction.state.log.num.partitions': 1, 'kraft.http.transaction.warning.ms': 100})
+    replicated.Brokers([node]).create_topic('orders', [[1]])
+    producer = txn_wire.Producer([node], 'billing')
+    assert producer.send('orders', 'undecided') == wire.NONE
+    assert operator.sees(node).startswith('transaction billing has blocked readers of orders for ')
+    operator.follows()
+    assert producer.end() == wire.NONE
+
+
+@case('dead_letters_blocked')
+def deleted_dead_letter_topic(cluster, operator, stack):
+    node = monitoring.single(cluster, {'share.coordinator.state.topic.num.partitions': 1})
+    kraft.admin(node.address, 'topics', 'create', 'jobs', '-p', '1')
+    kraft.admin(node.address, 'produce', 'jobs', input='job\n')
+    kraft.admin(node.address, 'groups', 'reset-offsets', 'workers', '--share', '--topic', 'jobs', '--to-earliest')
+    kraft.admin(node.address, *DEAD_LETTER_TOPIC)
+    kraft.admin(node.address, 'groups', 'alter', 'workers', '--config', 'errors.deadletterqueue.topic.name=dlq.jobs')
+    monitoring.until('the config', lambda: consumers.describe(node.address, 'workers')['configs'])
+    kraft.admin(node.address, 'topics', 'delete', 'dlq.jobs', '--yes')
+    monitoring.until('the deletion', lambda: 'dlq.jobs' not in kraft.admin(node.address, 'topics', 'list').stdout)
+    partition, = share_wire.join([node], 'workers', 'worker', ['jobs'])
+    session = share_wire.ShareSession(node.port, 'workers', [partition], 'worker')
+    stack.callback(session.close)
+    assert session.acquire()[partition][0][0] == 0
+    assert session.acknowledge({partition: [(0, 0, share_wire.REJECT)]})[partition].ack_error == wire.NONE
+    assert 'group workers' in operator.sees(node)
+    operator.follows()
+    kraft.admin(node.address, *DEAD_LETTER_TOPIC)

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Problems of mirrors."""
+import kraft
+import sites
+from cases_nodes import add_broker
+from problem_cases import case
+
+
+def mirrored_sites(cluster, stack, *options):
+    """The source and the standby of the mirror m, which has copied one record of the topic m."""
+    east = sites.Site([stack.enter_context(kraft.Cluster()).single(extra=dict(sites.SINGLE))])
+    west = sites.Site([cluster.single(extra=dict(sites.SINGLE))])
+    east.create_topic('m', [[1]])
+    east.write('m', b'first')
+    west.mirror('m', east, *options)
+    sites.wait_equal(east, west, 'm')
+    return east, west
+
+
+@case('mirror_retrying', 'mirror_sync')
+def stopped_source(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack)
+    east[1].stop()
+    assert 'mirror m: m-0 is retrying' in operator.sees(west[1])
+    operator.follows()
+    east[1].start()
+
+
+@case('mirror_stopped')
+def source_topic_that_was_created_again(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack)
+    with kraft.frozen(west[1]):
+        east.admin('topics', 'delete', 'm')
+        east.create_topic('m', [[1]])
+    assert 'created again' in operator.sees(west[1])
+    operator.follows()
+    west.admin('topics', 'delete', 'm')
+    west.wait_partition('m', 'm', state='copying')
+
+
+@case('mirror_source_ahead')
+def producer_that_stayed_behind(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack)
+    west.promote('m')
+    east.write('m', b'stray')
+    assert operator.sees(west[1]) == 'mirror m: the old source has 1 record that this cluster lacks'
+    operator.follows()
+    west.admin('mirror', 'reverse', 'm')
+
+
+@case('mirror_lagging')
+def throttle_that_is_too_low(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack, '--throttle', '1KB')
+    east.write('m', *[b'v' * 500_000] * 12)
+    operator.sees(west[1])
+    assert 'throttle' in operator.follows()
+    west.admin('mirror', 'alter', 'm', '--unset', 'throttle')
+
+
+@case('mirror_unreported')
+def stopped_leader_of_a_copy(cluster, operator, stack):
+    _, west = mirrored_sites(cluster, stack)
+    second = add_broker(cluster, west[1], 2, sites.SINGLE).start()
+    west.admin('partitions', 'move', 'm', '0', '--to', '2', '--wait')
+    second.stop()
+    assert 'm-0 is offline' in operator.sees(west[1])
+    operator.follows()
+    second.start()
