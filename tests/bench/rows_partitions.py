@@ -2,7 +2,8 @@
 """Many written partitions on three nodes with three replicas. Run R1 with --peers kraft,baseline.
 
 R1  30,000 partitions: their first writes, the longest pause of another topic meanwhile, and the return of a killed node
-R2  the same with 100,000 partitions and 20,000 descriptors a process, followed by an orderly restart (Kraft only)
+R2  the same with 100,000 partitions and 20,000 descriptors a process, followed by an orderly restart (Kraft only);
+    also the time of kraft-admin health, with all nodes up and with one stopped
 """
 import contextlib
 import multiprocessing
@@ -10,6 +11,7 @@ import os
 import resource
 import signal
 import struct
+import subprocess
 import time
 
 from brokers import kraft, wire
@@ -17,8 +19,10 @@ from brokers import kraft, wire
 ROWS = ['R1', 'R2']
 FIGURES = [('first_writes_s', 'first writes s', -1), ('pause_ms', 'longest pause of another topic ms', -1),
            ('recovery_s', 'killed node answers s', -1), ('in_sync_s', 'killed node in sync s', -1),
-           ('restart_s', 'orderly restart until in sync s', -1), ('descriptors', 'descriptors of a node', -1)]
-LIMITS = [('R1', 'in_sync_ratio', 'R1 time until in sync / baseline', 0.5), ('R1', 'pause_ratio', 'R1 longest pause / baseline', 0.2)]
+           ('restart_s', 'orderly restart until in sync s', -1), ('descriptors', 'descriptors of a node', -1),
+           ('health_s', 'health s', -1), ('health_degraded_s', 'health with a node down s', -1)]
+LIMITS = [('R1', 'in_sync_ratio', 'R1 time until in sync / baseline', 0.5), ('R1', 'pause_ratio', 'R1 longest pause / baseline', 0.2),
+          ('R2', 'health_s', 'R2 health s', 2)]
 
 TOPIC_PARTITIONS = 1000
 DESCRIPTORS = 20_000
@@ -114,6 +118,19 @@ def come_back(node, watch):
     return answers, time.monotonic() - begun
 
 
+def health_seconds(bench, trio, status):
+    """The slowest of three runs."""
+    command = [os.path.join(bench.opts.build, 'tools/kraft-admin'), 'health', '--bootstrap-server', f'{kraft.HOST}:{trio.port}']
+    slowest = 0
+    for _ in range(3):
+        begun = time.monotonic()
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        slowest = max(slowest, time.monotonic() - begun)
+        if done.returncode != status:
+            raise SystemExit(f'{trio.name}: {done.stdout}{done.stderr}')
+    return slowest
+
+
 def measure(bench, name, partitions, restart):
     with bench.trio(name) as trio:
         other, *topics = [bench.new_topic() for _ in range(1 + partitions // TOPIC_PARTITIONS)]
@@ -133,6 +150,10 @@ def measure(bench, name, partitions, restart):
                 victim.end()
                 come_back(victim, watch)
                 result['restart_s'] = time.monotonic() - begun
+                result['health_s'] = health_seconds(bench, trio, 0)
+                victim.end()
+                watch.wait(missing=1)
+                result['health_degraded_s'] = health_seconds(bench, trio, 1)
         return trio, result
 
 

@@ -261,6 +261,8 @@ static int survey(struct health *h)
     const struct kp_describe_cluster_request q = {.endpoint_type = 1, .include_fenced_brokers = true};
     struct kp_describe_cluster_response cluster;
     struct kp_metadata_response m;
+    json_decref(h->report);
+    h->report = NULL;
     int status = admin_connect(a);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
         return status;
@@ -291,9 +293,13 @@ static int survey(struct health *h)
 static enum waiting_outcome check(struct admin *a, void *data, int *status)
 {
     struct health *h = data;
-    json_decref(h->report);
-    h->report = NULL;
-    if ((*status = survey(h)) != ADMIN_OK)
+    int64_t began_ms = kclient_now_ms();
+    *status = survey(h);
+    // Brokers wait for a controller. A quick failure means that the broker has stopped, so ask another one.
+    bool lacks_controller = h->report && problems_have(&h->found, PROBLEM_NO_CONTROLLER);
+    if (lacks_controller && kclient_now_ms() - began_ms < a->timeout_ms)
+        *status = survey(h);
+    if (*status != ADMIN_OK)
         return *status == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
     const json_t *first = field_at(h->report, "problems", 0);
     json_object_set_new(h->report, "healthy", json_boolean(!first));

@@ -20,13 +20,14 @@ struct quorum_health {
     struct broker_list caught_up; // voters that had the whole log at some time during the check
     struct broker_list observers; // nodes without a vote
     node_id idle_controller;      // one that runs as an observer; -1 none
+    int32_t silent;               // voters that had been silent for too long to wait for them
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.
 int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
                const struct kp_describe_quorum_response_partition_data **state);
-// Takes up to two seconds if a voter is down. Returns at once, without `caught_up`, if `node` is given (not
-// -1) and is not a voter.
+// Takes up to two seconds if a voter has just stopped. Returns at once, without `caught_up`, if `node` is
+// given (not -1) and is not a voter.
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
 // `listener` is NAME://HOST:PORT; NULL takes every --listener.
 int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);

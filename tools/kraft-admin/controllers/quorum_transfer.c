@@ -23,14 +23,18 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
                                   broker_list_create(&a->arena, s->current_voters_count),
                                   broker_list_create(&a->arena, s->current_voters_count),
                                   broker_list_create(&a->arena, s->observers_count),
-                                  -1};
+                                  -1,
+                                  0};
     for (int32_t i = 0; *since < 0 && i < s->current_voters_count; i++)
         if (s->current_voters[i].replica_id == s->leader_id)
             *since = s->current_voters[i].last_caught_up_timestamp;
     for (int32_t i = 0; i < s->current_voters_count; i++) {
-        out->voters.ids[out->voters.count++] = s->current_voters[i].replica_id;
-        if (*since >= 0 && s->current_voters[i].last_caught_up_timestamp >= *since)
-            out->caught_up.ids[out->caught_up.count++] = s->current_voters[i].replica_id;
+        const replica_state *voter = &s->current_voters[i];
+        out->voters.ids[out->voters.count++] = voter->replica_id;
+        if (*since >= 0 && voter->last_caught_up_timestamp >= *since)
+            out->caught_up.ids[out->caught_up.count++] = voter->replica_id;
+        else if (voter->last_fetch_timestamp >= 0 && voter->last_fetch_timestamp < *since - CATCH_UP_MS)
+            out->silent++;
     }
     for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++) {
         out->observers.ids[out->observers.count++] = o->replica_id;
@@ -46,7 +50,7 @@ int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out
     int status = read_health(a, &since, out);
     int64_t deadline = kclient_now_ms() + CATCH_UP_MS;
     while (status == ADMIN_OK && (node < 0 || broker_list_has(out->voters, node)) &&
-           out->caught_up.count < out->voters.count && kclient_now_ms() < deadline) {
+           out->caught_up.count + out->silent < out->voters.count && kclient_now_ms() < deadline) {
         sleep_ms(POLL_MS);
         status = read_health(a, &since, out);
     }
