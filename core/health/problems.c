@@ -155,6 +155,14 @@ static bool skip(const char **text, const char *word)
     return found;
 }
 
+// As an operand of kraft-admin, where a leading dash would begin an option.
+static void add_operand(struct strbuf *out, const char *option, struct slice name)
+{
+    if (name.len > 0 && name.data[0] == '-')
+        strbuf_printf(out, "--%s=", option);
+    strbuf_add_slice(out, name);
+}
+
 static const char *fill_in(const char *text, const struct finding *f, struct arena *arena)
 {
     const struct problem_subject *s = &f->subject;
@@ -165,11 +173,11 @@ static const char *fill_in(const char *text, const struct finding *f, struct are
         else if (skip(&text, "{node}"))
             strbuf_printf(&out, "%d", s->node);
         else if (skip(&text, "{topic}"))
-            strbuf_add_slice(&out, s->topic.len > 0 ? s->topic : SLICE_LIT("TOPIC"));
+            add_operand(&out, "topic", s->topic.len > 0 ? s->topic : SLICE_LIT("TOPIC"));
         else if (skip(&text, "{partition}"))
             strbuf_printf(&out, "%d", s->partition);
         else if (skip(&text, "{mirror}"))
-            strbuf_add_slice(&out, s->mirror);
+            add_operand(&out, "mirror", s->mirror);
         else if (skip(&text, "{detail}"))
             strbuf_add_str(&out, f->detail);
         else
@@ -181,6 +189,13 @@ static const char *fill_in(const char *text, const struct finding *f, struct are
     return copy;
 }
 
+static const char *mirror_of(const struct finding *f, struct arena *arena)
+{
+    char *text = arena_printf(arena, "mirror " SLICE_FMT, SLICE_ARG(f->subject.mirror));
+    make_printable(text);
+    return text;
+}
+
 const char *finding_sentence(const struct finding *f, struct arena *arena)
 {
     if (f->count != 1)
@@ -188,7 +203,7 @@ const char *finding_sentence(const struct finding *f, struct arena *arena)
     const char *sentence = fill_in(f->type->one, f, arena);
     if (problem_adds_up(f->type) || f->subject.mirror.len == 0)
         return sentence;
-    return arena_printf(arena, "%s: %s", fill_in("mirror {mirror}", f, arena), sentence);
+    return arena_printf(arena, "%s: %s", mirror_of(f, arena), sentence);
 }
 
 const char *finding_message(const struct finding *f, struct arena *arena)
@@ -200,7 +215,7 @@ const char *finding_message(const struct finding *f, struct arena *arena)
     if (f->subject.node >= 0 && !names_node)
         message = arena_printf(arena, "%s on node %d", message, f->subject.node);
     if (f->subject.mirror.len > 0)
-        message = arena_printf(arena, "%s: %s", message, fill_in("mirror {mirror}", f, arena));
+        message = arena_printf(arena, "%s: %s", message, mirror_of(f, arena));
     if (f->detail[0] != '\0')
         message = arena_printf(arena, "%s: %s", message, fill_in("{detail}", f, arena));
     return message;

@@ -29,11 +29,11 @@ def pair(cluster, settings=None):
 @case('broker_down', 'offline_partitions', 'under_min_isr_partitions', 'under_replicated_partitions', slow=False)
 def stopped_broker(cluster, operator):
     brokers = pair(cluster)
-    brokers.create_topic('lone', [[2]])
+    brokers.create_topic('-lone', [[2]])
     brokers.create_topic('strict', [[1, 2]], {'min.insync.replicas': 2})
     brokers[2].stop()
     messages = operator.sees(brokers[1])
-    assert 'broker 2 is down' in messages and 'offline: lone-0' in messages and 'acks=all: strict-0' in messages
+    assert 'broker 2 is down' in messages and 'offline: -lone-0' in messages and 'acks=all: strict-0' in messages
     assert 'broker 2' in operator.follows()
     brokers[2].start()
 

@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: Apache-2.0
+test_health = executable('test_health', 'test_problems.c', override_options: test_options,
+  dependencies: [test_group_dep, health_dep])
+test('health_problems', test_health, args: 'problems', suite: 'quick')
