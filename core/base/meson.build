@@ -28,6 +28,7 @@ base_lib = static_library('base', files(
     'strbuf.c',
     'thread_slot.c',
     'unicode.c',
+    'unit_text.c',
     'uuid.c',
     'uuid_random.c',
   ), include_directories: root_inc, implicit_include_directories: false, dependencies: [xxhash_dep, threads_dep])

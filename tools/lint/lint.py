@@ -35,6 +35,7 @@ ROOMS = {
     'core/metadata': (core('protocol', 'record', 'config', 'base'), []),
     'core/security': (core('metadata', 'protocol', 'record', 'config', 'base'), ['openssl/', 'jansson.h']),
     'core/planner': (core('base'), []),
+    'core/impact': (core('metadata', 'config', 'base'), ['jansson.h']),
     'core/controller': (core('planner', *DECIDERS), []),
     'core/autopilot': (core('controller', 'planner', *DECIDERS), []),
     'core/health': (core('controller', 'planner', *DECIDERS), []),
@@ -59,7 +60,7 @@ APIS = core(*('server/api/' + subject for subject in (
 ROOMS.update((room, (BELOW_SERVER + SERVER[:i], [])) for i, room in enumerate(SERVER))
 ROOMS.update((room, (BELOW_SERVER + SERVER, [])) for room in APIS)
 ROOMS['core/server'] = (BELOW_SERVER + SERVER + APIS, [])
-ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'decode'), ['jansson.h'])
+ROOMS['core/monitor'] = (BELOW_SERVER + SERVER + APIS + core('server', 'impact', 'decode'), ['jansson.h'])
 # The folders of kraft-admin, lowest first. Those in one list may use each other, and the files at its top use them all.
 ADMIN = 'tools/kraft-admin/'
 ADMIN_LAYERS = [['text'], ['session'], ['cluster', 'topics', 'records', 'groups', 'access', 'brokers', 'storage', 'mirror', 'controllers'],

@@ -7,19 +7,6 @@
 
 #include "tools/cli/quantity.h"
 
-struct units_text units_bytes(int64_t bytes)
-{
-    static const char *const names[] = {"B", "kB", "MB", "GB", "TB", "PB"};
-    struct units_text out = {"-"};
-    double value = (double)bytes;
-    size_t unit = 0;
-    for (; value >= 1000 && unit + 1 < sizeof names / sizeof *names; unit++)
-        value /= 1000;
-    if (bytes >= 0)
-        (void)snprintf(out.text, sizeof out.text, "%.*f %s", unit > 0, value, names[unit]);
-    return out;
-}
-
 struct units_text units_duration(int64_t ms)
 {
     struct units_text out;
@@ -30,21 +17,6 @@ struct units_text units_duration(int64_t ms)
         (void)snprintf(out.text, sizeof out.text, "%lldm%02llds", seconds / 60, seconds % 60);
     else
         (void)snprintf(out.text, sizeof out.text, "%lldh%02lldm", seconds / 3600, seconds / 60 % 60);
-    return out;
-}
-
-struct units_text units_period(int64_t ms)
-{
-    static const struct {
-        const char *name;
-        int64_t ms;
-    } units[] = {{"d", 86400000}, {"h", 3600000}, {"min", 60000}, {"s", 1000}};
-    struct units_text out;
-    size_t i = 0;
-    while (i + 1 < sizeof units / sizeof *units && ms < units[i].ms)
-        i++;
-    (void)snprintf(out.text, sizeof out.text, "%.*f %s", ms % units[i].ms != 0,
-                   (double)ms / (double)units[i].ms, units[i].name);
     return out;
 }
 

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// In which ways a change of configs makes a topic keep less than before.
+#ifndef KRAFT_IMPACT_CLEANUP_CHANGE_H
+#define KRAFT_IMPACT_CLEANUP_CHANGE_H
+
+#include "core/config/resolve.h"
+
+// The edits of one request. A null value deletes its key.
+struct config_edits {
+    enum config_source layer; // CONFIG_SOURCE_TOPIC, _DYNAMIC_BROKER or _DYNAMIC_CLUSTER
+    const struct config_pair *pairs;
+    size_t count;
+};
+
+struct cleanup_limit {
+    bool applies;  // it is lower than before, or applies again after a pause
+    bool lowered;  // the former
+    int64_t value; // in ms or bytes
+};
+
+// All zero: the topic keeps at least what it kept.
+struct cleanup_change {
+    struct cleanup_limit age, size; // retention.ms and retention.bytes
+    bool starts_compaction;
+    bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
+    bool drops_remote_tier;   // tiering is turned off
+    bool shortens_local_tier; // uploaded records leave the brokers sooner
+    bool unknown;             // set by the caller if no broker has told the topic's configs
+};
+
+// Whether the edits name a key that decides what a topic keeps. If not, no topic needs to be looked at.
+bool cleanup_change_is_possible(const struct config_edits *edits);
+
+// Adds what the edits change on one broker. `settings` are the synonyms of all keys in that broker's answer
+// to DescribeConfigs for the topic. Defaults can differ between brokers and any replica may come to lead, so
+// call it for each broker with a replica; the strictest limits remain.
+void cleanup_change_add(struct cleanup_change *change, const struct config_edits *edits,
+                        const struct config_synonym *settings, size_t settings_count);
+
+#endif

@@ -1,0 +1,353 @@
+// SPDX-License-Identifier: Apache-2.0
+// Counts what a change would destroy, and puts it into words.
+//
+// Records are counted by their offsets. Brokers tell only the size of a whole replica, so the bytes of a part
+// of it, and of a remote tier, are estimated from the mean size of a record.
+#include "core/impact/impact.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "core/base/strbuf.h"
+#include "core/base/unit_text.h"
+#include "core/metadata/topic_name.h"
+
+#define TIMESTAMP_LATEST (-1) // of ListOffsets
+#define TIMESTAMP_EARLIEST (-2)
+#define TIMESTAMP_EARLIEST_LOCAL (-4)
+#define AMOUNT_MAX 1e18 // sums of what brokers sent are doubles, and are cut to this as integers
+
+struct impact_partition impact_partition(partition_id index, int32_t replicas)
+{
+    struct impact_partition p = {.index = index, .replicas = replicas, .bytes = IMPACT_UNKNOWN};
+    for (int place = 0; place < IMPACT_PLACES; place++)
+        p.offsets[place] = IMPACT_UNKNOWN;
+    return p;
+}
+
+static bool keeps_less(const struct cleanup_change *c)
+{
+    return c->age.applies || c->size.applies || c->starts_compaction || c->hastens_compaction ||
+           c->drops_remote_tier || c->shortens_local_tier;
+}
+
+int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES])
+{
+    const struct cleanup_limit *age = &change->cleanup.age;
+    timestamps[IMPACT_START] = TIMESTAMP_EARLIEST;
+    timestamps[IMPACT_LOCAL_START] = TIMESTAMP_EARLIEST_LOCAL;
+    timestamps[IMPACT_END] = TIMESTAMP_LATEST;
+    timestamps[IMPACT_CUT] = age->value < now_ms ? now_ms - age->value : 0;
+    if (change->kind == IMPACT_CONFIGS && !keeps_less(&change->cleanup))
+        return 0;
+    if (age->applies)
+        return IMPACT_PLACES;
+    return change->partitions_count > 0 ? IMPACT_CUT : 0;
+}
+
+// ---- counting
+
+struct tally {
+    double records, bytes;
+    bool partial;   // some partitions could not be counted
+    bool estimated; // the bytes
+    bool unsized;   // the bytes of some records are unknown
+};
+
+enum selection { ALL_RECORDS, BEFORE_CUT, OVER_SIZE, ONLY_REMOTE };
+
+static double records_before(const struct impact_partition *p, log_offset offset)
+{
+    log_offset start = p->offsets[IMPACT_START];
+    log_offset end = p->offsets[IMPACT_END];
+    return offset <= start ? 0 : (double)((offset < end ? offset : end) - start);
+}
+
+// Negative if it is unknown.
+static double mean_record_bytes(const struct impact_partition *p)
+{
+    double local =
+        records_before(p, p->offsets[IMPACT_END]) - records_before(p, p->offsets[IMPACT_LOCAL_START]);
+    return p->bytes >= 0 && local > 0 ? (double)p->bytes / local : -1;
+}
+
+// Negative if it is unknown.
+static double select_records(const struct impact_change *c, const struct impact_partition *p,
+                             enum selection which)
+{
+    if (p->offsets[IMPACT_START] < 0 || p->offsets[IMPACT_END] < 0)
+        return -1;
+    double all = records_before(p, p->offsets[IMPACT_END]);
+    if (which == ALL_RECORDS || all == 0)
+        return all;
+    if (which == OVER_SIZE) {
+        double mean = mean_record_bytes(p);
+        if (mean <= 0)
+            return -1;
+        double kept = (double)c->cleanup.size.value / mean;
+        return kept < all ? all - (double)(int64_t)(kept < AMOUNT_MAX ? kept : AMOUNT_MAX) : 0;
+    }
+    log_offset first_kept = p->offsets[which == BEFORE_CUT ? IMPACT_CUT : IMPACT_LOCAL_START];
+    if (first_kept == IMPACT_UNKNOWN)
+        return -1;
+    return first_kept < 0 ? all : records_before(p, first_kept);
+}
+
+static struct tally count(const struct impact_change *c, enum selection which)
+{
+    struct tally t = {0};
+    for (int32_t i = 0; i < c->partitions_count; i++) {
+        const struct impact_partition *p = &c->partitions[i];
+        double records = select_records(c, p, which);
+        t.partial |= records < 0;
+        if (records <= 0)
+            continue;
+        double mean = mean_record_bytes(p);
+        t.records += records;
+        t.bytes += mean < 0 ? 0 : records * mean;
+        t.unsized |= mean < 0;
+        t.estimated |= records != records_before(p, p->offsets[IMPACT_END]) ||
+                       p->offsets[IMPACT_LOCAL_START] > p->offsets[IMPACT_START];
+    }
+    return t;
+}
+
+static bool is_empty(struct tally t)
+{
+    return t.records == 0 && !t.partial;
+}
+
+static json_int_t whole(double amount)
+{
+    return (json_int_t)(amount < AMOUNT_MAX ? amount + 0.5 : AMOUNT_MAX);
+}
+
+// ---- wording
+
+struct answer {
+    const struct impact_change *change;
+    struct strbuf text; // empty: nothing is destroyed
+    struct tally lost;  // where several causes take records, the largest
+    int64_t copies, offsets, logins;
+};
+
+struct phrase {
+    char text[96];
+};
+
+static struct phrase plural(long long number, const char *noun)
+{
+    struct phrase out;
+    (void)snprintf(out.text, sizeof out.text, "%lld %s%s", number, noun, number == 1 ? "" : "s");
+    return out;
+}
+
+static struct phrase records_phrase(struct tally t)
+{
+    struct phrase out = {"an unknown number of records"};
+    if (t.partial && t.records == 0)
+        return out;
+    char size[48] = "";
+    if (!t.unsized && t.records > 0)
+        (void)snprintf(size, sizeof size, " (%s%s)", t.estimated ? "about " : "",
+                       units_bytes(whole(t.bytes)).text);
+    (void)snprintf(out.text, sizeof out.text, "%s%lld record%s%s", t.partial ? "at least " : "",
+                   (long long)whole(t.records), t.records == 1 ? "" : "s", size);
+    return out;
+}
+
+static struct units_text age_phrase(int64_t ms)
+{
+    struct units_text out = units_period(ms);
+    if (ms < 1000)
+        (void)snprintf(out.text, sizeof out.text, "%d ms", (int)ms);
+    return out;
+}
+
+// Adds a sentence that starts with the noun and the subject's name.
+static void __attribute__((format(printf, 3, 4)))
+say(struct answer *a, const char *noun, const char *fmt, ...)
+{
+    char rest[256];
+    va_list args;
+    va_start(args, fmt);
+    (void)vsnprintf(rest, sizeof rest, fmt, args);
+    va_end(args);
+    strbuf_printf(&a->text, "%s%s " SLICE_FMT " %s.", a->text.len > 0 ? " " : "", noun,
+                  SLICE_ARG(a->change->subject), rest);
+}
+
+// Notes the records as lost, and returns the words for them.
+static struct phrase lose(struct answer *a, struct tally t)
+{
+    bool partial = a->lost.partial || t.partial;
+    if (t.records > a->lost.records)
+        a->lost = t;
+    a->lost.partial = partial;
+    return records_phrase(t);
+}
+
+// ---- the kinds of change
+
+// Records that are too young to go at once still go sooner. With a forgotten unit, that is within minutes.
+static void assess_age(struct answer *a, struct tally held)
+{
+    const struct cleanup_limit *age = &a->change->cleanup.age;
+    struct tally old = count(a->change, BEFORE_CUT);
+    if (!is_empty(old))
+        say(a, "Topic", "loses %s older than %s", lose(a, old).text, age_phrase(age->value).text);
+    else if (age->lowered)
+        say(a, "Topic", "loses no record at once, but keeps its %s only until the age of %s",
+            records_phrase(held).text, age_phrase(age->value).text);
+}
+
+static void assess_configs(struct answer *a)
+{
+    const struct cleanup_change *c = &a->change->cleanup;
+    if (c->unknown) {
+        a->lost.partial = true;
+        if (slice_is_null(a->change->subject))
+            strbuf_add_str(&a->text, "Any topic may lose records: the topics cannot be listed.");
+        else
+            say(a, "Topic", "may lose records: its present configs cannot be read");
+        return;
+    }
+    struct tally held = count(a->change, ALL_RECORDS);
+    if (is_empty(held))
+        return;
+    if (c->age.applies)
+        assess_age(a, held);
+    struct tally excess = c->size.applies ? count(a->change, OVER_SIZE) : (struct tally){0};
+    if (!is_empty(excess))
+        say(a, "Topic", "loses %s beyond the limit of %s for a partition", lose(a, excess).text,
+            units_bytes(c->size.value).text);
+    struct tally remote = c->drops_remote_tier ? count(a->change, ONLY_REMOTE) : (struct tally){0};
+    if (!is_empty(remote))
+        say(a, "Topic", "loses %s that only the object store holds", lose(a, remote).text);
+    else if (c->drops_remote_tier)
+        say(a, "Topic", "loses its copy in the object store");
+    if (c->starts_compaction)
+        say(a, "Topic", "is compacted: of its %s, only the latest of each key stays, and none without a key",
+            lose(a, held).text);
+    else if (c->hastens_compaction)
+        say(a, "Topic", "loses replaced records or tombstones sooner, of its %s", records_phrase(held).text);
+    if (c->shortens_local_tier)
+        say(a, "Topic", "loses the brokers' copies of uploaded records sooner; the object store keeps them");
+}
+
+static void assess_deletion(struct answer *a)
+{
+    static const struct {
+        const char *topic, *contents;
+    } internal[] = {
+        {TOPIC_CONSUMER_OFFSETS, "the committed offsets of all groups"},
+        {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions"},
+        {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups"},
+    };
+    say(a, "Topic", "is deleted with %s, its configs and the groups' offsets in it",
+        lose(a, count(a->change, ALL_RECORDS)).text);
+    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
+        if (slice_equal_str(a->change->subject, internal[i].topic))
+            strbuf_printf(&a->text, " It is an internal topic. Deleting it destroys %s.",
+                          internal[i].contents);
+}
+
+static void assess_trim(struct answer *a)
+{
+    struct tally trimmed = count(a->change, BEFORE_CUT);
+    if (!is_empty(trimmed))
+        say(a, "Topic", "loses %s", lose(a, trimmed).text);
+}
+
+static void assess_replicas(struct answer *a)
+{
+    const struct impact_change *c = a->change;
+    int32_t partitions = 0;
+    for (int32_t i = 0; i < c->partitions_count; i++) {
+        const struct impact_partition *p = &c->partitions[i];
+        if (p->replicas <= c->amount)
+            continue;
+        partitions++;
+        a->copies += p->replicas - c->amount;
+        a->lost.bytes += p->bytes < 0 ? 0 : (double)p->bytes * (double)(p->replicas - c->amount);
+        a->lost.partial |= p->bytes < 0;
+    }
+    if (partitions > 0)
+        say(a, "Topic", "loses %s (%s%s), which leaves %s with %s", plural(a->copies, "replica").text,
+            a->lost.partial ? "at least " : "", units_bytes(whole(a->lost.bytes)).text,
+            plural(partitions, "partition").text,
+            c->amount == 1 ? "a single copy" : plural(c->amount, "replica").text);
+}
+
+static void assess(struct answer *a)
+{
+    const struct impact_change *c = a->change;
+    switch (c->kind) {
+    case IMPACT_CONFIGS:
+        assess_configs(a);
+        break;
+    case IMPACT_DELETE_TOPIC:
+        assess_deletion(a);
+        break;
+    case IMPACT_TRIM:
+        assess_trim(a);
+        break;
+    case IMPACT_REPLICAS:
+        assess_replicas(a);
+        break;
+    case IMPACT_OFFSETS:
+    case IMPACT_DELETE_GROUP:
+        a->offsets = c->amount;
+        if (c->amount > 0)
+            say(a, "Group", "loses %s, so its consumers start where auto.offset.reset says",
+                plural(c->amount, "offset").text);
+        else if (c->kind == IMPACT_DELETE_GROUP)
+            say(a, "Group", "is deleted; it has no offsets");
+        break;
+    case IMPACT_LOGIN:
+        a->logins = 1;
+        say(a, "User", "can no longer log in with %s", c->mechanism);
+        break;
+    case IMPACT_ACLS:
+    case IMPACT_QUOTAS:
+        if (c->amount > 0)
+            strbuf_printf(&a->text, "Clients lose %s%s" SLICE_FMT ", also those that are connected.",
+                          plural(c->amount, c->kind == IMPACT_ACLS ? "ACL" : "quota").text,
+                          c->subject.len > 0 ? " of " : "",
+                          SLICE_ARG(c->subject.len > 0 ? c->subject : SLICE_LIT("")));
+        break;
+    case IMPACT_SET_ASIDE:
+        a->lost.bytes = c->amount > 0 ? (double)c->amount : 0;
+        say(a, "The set-aside", "(%s) is deleted, and may hold the last copy of its records",
+            units_bytes(c->amount).text);
+        break;
+    }
+}
+
+static json_t *text_json(struct slice text)
+{
+    if (slice_is_null(text))
+        return json_null();
+    struct strbuf ascii = {0};
+    json_t *json = json_stringn((const char *)text.data, text.len);
+    for (size_t i = 0; !json && i < text.len; i++) // a name that is not UTF-8
+        strbuf_add_char(&ascii, (char)(text.data[i] < 0x80 ? text.data[i] : '?'));
+    json = json ? json : json_stringn(strbuf_text(&ascii), ascii.len);
+    strbuf_fini(&ascii);
+    return json;
+}
+
+json_t *impact_assess(const struct impact_change *change)
+{
+    struct answer a = {.change = change};
+    assess(&a);
+    json_t *json = NULL;
+    if (a.text.len > 0)
+        json =
+            json_pack("{s:o, s:o, s:I, s:I, s:I, s:I, s:I, s:b}", "subject", text_json(change->subject),
+                      "text", text_json(strbuf_slice(&a.text)), "records", whole(a.lost.records), "bytes",
+                      whole(a.lost.bytes), "copies", (json_int_t)a.copies, "offsets", (json_int_t)a.offsets,
+                      "logins", (json_int_t)a.logins, "partial", a.lost.partial || a.lost.unsized);
+    strbuf_fini(&a.text);
+    return json;
+}

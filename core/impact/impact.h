@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a change would destroy: the one answer that dry runs, questions, apply and the console show.
+//
+// The caller describes the change, fetches the facts that impact_questions names, and calls impact_assess.
+// A fact that cannot be had stays IMPACT_UNKNOWN, and never makes a change look harmless.
+#ifndef KRAFT_IMPACT_IMPACT_H
+#define KRAFT_IMPACT_IMPACT_H
+
+#include <jansson.h>
+
+#include "core/base/types.h"
+#include "core/impact/cleanup_change.h"
+
+#define IMPACT_UNKNOWN INT64_MIN
+
+enum impact_kind {
+    IMPACT_CONFIGS, // of a topic, or the defaults behind them
+    IMPACT_DELETE_TOPIC,
+    IMPACT_TRIM,
+    IMPACT_REPLICAS, // partitions get another number of replicas
+    IMPACT_OFFSETS,  // a group's offsets are deleted
+    IMPACT_DELETE_GROUP,
+    IMPACT_LOGIN,     // a user's credential is deleted
+    IMPACT_ACLS,      // are removed
+    IMPACT_QUOTAS,    // are removed
+    IMPACT_SET_ASIDE, // a cutoff file or a stray directory is removed
+};
+
+// The cut is the first offset that a trim or a limit of age leaves; -1 if it leaves none.
+enum impact_place { IMPACT_START, IMPACT_LOCAL_START, IMPACT_END, IMPACT_CUT, IMPACT_PLACES };
+
+struct impact_partition {
+    partition_id index;
+    int32_t replicas;                  // how many it has; for IMPACT_REPLICAS
+    log_offset offsets[IMPACT_PLACES]; // as its leader answers ListOffsets; the caller sets the cut of a trim
+    int64_t bytes;                     // of its largest replica
+};
+
+struct impact_change {
+    enum impact_kind kind;
+    struct slice subject;          // the topic, group, user or file; null if there is no single one
+    struct cleanup_change cleanup; // for IMPACT_CONFIGS
+    // The new number of replicas; the number of offsets, ACLs or quotas; the bytes that are set aside.
+    int64_t amount;
+    const char *mechanism;               // for IMPACT_LOGIN
+    struct impact_partition *partitions; // those of the topic that the change covers
+    int32_t partitions_count;
+};
+
+// A partition of which nothing is known yet.
+struct impact_partition impact_partition(partition_id index, int32_t replicas);
+
+// Returns for how many places, from the first, the partitions' offsets are needed, and stores the ListOffsets
+// timestamp of each. Unless that is 0, their bytes are needed too.
+int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES]);
+
+// NULL if the change destroys nothing. Otherwise a new object, with `subject`, the sentences in `text`, the
+// numbers `records`, `bytes`, `copies`, `offsets` and `logins`, and `partial` if facts were missing.
+json_t *impact_assess(const struct impact_change *change);
+
+#endif

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// What changes of configs, trims, deletions and moves destroy, also where facts are missing.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#include "core/impact/impact.h"
+#include "tests/unit/test_group.h"
+
+#define TOPIC CONFIG_SOURCE_TOPIC
+#define BROKER CONFIG_SOURCE_DYNAMIC_BROKER
+#define CLUSTER CONFIG_SOURCE_DYNAMIC_CLUSTER
+#define PAIRS_MAX 8
+#define TIERED "remote.storage.enable=true"
+
+// 100 records of 10 bytes. The first 40 lie before the cut, and the first 20 only in the object store.
+static const struct impact_partition sample = {.replicas = 3, .offsets = {50, 70, 150, 90}, .bytes = 800};
+
+// "a=1 b": a key without a value is deleted.
+static size_t read_pairs(const char *text, struct config_pair *out)
+{
+    size_t count = 0;
+    for (const char *at = text; at && *at; count++) {
+        size_t all = strcspn(at, " ");
+        size_t name = strcspn(at, "= ");
+        out[count] = (struct config_pair){slice_of(at, name),
+                                          name < all ? slice_of(at + name + 1, all - name - 1) : SLICE_NULL};
+        at += all + (at[all] == ' ');
+    }
+    return count;
+}
+
+struct config_case {
+    const char *set[CONFIG_SOURCE_DEFAULT]; // by source
+    enum config_source layer;
+    const char *edits;
+    const char *text; // part of the answer; NULL: there is none
+};
+
+static void add_case(const struct config_case *c, struct cleanup_change *change)
+{
+    struct config_pair pairs[PAIRS_MAX];
+    struct config_synonym settings[PAIRS_MAX];
+    size_t count = 0;
+    for (enum config_source source = TOPIC; source < CONFIG_SOURCE_DEFAULT; source++)
+        for (size_t i = read_pairs(c->set[source], pairs); i-- > 0;)
+            settings[count++] = (struct config_synonym){pairs[i].name, pairs[i].value, source};
+    const struct config_edits edits = {c->layer, pairs, read_pairs(c->edits, pairs)};
+    if (cleanup_change_is_possible(&edits))
+        cleanup_change_add(change, &edits, settings, count);
+}
+
+static void expect(struct impact_change change, struct impact_partition p, const char *text)
+{
+    change.subject = SLICE_LIT("t");
+    change.partitions = &p;
+    change.partitions_count = 1;
+    json_t *answer = impact_assess(&change);
+    const char *said = json_string_value(json_object_get(answer, "text"));
+    if (text ? !said || !strstr(said, text) : said != NULL)
+        fail_msg("expected \"%s\", got \"%s\"", text ? text : "nothing", said ? said : "nothing");
+    json_decref(answer);
+}
+
+static struct impact_change configs(const struct config_case *c)
+{
+    struct impact_change change = {.kind = IMPACT_CONFIGS};
+    add_case(c, &change.cleanup);
+    return change;
+}
+
+static void only_configs_that_keep_less_destroy(void **state)
+{
+    (void)state;
+    static const struct config_case cases[] = {
+        {{0}, TOPIC, "retention.ms=30", "loses 40 records (about 400 B) older than 30 ms"},
+        {{0}, TOPIC, "retention.ms=604800001", NULL},
+        {{0}, TOPIC, "retention.ms=604800000", NULL},
+        {{0}, TOPIC, "retention.ms=-1 segment.ms=1", NULL},
+        {{[TOPIC] = "retention.ms=-1"}, TOPIC, "retention.ms", "older than 7 d"},
+        {{[TOPIC] = "retention.ms=1000"}, TOPIC, "retention.ms", NULL},
+        {{[TOPIC] = "retention.ms=7200000", [CONFIG_SOURCE_FILE] = "log.retention.hours=1"},
+         TOPIC,
+         "retention.ms",
+         "older than 1 h"},
+        {{0}, TOPIC, "retention.bytes=300", "70 records (about 700 B) beyond the limit of 300 B"},
+        {{0}, TOPIC, "retention.bytes=1000", NULL},
+        {{[TOPIC] = "cleanup.policy=compact"}, TOPIC, "retention.ms=30", NULL},
+        {{[TOPIC] = "cleanup.policy=compact"}, TOPIC, "cleanup.policy=compact,delete", "older than 7 d"},
+        {{[TOPIC] = "cleanup.policy=compact,delete"}, TOPIC, "cleanup.policy=compact", NULL},
+        {{0}, TOPIC, "cleanup.policy=compact", "only the latest of each key"},
+        {{[TOPIC] = "cleanup.policy=compact"}, TOPIC, "delete.retention.ms=1", "tombstones sooner"},
+        {{0}, TOPIC, "delete.retention.ms=1 local.retention.ms=1", NULL},
+        {{[TOPIC] = TIERED}, TOPIC, "local.retention.ms=1", "the object store keeps them"},
+        {{[TOPIC] = TIERED},
+         TOPIC,
+         "remote.storage.enable=false",
+         "20 records (about 200 B) that only the object"},
+        {{[TOPIC] = TIERED}, TOPIC, "remote.log.copy.disable=true", NULL},
+        {{0}, CLUSTER, "log.retention.ms=1000", "older than 1 s"},
+        {{0}, BROKER, "log.cleanup.policy=compact", "is compacted"},
+        {{[TOPIC] = "retention.ms=5000"}, CLUSTER, "log.retention.ms=1000", NULL},
+        {{[BROKER] = "log.retention.ms=5000"}, CLUSTER, "log.retention.ms=1000", NULL},
+        {{[BROKER] = "log.retention.ms=5000", [CLUSTER] = "log.retention.ms=1000"},
+         BROKER,
+         "log.retention.ms",
+         "older than 1 s"},
+        {{[CLUSTER] = "kraft.log.cleanup.paused=true"},
+         CLUSTER,
+         "kraft.log.cleanup.paused",
+         "older than 7 d"},
+        {{0}, CLUSTER, "kraft.log.cleanup.paused", NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        expect(configs(&cases[i]), sample, cases[i].text);
+}
+
+static void the_strictest_broker_counts(void **state)
+{
+    (void)state;
+    struct config_case c = {
+        {[TOPIC] = "retention.ms=9000", [BROKER] = "log.retention.ms=2000"}, TOPIC, "retention.ms", NULL};
+    struct impact_change change = configs(&c);
+    c.set[BROKER] = "log.retention.ms=5000";
+    add_case(&c, &change.cleanup);
+    c.set[BROKER] = NULL;
+    add_case(&c, &change.cleanup);
+    int64_t timestamps[IMPACT_PLACES];
+    assert_int_equal(impact_questions(&change, 10000, timestamps), IMPACT_PLACES);
+    assert_int_equal(timestamps[IMPACT_CUT], 8000);
+}
+
+static void young_records_are_named_and_an_empty_topic_loses_nothing(void **state)
+{
+    (void)state;
+    const struct impact_change change = configs(&(struct config_case){{0}, TOPIC, "retention.ms=3600", NULL});
+    expect(change, (struct impact_partition){.offsets = {0, 0, 1, 0}, .bytes = 70},
+           "keeps its 1 record (70 B) only until");
+    expect(change, (struct impact_partition){.offsets = {0, 0, 2, -1}, .bytes = 70},
+           "loses 2 records (70 B)");
+    expect(change, (struct impact_partition){.offsets = {5, 5, 5, -1}}, NULL);
+}
+
+static void missing_facts_never_look_harmless(void **state)
+{
+    (void)state;
+    const struct impact_change by_size =
+        configs(&(struct config_case){{0}, TOPIC, "retention.bytes=5000", NULL});
+    struct impact_partition unsized = sample;
+    unsized.bytes = IMPACT_UNKNOWN;
+    expect(by_size, unsized, "an unknown number of records");
+    expect(by_size, impact_partition(0, 1), "an unknown number of records");
+    expect((struct impact_change){.kind = IMPACT_TRIM}, unsized, "loses 40 records.");
+    expect((struct impact_change){.kind = IMPACT_TRIM}, impact_partition(0, 1), "an unknown number");
+    expect((struct impact_change){.kind = IMPACT_CONFIGS, .cleanup.unknown = true}, sample, "cannot be read");
+    expect((struct impact_change){.kind = IMPACT_DELETE_TOPIC},
+           (struct impact_partition){.offsets = {0, INT64_MAX - 1, INT64_MAX, 0}, .bytes = INT64_MAX},
+           "is deleted with");
+}
+
+static void only_fewer_replicas_destroy_copies(void **state)
+{
+    (void)state;
+    expect((struct impact_change){.kind = IMPACT_REPLICAS, .amount = 1}, sample,
+           "loses 2 replicas (1.6 kB), which leaves 1 partition with a single copy");
+    expect((struct impact_change){.kind = IMPACT_REPLICAS, .amount = 3}, sample, NULL);
+    expect((struct impact_change){.kind = IMPACT_REPLICAS, .amount = 4}, sample, NULL);
+}
+
+TEST_GROUP("impact")
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_configs_that_keep_less_destroy),
+        cmocka_unit_test(the_strictest_broker_counts),
+        cmocka_unit_test(young_records_are_named_and_an_empty_topic_loses_nothing),
+        cmocka_unit_test(missing_facts_never_look_harmless),
+        cmocka_unit_test(only_fewer_replicas_destroy_copies),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
