@@ -25,13 +25,13 @@ static const struct action_type {
     {"create_topic", "topic", action_create_topic, "Create on this topic or on the cluster", true},
     {"alter_topic", "topic", action_alter_topic, "AlterConfigs on this topic", true},
     {"add_partitions", "topic", action_add_partitions, "Alter on this topic", true},
-    {"empty_topic", "topic", action_empty_topic, "Delete on this topic", false},
-    {"delete_topic", "topic", action_delete_topic, "Delete on this topic", false},
+    {"empty_topic", "topic", action_empty_topic, "Delete on this topic", true},
+    {"delete_topic", "topic", action_delete_topic, "Delete on this topic", true},
     {"send_record", "topic", action_send_record, "Write on this topic", false},
     {"reset_group", "group", action_reset_group, "Read on this group and its topics", true},
-    {"delete_group", "group", action_delete_group, "Delete on this group", false},
+    {"delete_group", "group", action_delete_group, "Delete on this group", true},
     {"add_acl", "principal", action_add_acl, "Alter on the cluster", false},
-    {"remove_acl", "principal", action_remove_acl, "Alter on the cluster", false},
+    {"remove_acl", "principal", action_remove_acl, "Alter on the cluster", true},
 };
 
 struct action_call {
@@ -105,6 +105,12 @@ static json_t *find_error(json_t *value)
     return found;
 }
 
+const char *action_denial(struct action *a)
+{
+    return arena_printf(&a->arena, "User:%s does not have the right %s.",
+                        AUDIT_TEXT(a->viewer.principal_name), a->type->right);
+}
+
 static void note_error(struct action *a, const json_t *error)
 {
     int code = (int)json_number_of(error, "errorCode");
@@ -116,9 +122,7 @@ static void note_error(struct action *a, const json_t *error)
     case KE_TOPIC_AUTHORIZATION_FAILED:
     case KE_GROUP_AUTHORIZATION_FAILED:
     case KE_CLUSTER_AUTHORIZATION_FAILED:
-        note_failure(a, 403, "denied",
-                     arena_printf(&a->arena, "User:%s does not have the right %s.",
-                                  AUDIT_TEXT(a->viewer.principal_name), a->type->right));
+        note_failure(a, 403, "denied", action_denial(a));
         return;
     case KE_UNKNOWN_MEMBER_ID:
     case KE_NON_EMPTY_GROUP:
@@ -163,7 +167,7 @@ static void count_answer(struct action *a)
     if (--a->outstanding > 0)
         return;
     a->outstanding = 1; // for the next step itself
-    if (a->failure.status != 0)
+    if (a->failure.status != 0 && !a->ignores_failures)
         action_refuse(a, a->failure.status, a->failure.code, "%s", a->failure.message);
     else
         a->next(a);

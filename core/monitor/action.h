@@ -11,8 +11,10 @@
 
 #include <jansson.h>
 
+#include "core/impact/impact.h"
 #include "core/monitor/monitor_priv.h"
 #include "core/protocol/codec.h"
+#include "core/security/acl.h"
 #include "core/security/context.h"
 
 #define ACTION_TIMEOUT_MS 10000 // for brokers to make a change
@@ -34,8 +36,9 @@ struct action {
     json_t *input;       // the request's object
     const char *subject; // the topic, the group or the principal in it
     bool dry_run;
-    void *state;       // the type's own, in the arena
-    json_t *responses; // to the requests of the previous step, in the protocol's JSON form
+    bool ignores_failures; // the next step follows anyway, with the responses that came
+    void *state;           // the type's own, in the arena
+    json_t *responses;     // to the requests of the previous step, in the protocol's JSON form
 
     action_step *next;
     unsigned outstanding;
@@ -59,6 +62,18 @@ action_step action_succeed;                            // finishes with an empty
 void action_finish(struct action *a, json_t *result);  // takes it
 void action_refuse(struct action *a, unsigned status, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+
+const char *action_denial(struct action *a); // the sentence for a viewer without the action's right
+
+// action_impact.c, for dry runs. No broker sees their change, so the viewer's right is checked here. False:
+// refused.
+bool action_check_right(struct action *a, enum acl_operation operation, enum acl_resource type,
+                        struct slice name);
+// These finish the action with what it would destroy.
+void action_show_impact(struct action *a, const struct impact_change *change);
+void action_preview_removal(struct action *a,
+                            enum impact_kind kind); // a deletion or a trim of the whole topic
+action_step action_preview_configs;                 // after the input was validated
 
 static inline json_t *json_item(const json_t *object, const char *key, size_t index)
 {

@@ -64,6 +64,11 @@ void action_remove_acl(struct action *a)
     struct acl_input acl;
     if (!read_acl(a, &acl))
         return;
+    if (a->dry_run) {
+        if (action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+            action_show_impact(a, &(struct impact_change){IMPACT_ACLS, slice_str(a->subject), .amount = 1});
+        return;
+    }
     action_send_json(a, ANY_BROKER, KP_API_DELETE_ACLS, 3,
                      json_pack("{s:[{s:i, s:s, s:i, s:s, s:s, s:i, s:i}]}", "filters", "resourceTypeFilter",
                                acl.type, "resourceNameFilter", acl.resource, "patternTypeFilter", acl.pattern,

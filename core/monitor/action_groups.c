@@ -54,10 +54,38 @@ static void send_deletion(struct action *a)
     action_then(a, action_succeed);
 }
 
+static void request_offsets(struct action *a, bool share)
+{
+    action_send_json(a, coordinator_found(a),
+                     share ? KP_API_DESCRIBE_SHARE_GROUP_OFFSETS : KP_API_OFFSET_FETCH, share ? 0 : 8,
+                     json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", a->subject, "topics"));
+}
+
+static void show_deletion(struct action *a)
+{
+    struct impact_change change = {IMPACT_DELETE_GROUP, slice_str(a->subject), .amount = 0};
+    const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0);
+    for (size_t i = 0; json_item(group, "topics", i); i++)
+        change.amount +=
+            (int64_t)json_array_size(json_object_get(json_item(group, "topics", i), "partitions"));
+    action_show_impact(a, &change);
+}
+
+static void preview_deletion(struct action *a)
+{
+    request_offsets(a, json_is_true(json_object_get(a->input, "share")));
+    action_then(a, show_deletion);
+}
+
 void action_delete_group(struct action *a)
 {
-    if (action_read(a, "{}"))
+    int share = 0;
+    if (!action_read(a, "{s?b}", "share", &share))
+        return;
+    if (!a->dry_run)
         find_coordinator(a, send_deletion);
+    else if (action_check_right(a, ACL_DELETE, ACL_GROUP, slice_str(a->subject)))
+        find_coordinator(a, preview_deletion);
 }
 
 // ---- the steps of a reset, from the last to the first
@@ -244,9 +272,7 @@ static void ask_for_offsets(struct action *a)
 {
     struct reset *r = a->state;
     r->coordinator = coordinator_found(a);
-    action_send_json(a, r->coordinator, r->share ? KP_API_DESCRIBE_SHARE_GROUP_OFFSETS : KP_API_OFFSET_FETCH,
-                     r->share ? 0 : 8,
-                     json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", a->subject, "topics"));
+    request_offsets(a, r->share);
     action_then(a, take_offsets);
 }
 

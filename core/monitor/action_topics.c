@@ -51,7 +51,7 @@ void action_alter_topic(struct action *a)
                      json_pack("{s:[{s:i, s:s, s:o}], s:b}", "resources", "resourceType",
                                CONFIG_RESOURCE_TOPIC, "resourceName", a->subject, "configs", list,
                                "validateOnly", a->dry_run));
-    action_then(a, action_succeed);
+    action_then(a, a->dry_run ? action_preview_configs : action_succeed);
 }
 
 void action_add_partitions(struct action *a)
@@ -83,6 +83,10 @@ void action_empty_topic(struct action *a)
     for (partition_id i = 0; i < topic_partition_count(t); i++)
         if (!action_check_leader(a, t, i))
             return;
+    if (a->dry_run) {
+        action_preview_removal(a, IMPACT_TRIM);
+        return;
+    }
     for (const struct image_broker *b = NULL; (b = image_broker_next(a->image, b));) {
         json_t *led = json_array();
         for (partition_id i = 0; i < topic_partition_count(t); i++)
@@ -101,6 +105,10 @@ void action_delete_topic(struct action *a)
 {
     if (!check_removable(a))
         return;
+    if (a->dry_run) {
+        action_preview_removal(a, IMPACT_DELETE_TOPIC);
+        return;
+    }
     action_send_json(a, ANY_BROKER, KP_API_DELETE_TOPICS, 5,
                      json_pack("{s:[s], s:i}", "topicNames", a->subject, "timeoutMs", ACTION_TIMEOUT_MS));
     action_then(a, action_succeed);

@@ -13,6 +13,7 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
     'action.c',
     'action_acls.c',
     'action_groups.c',
+    'action_impact.c',
     'action_record.c',
     'action_topics.c',
     'autopilot_view.c',
@@ -68,5 +69,5 @@ monitor_lib = static_library('monitor', console_page, build_info, files(
   ),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [server_dep, decode_dep, jansson_dep])
-monitor_dep = declare_dependency(link_with: monitor_lib, dependencies: [server_dep, decode_dep, jansson_dep])
+  dependencies: [server_dep, decode_dep, impact_dep, jansson_dep])
+monitor_dep = declare_dependency(link_with: monitor_lib, dependencies: [server_dep, decode_dep, impact_dep, jansson_dep])

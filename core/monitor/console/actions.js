@@ -26,6 +26,9 @@ function wholeNumber(input, label, min = 1) {
 
 const option = (name, value) => value !== undefined && [`--${name}`, value];
 
+// The node says in a dry run what an action destroys.
+const showImpact = ({destroys}) => destroys.map(impact => notice('warning', visible(impact.text)));
+
 // ---- topics
 
 const COMMON_CONFIGS = ['cleanup.policy', 'compression.type', 'delete.retention.ms', 'max.message.bytes', 'min.insync.replicas', 'retention.bytes',
@@ -85,7 +88,7 @@ async function configureTopic(topic, focused) {
   const shown = rows.filter(row => own.has(row.name) || row.name === focused).map(pairOf);
   const configs = configList(shown.length ? shown : [undefined], rows.map(row => row.name), focused);
   return new ActionDialog({
-    title: 'Configure the topic', verb: 'Save',
+    title: 'Configure the topic', verb: 'Save', preview: showImpact,
     body: [el('p', {}, 'These configs are set for ', quotedName(topic), '. Remove one to restore its default.'), configs.node],
     plan() {
       const wanted = configs.read(), set = [...wanted].filter(([name, value]) => own.get(name) !== value), removed = [...own.keys()].filter(name => !wanted.has(name));
@@ -94,7 +97,6 @@ async function configureTopic(topic, focused) {
       return {
         actions: [{action: 'alter_topic', topic, configs: Object.fromEntries(changes)}],
         command: adminCommand('topics', 'alter', option('topic', topic), set.map(pair => option('config', pair.join('='))), removed.map(name => option('delete-config', name))),
-        warning: changes.some(([name]) => /^(retention\.|cleanup\.policy|remote\.)/.test(name)) && 'Records that the new settings do not keep will be deleted for good.',
       };
     },
     async done() {
@@ -123,14 +125,13 @@ async function addPartitions(topic) {
   });
 }
 
-const holdings = ({records, size}) => records === null || size === null ? 'all its records' : `its ${plural(records, 'record')} (${bytes(size)})`;
 const readersOf = ({groups}) => groups ? [notice('warning', `${plural(groups, 'group has', 'groups have')} offsets in this topic.`)] : [];
 
 async function emptyTopic(topic) {
   const row = await rowOf('topics', {topic});
   return new ActionDialog({
-    title: 'Empty the topic', verb: 'Delete all records', danger: true, confirm: topic,
-    body: [el('p', {}, quotedName(topic), ` loses ${holdings(row)} for good. It keeps its configs, and offsets go on counting.`), ...readersOf(row)],
+    title: 'Empty the topic', verb: 'Delete all records', danger: true, preview: showImpact, confirm: topic,
+    body: [el('p', {}, quotedName(topic), ' keeps its configs, and offsets go on counting.'), ...readersOf(row)],
     plan: () => ({actions: [{action: 'empty_topic', topic}], command: adminCommand('topics', 'trim', option('topic', topic), '--all-partitions', '--before', -1)}),
     done() {
       recordsPanel?.start();
@@ -142,8 +143,8 @@ async function emptyTopic(topic) {
 async function deleteTopic(topic) {
   const row = await rowOf('topics', {topic});
   return new ActionDialog({
-    title: 'Delete the topic', verb: 'Delete the topic', danger: true, confirm: topic,
-    body: [el('p', {}, quotedName(topic), ` and ${holdings(row)} are deleted for good.`), ...readersOf(row)],
+    title: 'Delete the topic', verb: 'Delete the topic', danger: true, preview: showImpact, confirm: topic,
+    body: readersOf(row),
     plan: () => ({actions: [{action: 'delete_topic', topic}], command: adminCommand('topics', 'delete', option('topic', topic))}),
     async done() {
       await settle('topics', {topic}, rows => !rows.length);
@@ -212,14 +213,13 @@ async function resetGroup(group) {
 }
 
 async function deleteGroup(group) {
-  const {active, positions, total} = await describeGroup(group), shown = positions.slice(0, PREVIEW_ROWS);
+  const {share, active, positions, total} = await describeGroup(group), shown = positions.slice(0, PREVIEW_ROWS);
   const table = previewTable([...PLACE_COLUMNS, ['Offset', 'number'], ['Lag', 'number']],
     shown.map(row => [text(row.topic), String(row.partition), number(row.committed ?? row.start_offset ?? null), number(row.lag)]));
   return new ActionDialog({
-    title: 'Delete the group', verb: 'Delete the group', danger: true,
-    body: [el('p', {}, quotedName(group), total ? ' is deleted with these offsets. Consumers that return start where auto.offset.reset says.' : ' is deleted.'),
-      ...active, ...total ? [table, ...unshown(total, shown.length)] : []],
-    plan: () => ({actions: [{action: 'delete_group', group}], command: adminCommand('groups', 'delete', option('group', group))}),
+    title: 'Delete the group', verb: 'Delete the group', danger: true, preview: showImpact,
+    body: [...active, ...total ? [table, ...unshown(total, shown.length)] : []],
+    plan: () => ({actions: [{action: 'delete_group', group, share}], command: adminCommand('groups', 'delete', option('group', group))}),
     async done() {
       await settle('groups', {group}, rows => !rows.length);
       location.hash = '#groups';
@@ -280,9 +280,9 @@ async function editAcl(old) {
 async function removeAcl(acl) {
   const resource = acl.resource_type === 'CLUSTER' ? ['the cluster'] : [`the ${word(acl.resource_type)}${acl.pattern === 'PREFIXED' ? 's that start with' : ''} `, quotedName(acl.resource)];
   return new ActionDialog({
-    title: 'Remove the ACL', verb: 'Remove', danger: true,
+    title: 'Remove the ACL', verb: 'Remove', danger: true, preview: showImpact,
     body: [el('p', {}, `This ACL ${acl.permission === 'ALLOW' ? 'allows' : 'denies'} `, quotedName(acl.principal), ' the operation ', el('b', {}, word(acl.operation)), ' on ', ...resource,
-      ...acl.host === '*' ? [] : [' from ', quotedName(acl.host)], '. Connected clients are affected at once.')],
+      ...acl.host === '*' ? [] : [' from ', quotedName(acl.host)], '.')],
     plan: () => ({actions: [{action: 'remove_acl', ...acl}], command: aclCommand('remove', acl)}),
     async done() {
       await settleAcl(acl, false);

@@ -86,7 +86,7 @@ class ActionDialog {
     const confirmation = confirm === undefined ? [] : [labelled(span('', 'Type ', quotedName(confirm), ' to confirm'), textInput('confirmation'))];
     this.form = el('form', {}, ...body, this.outlook, ...confirmation, el('div', {class: 'equivalent'}, this.line, this.copy), this.problem,
       el('div', {class: 'buttons'}, this.cancel, this.submit));
-    this.form.oninput = () => this.update();
+    this.form.oninput = event => event.target.name === 'confirmation' ? this.drawButtons() : this.update();
     this.form.onkeydown = event => {
       if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) this.form.requestSubmit();
     };
@@ -140,6 +140,7 @@ class ActionDialog {
     if (planned !== this.planned) return;
     this.outlook.replaceChildren(...error ? [] : this.preview(result));
     if (error) this.fail(error);
+    else if (result.destroys?.length) this.submit.classList.add('danger');
     this.ready = !error;
     this.drawButtons();
   }

@@ -183,6 +183,22 @@ def assert_unchanged(site):
     assert [row['value'] for row in site.root.ask('configs', topic='kept')['rows'] if row['name'] == 'retention.ms'] == ['-1']
 
 
+def test_a_dry_run_says_what_kraft_admin_says_and_changes_nothing(site):
+    for action, fields, command in [
+            ('alter_topic', {'topic': 'kept', 'configs': {'retention.ms': '30'}}, 'topics alter kept -c retention.ms=30'),
+            ('alter_topic', {'topic': 'kept', 'configs': {'cleanup.policy': 'compact'}}, 'topics alter kept -c cleanup.policy=compact'),
+            ('empty_topic', {'topic': 'kept'}, 'topics trim kept --all-partitions --before -1'),
+            ('delete_topic', {'topic': 'kept'}, 'topics delete kept'), ('delete_group', {'group': 'kept'}, 'groups delete kept')]:
+        impact, = site.root.do(action, dry_run=True, **fields)['destroys']
+        said = admin(site, *command.split(), '--dry-run')
+        assert [impact] == (said[0] if isinstance(said, list) else said)['destroys']
+        assert (impact['records'], impact['offsets'], impact['partial']) == ((0, 3, False) if 'group' in fields else (15, 0, False))
+        assert site.carol.act(action, dry_run=True, **fields)['error'] == 'denied'
+    assert site.root.do('alter_topic', topic='kept', configs={'retention.bytes': '1000000'}, dry_run=True) == {'destroys': []}
+    assert '1 ACL of User:bob' in site.root.do('remove_acl', dry_run=True, **ACL)['destroys'][0]['text']
+    assert_unchanged(site)
+
+
 def test_a_user_without_the_right_changes_nothing(site):
     for _ in range(2):  # without any right, and then as one who can see it all
         assert [site.bob.act(action, **fields)['error'] for action, fields in CHANGES] == ['denied'] * len(CHANGES)
@@ -235,7 +251,7 @@ def test_another_site_triggers_nothing(site):
 
 
 def test_bad_input_is_refused(site):
-    for action, fields in (('drop', {}), ('delete_topic', {}), ('delete_topic', {'topic': 'kept', 'dry_run': True}), ('delete_topic', {'topic': 'kept\0'}),
+    for action, fields in (('drop', {}), ('delete_topic', {}), ('send_record', {'topic': 'kept', 'dry_run': True}), ('delete_topic', {'topic': 'kept\0'}),
                            ('delete_topic', {'topic': 'kept', 'dryrun': True}), ('create_topic', {'topic': 'new', 'dry_run': 'yes'}),
                            ('create_topic', {'topic': 'new', 'partitions': 2**40}), ('create_topic', {'topic': 'new', 'configs': {'a': 1}}),
                            ('delete_group', {'group': 'g' * 40000}), ('send_record', {'topic': 'kept', 'value': {'base64': '!'}}),

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+// The dry run of an action that can destroy something: it fetches the facts and answers with impact_assess.
+//
+//   configs, from each broker with a replica --> sizes --> offsets, one place after the other --> answered
+//
+// The requests are made in the viewer's name. One that fails or is denied leaves its facts unknown.
+#include "core/monitor/action.h"
+#include "core/security/authorize.h"
+
+#define LIST_OFFSETS_VERSION 8 // the first with the local start
+
+struct assessment {
+    struct impact_change change;
+    const struct image_topic *topic;
+    struct config_edits edits;
+    int64_t timestamps[IMPACT_PLACES];
+    int places, asked;
+};
+
+bool action_check_right(struct action *a, enum acl_operation operation, enum acl_resource type,
+                        struct slice name)
+{
+    if (authorize(&a->viewer, operation, type, name))
+        return true;
+    action_refuse(a, 403, "denied", "%s", action_denial(a));
+    return false;
+}
+
+void action_show_impact(struct action *a, const struct impact_change *change)
+{
+    action_finish(a, json_pack("{s:[o*]}", "destroys", impact_assess(change)));
+}
+
+static bool has_replica_on(const struct image_topic *t, const struct image_broker *b)
+{
+    for (partition_id i = 0; !b->fenced && i < topic_partition_count(t); i++) {
+        const struct image_partition *p = topic_partition(t, i);
+        for (int32_t k = 0; k < p->replicas_count; k++)
+            if (partition_replicas(p)[k] == b->id)
+                return true;
+    }
+    return false;
+}
+
+// Takes the request.
+static void ask_replicas(struct action *a, int api, int16_t version, json_t *request)
+{
+    const struct assessment *s = a->state;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(a->image, b));)
+        if (has_replica_on(s->topic, b))
+            action_send_json(a, b->id, api, version, json_incref(request));
+    json_decref(request);
+}
+
+// NULL: this element of a response is an error, or names no partition of the topic.
+static struct impact_partition *partition_of(const struct assessment *s, const json_t *element)
+{
+    json_int_t index = json_number_of(element, "partitionIndex");
+    if (index < 0 || index >= s->change.partitions_count || json_number_of(element, "errorCode") != KE_NONE)
+        return NULL;
+    return &s->change.partitions[index];
+}
+
+// ---- the steps, from the last to the first
+
+static void ask_for_offsets(struct action *a);
+
+static void take_offsets(struct action *a)
+{
+    struct assessment *s = a->state;
+    for (size_t n = 0; n < json_array_size(a->responses); n++) {
+        const json_t *topic = json_item(json_array_get(a->responses, n), "topics", 0);
+        for (size_t i = 0; json_item(topic, "partitions", i); i++) {
+            const json_t *element = json_item(topic, "partitions", i);
+            struct impact_partition *p = partition_of(s, element);
+            if (p)
+                p->offsets[s->asked] = json_number_of(element, "offset");
+        }
+    }
+    if (++s->asked < s->places)
+        ask_for_offsets(a);
+    else
+        action_show_impact(a, &s->change);
+}
+
+static void ask_for_offsets(struct action *a)
+{
+    const struct assessment *s = a->state;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(a->image, b));) {
+        json_t *led = json_array();
+        for (partition_id i = 0; i < topic_partition_count(s->topic); i++)
+            if (topic_partition(s->topic, i)->leader == b->id)
+                json_array_append_new(led, json_pack("{s:i, s:I}", "partitionIndex", i, "timestamp",
+                                                     (json_int_t)s->timestamps[s->asked]));
+        if (json_array_size(led) > 0)
+            action_send_json(a, b->id, KP_API_LIST_OFFSETS, LIST_OFFSETS_VERSION,
+                             json_pack("{s:i, s:[{s:s, s:O}]}", "replicaId", -1, "topics", "name", a->subject,
+                                       "partitions", led));
+        json_decref(led);
+    }
+    action_then(a, take_offsets);
+}
+
+static void take_sizes(struct action *a)
+{
+    struct assessment *s = a->state;
+    for (size_t n = 0; n < json_array_size(a->responses); n++) {
+        const json_t *directories = json_object_get(json_array_get(a->responses, n), "results");
+        for (size_t d = 0; d < json_array_size(directories); d++) {
+            const json_t *topic = json_item(json_array_get(directories, d), "topics", 0);
+            for (size_t i = 0; json_item(topic, "partitions", i); i++) {
+                const json_t *element = json_item(topic, "partitions", i);
+                struct impact_partition *p = partition_of(s, element);
+                if (p && json_number_of(element, "partitionSize") > p->bytes)
+                    p->bytes = json_number_of(element, "partitionSize");
+            }
+        }
+    }
+    ask_for_offsets(a);
+}
+
+static void ask_for_sizes(struct action *a)
+{
+    struct assessment *s = a->state;
+    s->places = impact_questions(&s->change, node_wall(a->monitor->opts.node), s->timestamps);
+    if (s->places == 0) {
+        action_show_impact(a, &s->change);
+        return;
+    }
+    json_t *indexes = json_array();
+    for (partition_id i = 0; i < s->change.partitions_count; i++)
+        json_array_append_new(indexes, json_integer(i));
+    ask_replicas(a, KP_API_DESCRIBE_LOG_DIRS, 2,
+                 json_pack("{s:[{s:s, s:o}]}", "topics", "topic", a->subject, "partitions", indexes));
+    action_then(a, take_sizes);
+}
+
+static struct slice text_of(const json_t *object, const char *key)
+{
+    return slice_str(json_string_value(json_object_get(object, key)));
+}
+
+static void compare_configs(struct assessment *s, const json_t *result)
+{
+    struct strbuf settings = {0};
+    for (size_t i = 0; json_item(result, "configs", i); i++) {
+        const json_t *synonyms = json_object_get(json_item(result, "configs", i), "synonyms");
+        for (size_t k = 0; k < json_array_size(synonyms); k++) {
+            const json_t *found = json_array_get(synonyms, k);
+            const struct config_synonym setting = {text_of(found, "name"), text_of(found, "value"),
+                                                   (enum config_source)json_number_of(found, "source")};
+            strbuf_add(&settings, &setting, sizeof setting);
+        }
+    }
+    cleanup_change_add(&s->change.cleanup, &s->edits, (const struct config_synonym *)(void *)settings.data,
+                       settings.len / sizeof(struct config_synonym));
+    strbuf_fini(&settings);
+}
+
+static void take_configs(struct action *a)
+{
+    struct assessment *s = a->state;
+    s->change.cleanup.unknown = true;
+    for (size_t n = 0; n < json_array_size(a->responses); n++) {
+        const json_t *result = json_item(json_array_get(a->responses, n), "results", 0);
+        if (result && json_number_of(result, "errorCode") == KE_NONE) {
+            s->change.cleanup.unknown = false;
+            compare_configs(s, result);
+        }
+    }
+    ask_for_sizes(a);
+}
+
+// NULL: refused.
+static struct assessment *begin(struct action *a, enum impact_kind kind)
+{
+    const struct image_topic *t = action_find_topic(a, a->subject);
+    if (!t)
+        return NULL;
+    struct assessment *s = a->state = arena_zalloc(&a->arena, sizeof *s);
+    s->topic = t;
+    s->change = (struct impact_change){kind, topic_name(t), .partitions_count = topic_partition_count(t)};
+    s->change.partitions =
+        arena_alloc(&a->arena, (size_t)topic_partition_count(t) * sizeof *s->change.partitions + 1);
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        s->change.partitions[i] = impact_partition(i, 0);
+        if (kind == IMPACT_TRIM)
+            s->change.partitions[i].offsets[IMPACT_CUT] = -1;
+    }
+    a->ignores_failures = true;
+    return s;
+}
+
+void action_preview_removal(struct action *a, enum impact_kind kind)
+{
+    if (action_check_right(a, ACL_DELETE, ACL_TOPIC, slice_str(a->subject)) && begin(a, kind))
+        ask_for_sizes(a);
+}
+
+void action_preview_configs(struct action *a)
+{
+    struct assessment *s = begin(a, IMPACT_CONFIGS);
+    if (!s)
+        return;
+    json_t *configs = json_object_get(a->input, "configs");
+    struct config_pair *pairs = arena_alloc(&a->arena, json_object_size(configs) * sizeof *pairs + 1);
+    s->edits = (struct config_edits){CONFIG_SOURCE_TOPIC, pairs, 0};
+    for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
+        pairs[s->edits.count++] = (struct config_pair){slice_str(json_object_iter_key(it)),
+                                                       text_of(configs, json_object_iter_key(it))};
+    if (!cleanup_change_is_possible(&s->edits)) {
+        action_show_impact(a, &s->change);
+        return;
+    }
+    ask_replicas(a, KP_API_DESCRIBE_CONFIGS, 4,
+                 json_pack("{s:[{s:i, s:s, s:n}], s:b}", "resources", "resourceType", CONFIG_RESOURCE_TOPIC,
+                           "resourceName", a->subject, "configurationKeys", "includeSynonyms", true));
+    action_then(a, take_configs);
+}
