@@ -81,7 +81,7 @@ alter() {
     if [[ ${types[0]} == @(user|client|ip) ]]; then
         alter_users_and_quotas
     else
-        show empty configs alter "${entity[@]}" "${additions[@]/#/--set=}" "${deletions[@]/#/--delete=}"
+        show empty configs alter --yes "${entity[@]}" "${additions[@]/#/--set=}" "${deletions[@]/#/--delete=}"
     fi
     if [ -n "${names[0]}" ]; then
         echo "Completed updating config for ${types[0]} ${names[0]}."

@@ -174,7 +174,11 @@ def test_deletions_are_previewed_and_need_a_yes(node):
     run(node, "acls add --principal User:leaver --operation read --topic other")
     for listing in "users list", "quotas list", "acls list":
         kraft.wait_for(listing, lambda listing=listing: "leaver" in run(node, listing).stdout)
-    assert "would delete topic copy: 2 records in 1 partition, read by copier\n" == run(node, "topics delete copy --dry-run").stdout
+    assert run(node, "topics delete copy --dry-run").stdout.splitlines() == [
+        "would delete topic copy: 2 records in 1 partition, read by copier",
+        "What this destroys:",
+        f"  Topic copy is deleted with 2 records ({len(replicated.log_bytes(node.data, 'copy'))} B), its configs and the groups' offsets in it.",
+    ]
     for line, preview in [
         ("topics trim copy -p 0 --before 1", "would start at offset 1"),
         ("groups delete-offsets copier copy", "would delete the offset of copy-0"),

@@ -117,6 +117,16 @@ def test_differences_are_applied(apply):
     assert apply.changes(changed) == []
 
 
+def test_rights_are_added_before_any_is_removed(apply):
+    rule = '{users: [{name: %s, passwordEnv: BOB, mechanisms: SCRAM-SHA-512}], acls: [{principal: "User:%s", topic: t, operations: write}]}'
+    apply.changes(rule % ('old', 'old'))
+    preview = json.loads(apply.run(rule % ('new', 'new'), '--prune', 'users,acls', '--dry-run', '-o', 'json').stdout)
+    assert [row['text'] for row in preview['destroys']] == [
+        'User old can no longer log in with SCRAM-SHA-512.', 'Clients lose 1 ACL, also those that are connected.']
+    assert apply.changes(rule % ('new', 'new'), '--prune', 'users,acls') == [
+        ('create', 'user', 'new'), ('create', 'acl', 'User:new'), ('delete', 'user', 'old'), ('delete', 'acl', 'User:old')]
+
+
 def test_only_what_prune_names_is_deleted(apply):
     apply.changes(FILE)
     kraft.admin(apply.node.address, 'topics', 'create', '__consumer_offsets', '--if-not-exists')

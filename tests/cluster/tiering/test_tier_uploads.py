@@ -10,6 +10,7 @@ from pathlib import Path
 
 import disaster
 import kraft
+import monitoring
 import pytest
 import remote_wire
 import replicated
@@ -368,3 +369,15 @@ def test_a_tier_of_0_2_gives_its_identity_only_to_the_store_that_has_its_objects
     identity.unlink()
     node.start()
     kraft.wait_for('the recorded identity', lambda: "not the cluster's store" in health(node))
+
+
+def test_a_dry_run_counts_the_records_that_only_the_store_holds(cluster, tmp_path):
+    node = monitoring.single(cluster, settings(tmp_path))
+    replicated.Brokers([node]).create_topic('t', [[1]], TIERED)
+    fill(node, 't', 0, 6)
+
+    def lost(*changes):
+        done = kraft.admin(node.address, 'topics', 'alter', 't', *(f'--config={change}' for change in changes), '--dry-run', '-o', 'json')
+        return [row['records'] for row in json.loads(done.stdout)['destroys']]
+    assert lost('remote.storage.enable=false', 'remote.log.delete.on.disable=true') == [listed(node, 't', remote_wire.LOCAL_START)] == [4]
+    assert lost('local.retention.bytes=1') == [0] and lost('local.retention.bytes=1GB') == []

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/delete_acls_response.h"
 #include "core/protocol/gen/describe_acls_request.h"
 #include "core/protocol/gen/describe_acls_response.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 // DescribeAcls and DeleteAcls have different structs with the same fields.
 #define FILTER_FIELDS(f)                                                                                     \
@@ -74,6 +75,8 @@ static int print(struct admin *a, struct acl_list *list, int status)
     json_t *rows = json_array();
     for (int32_t i = 0; i < list->count; i++)
         json_array_append_new(rows, acls_row(&list->items[i]));
+    if (args_flag(&a->args, "dry-run"))
+        impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .amount = list->count}, NULL);
     (void)admin_print(a, rows, &view);
     return status;
 }

@@ -9,6 +9,7 @@
 #include "core/protocol/gen/describe_client_quotas_request.h"
 #include "core/security/quota.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define TYPES 3
 
@@ -167,6 +168,8 @@ static int alter(struct admin *a, quota_alteration *change, const struct view *v
                               json_pack("{s:o, s:o?, s:b}", "quota", admin_text(change->ops[i].key), "value",
                                         change->ops[i].remove ? NULL : quotas_number(change->ops[i].value),
                                         "dry_run", dry_run));
+    if (dry_run && change->ops[0].remove)
+        impact_report_add(a, &(struct impact_change){IMPACT_QUOTAS, .amount = change->ops_count}, NULL);
     return admin_print(a, rows, view);
 }
 

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "tools/cli/named_file.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define SALT_BYTES 24
 
@@ -42,8 +43,12 @@ static int print_credentials(struct admin *a, const struct view *view)
             json_t *row = credential_row(r.results[i].user, r.results[i].credential_infos[k].mechanism);
             json_object_set_new(row, "iterations", json_integer(r.results[i].credential_infos[k].iterations));
             const char *mechanism = json_string_value(json_object_get(row, "mechanism"));
-            if (!args_flag(&a->args, "mechanism") || args_is(&a->args, "mechanism", mechanism))
+            bool selected = !args_flag(&a->args, "mechanism") || args_is(&a->args, "mechanism", mechanism);
+            if (selected)
                 json_array_append(rows, row);
+            if (selected && args_flag(&a->args, "dry-run"))
+                impact_report_add(
+                    a, &(struct impact_change){IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism}, row);
             json_decref(row);
         }
     }

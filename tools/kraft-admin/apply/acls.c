@@ -10,6 +10,7 @@
 #include "core/controller/controller_acls.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/controllers/features.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define ACLS_MAX 200000 // in one file
 
@@ -188,6 +189,7 @@ static void add_steps(struct apply *p, const struct acl_list *list, bool create)
             apply_add_change(p, create ? "create" : "delete", "acl",
                              apply_string(p->a, part.items[i].principal), detail_of(p->a, &part.items[i]));
         apply_add_step(p, (struct apply_step){.send = create ? send_create : send_delete,
+                                              .phase = create ? APPLY_ADD_ACLS : APPLY_REMOVE_ACLS,
                                               .request = arena_dup(&p->a->arena, &part, sizeof part)});
     }
 }
@@ -236,6 +238,8 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
             acls_append(p->a, &extra, &now.items[i]);
     add_steps(p, &missing, true);
     add_steps(p, &extra, false);
+    if (p->assesses)
+        impact_report_add(p->a, &(struct impact_change){IMPACT_ACLS, .amount = extra.count}, NULL);
 }
 
 // ---- exporting

@@ -13,14 +13,26 @@
 enum apply_kind { APPLY_TOPICS, APPLY_QUOTAS, APPLY_USERS, APPLY_ACLS, APPLY_CONFIGS, APPLY_KINDS };
 #define APPLY_SECTIONS APPLY_CONFIGS // configs can be pruned, but are part of the topics
 
+// Steps run phase by phase, so that no client is refused between the old state and the new one. ACLs come as
+// late as that allows, because they may take away the rights of the caller.
+enum apply_phase {
+    APPLY_FIRST,       // topics, quotas, and users that are added or changed
+    APPLY_AFTER_MOVES, // what has to wait for new replicas
+    APPLY_ADD_ACLS,
+    APPLY_REMOVE_USERS,
+    APPLY_REMOVE_ACLS,
+    APPLY_PHASES
+};
+
 // One request that changes the cluster.
 struct apply_step {
     int (*send)(struct admin *a, const void *request, bool validate_only); // ADMIN_OK or an exit code
     const void *request;                                                   // in the admin's arena
     bool validates;                                                        // `send` obeys validate_only
     bool unverifiable; // a new comparison may ask for this step again
-    int line;          // of the entry that asks for it; 0: none
-    size_t changes;    // how many of the plan's changes it completes, with the steps before it
+    enum apply_phase phase;
+    int line;       // of the entry that asks for it; 0: none
+    size_t changes; // how many of the plan's changes it completes, with the steps before it
 };
 
 struct apply {
@@ -30,6 +42,7 @@ struct apply {
     bool prune[APPLY_KINDS]; // --prune
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
+    bool assesses;       // the comparison also reports what its changes destroy
     json_t *seen;        // "KIND NAME" -> line, of each thing that the file declares
     json_t *changes;     // the differences, as they are printed
     struct strbuf steps; // an array of struct apply_step
@@ -72,6 +85,8 @@ bool apply_is_declared(struct apply *p, const char *kind, const char *name);
 void apply_add_change(struct apply *p, const char *action, const char *kind, const char *name,
                       const char *detail);
 void apply_add_step(struct apply *p, struct apply_step step);
+// Sorts the steps, with their changes, by phase.
+void apply_order_steps(struct apply *p);
 
 // A terminated copy in the admin's arena.
 const char *apply_string(struct admin *a, struct slice text);

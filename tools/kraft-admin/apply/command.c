@@ -10,12 +10,12 @@
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define FILE_BYTES_MAX ((size_t)16 << 20)
 #define SETTLE_MS 5000 // how long the broker may take to show the changes
 #define SETTLE_PAUSE_MS 50
 
-// In the order of execution. ACLs come last, because they may take away the rights of the caller.
 static const struct apply_section *const sections[APPLY_SECTIONS] = {&apply_topics, &apply_quotas,
                                                                      &apply_users, &apply_acls};
 static const char *const kinds[APPLY_KINDS + 1] = {"topics", "quotas", "users", "acls", "configs", NULL};
@@ -209,6 +209,7 @@ static void settle(const struct apply *applied, const struct entries *entries)
     for (uint32_t tries = 1; !settled; tries++) {
         int64_t pause = (int64_t)backoff_ms(SETTLE_PAUSE_MS, SETTLE_MS, tries);
         struct apply p = *applied;
+        p.assesses = false;
         p.changes = json_array();
         strbuf_init(&p.steps);
         settled = compare(&p, entries) == 0 || kclient_now_ms() + pause > end;
@@ -220,16 +221,6 @@ static void settle(const struct apply *applied, const struct entries *entries)
     a->muted = false;
 }
 
-static bool confirm(struct apply *p)
-{
-    size_t deletions = 0;
-    for (size_t i = 0; i < json_array_size(p->changes); i++)
-        deletions += strcmp(json_string_value(json_object_get(json_array_get(p->changes, i), "action")),
-                            "delete") == 0;
-    return deletions == 0 ||
-           admin_confirm(p->a, "%zu of the changes delete something, which cannot be undone.", deletions);
-}
-
 static int carry_out(struct apply *p, const struct entries *entries)
 {
     static const struct view view = {
@@ -239,14 +230,17 @@ static int carry_out(struct apply *p, const struct entries *entries)
     size_t total = json_array_size(p->changes), done = 0;
     if (!a->json && total > 0)
         view_print(&view, p->changes, stdout);
-    if (!dry_run && !confirm(p))
+    if (!impact_report_confirm(a))
         return admin_refused(a, "nothing was changed");
+    if (!a->json)
+        impact_report_print(a, stdout);
     if (!dry_run)
         done = execute(p);
     if (done > 0 && done == total)
         settle(p, entries);
     if (a->json)
-        (void)admin_print_json(json_pack("{s:O, s:b}", "changes", p->changes, "dry_run", dry_run));
+        (void)admin_print_json(
+            impact_report_attach(a, json_pack("{s:O, s:b}", "changes", p->changes, "dry_run", dry_run)));
     else if (total == 0)
         puts("no changes");
     else if (p->status == ADMIN_OK)
@@ -258,7 +252,7 @@ static int carry_out(struct apply *p, const struct entries *entries)
 
 static int run_apply(struct admin *a)
 {
-    struct apply p = {.a = a};
+    struct apply p = {.a = a, .assesses = true};
     struct entries entries[APPLY_SECTIONS] = {0};
     struct node *root = NULL;
     bool prune[APPLY_KINDS + 1] = {0};
@@ -274,6 +268,7 @@ static int run_apply(struct admin *a)
     read_file(&p, root, prune, entries);
     if (p.status == ADMIN_OK && apply_check(&p, admin_connect(a))) {
         (void)compare(&p, entries);
+        apply_order_steps(&p);
         validate(&p);
     }
     if (p.status != ADMIN_OK)
@@ -314,7 +309,7 @@ static const struct args_option apply_options[] = {
     {"dry-run", NULL, "show and validate the changes without making them"},
     {"prune", "KINDS",
      "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas"},
-    {"yes", NULL, "do not ask before deleting"},
+    {"yes", NULL, "do not ask at a terminal"},
     {0},
 };
 static const struct args_option export_options[] = {

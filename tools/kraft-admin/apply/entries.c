@@ -119,3 +119,23 @@ void apply_add_step(struct apply *p, struct apply_step step)
     step.changes = json_array_size(p->changes);
     strbuf_add(&p->steps, &step, sizeof step);
 }
+
+void apply_order_steps(struct apply *p)
+{
+    json_t *changes = p->changes;
+    struct strbuf unordered = p->steps;
+    const struct apply_step *steps = (const struct apply_step *)(void *)unordered.data;
+    p->changes = json_array();
+    strbuf_init(&p->steps);
+    for (enum apply_phase phase = APPLY_FIRST; phase < APPLY_PHASES; phase++) {
+        for (size_t i = 0; i < unordered.len / sizeof *steps; i++) {
+            if (steps[i].phase != phase)
+                continue;
+            for (size_t k = i > 0 ? steps[i - 1].changes : 0; k < steps[i].changes; k++)
+                json_array_append(p->changes, json_array_get(changes, k));
+            apply_add_step(p, steps[i]);
+        }
+    }
+    json_decref(changes);
+    strbuf_fini(&unordered);
+}

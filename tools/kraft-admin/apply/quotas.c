@@ -4,6 +4,7 @@
 
 #include "core/security/quota.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define PARTS 3
 
@@ -98,6 +99,7 @@ static void compare_entity(struct apply *p, const struct entity *wanted, const s
         change.entity[change.entity_count++].entity_name =
             slice_equal_str(wanted->names[i], QUOTAS_DEFAULT_NAME) ? SLICE_NULL : wanted->names[i];
     }
+    int removed = 0;
     for (int k = 0; k < QUOTA_KINDS; k++) {
         bool is_wanted = !slice_is_null(wanted->keys[k]), exists = !slice_is_null(now->keys[k]);
         if (is_wanted ? exists && wanted->limits[k] == now->limits[k] : !exists || !p->prune[APPLY_QUOTAS])
@@ -105,11 +107,16 @@ static void compare_entity(struct apply *p, const struct entity *wanted, const s
         struct slice key = is_wanted ? wanted->keys[k] : now->keys[k];
         change.ops[change.ops_count++] = (struct kp_alter_client_quotas_request_op_data){
             .key = key, .value = wanted->limits[k], .remove = !is_wanted};
+        removed += !is_wanted;
         const char *action = exists ? "change" : "create";
         apply_add_change(p, is_wanted ? action : "delete", "quota", name_of(a, wanted),
                          arena_printf(&a->arena, SLICE_FMT ": %s -> %s", SLICE_ARG(key),
                                       limit_text(a, now, k), limit_text(a, wanted, k)));
     }
+    if (p->assesses)
+        impact_report_add(
+            a, &(struct impact_change){IMPACT_QUOTAS, slice_str(name_of(a, wanted)), .amount = removed},
+            NULL);
     if (change.ops_count > 0)
         apply_add_step(p, (struct apply_step){.send = send_limits,
                                               .request = arena_dup(&a->arena, &change, sizeof change),

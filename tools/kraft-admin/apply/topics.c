@@ -11,6 +11,8 @@
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
+#include "tools/kraft-admin/topics/min_isr_order.h"
 
 #define EXACT_DOUBLE_MAX ((int64_t)1 << 53)
 
@@ -122,6 +124,16 @@ static int send_factor(struct admin *a, const void *request, bool validate_only)
     return validate_only ? ADMIN_OK : moves_start_factor(a, t->name, t->factor, false, &needed);
 }
 
+static int send_held_min_isr(struct admin *a, const void *request, bool validate_only)
+{
+    return validate_only ? ADMIN_OK : min_isr_hold(a, request);
+}
+
+static int send_final_min_isr(struct admin *a, const void *request, bool validate_only)
+{
+    return validate_only ? ADMIN_OK : min_isr_finish(a, request);
+}
+
 static int send_delete(struct admin *a, const void *request, bool validate_only)
 {
     return validate_only ? ADMIN_OK : topics_delete_one(a, request);
@@ -179,59 +191,113 @@ static bool same_value(struct slice name, struct slice x, struct slice y)
 }
 
 // A null `value` deletes the config.
-static void change_config(struct apply *p, config_changes *changes, const char *key, const char *old,
-                          struct slice value)
+static void change_config(config_changes *changes, const char *key, struct slice value)
 {
-    bool deletes = slice_is_null(value);
     changes->configs[changes->configs_count++] =
         (struct kp_incremental_alter_configs_request_alterable_config){
             .name = slice_str(key),
-            .config_operation = deletes ? CONFIGS_OP_DELETE : CONFIGS_OP_SET,
+            .config_operation = slice_is_null(value) ? CONFIGS_OP_DELETE : CONFIGS_OP_SET,
             .value = value};
-    apply_add_change(p, deletes ? "delete" : "change", "config", (const char *)changes->resource_name.data,
-                     arena_printf(&p->a->arena, "%s: %s -> %s", key, old ? old : "(default)",
-                                  deletes ? "(default)" : apply_string(p->a, value)));
 }
 
-static void compare_configs(struct apply *p, const struct topic *t)
+static bool declares_config(const struct topic *t, const char *key)
 {
-    struct admin *a = p->a;
-    json_t *own = json_object(), *value;
-    const char *key;
-    apply_locate(p, t->map->line);
-    if (!apply_check(p, configs_of_topic(a, slice_str(t->name), own))) {
-        json_decref(own);
-        return;
-    }
+    for (int32_t i = 0; i < t->configs_count; i++)
+        if (slice_equal_str(t->configs[i].name, key))
+            return true;
+    return false;
+}
+
+// `own` has the configs that the topic sets now.
+static config_changes compare_configs(struct apply *p, const struct topic *t, json_t *own)
+{
     config_changes changes = {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = slice_str(t->name)};
-    changes.configs = arena_alloc(&a->arena, ((size_t)t->configs_count + json_object_size(own) + 1) *
-                                                 sizeof *changes.configs);
+    changes.configs = arena_alloc(&p->a->arena, ((size_t)t->configs_count + json_object_size(own) + 1) *
+                                                    sizeof *changes.configs);
+    const char *key;
+    json_t *value;
     for (int32_t i = 0; i < t->configs_count; i++) {
         key = (const char *)t->configs[i].name.data;
         const char *old = json_string_value(json_object_get(own, key));
         if (!old || !same_value(t->configs[i].name, slice_str(old), t->configs[i].value))
-            change_config(p, &changes, key, old, t->configs[i].value);
-        json_object_del(own, key);
+            change_config(&changes, key, t->configs[i].value);
     }
     json_object_foreach(own, key, value)
     {
-        if (p->prune[APPLY_CONFIGS] && !belongs_to_moves(key))
-            change_config(p, &changes, apply_string(a, slice_str(key)), json_string_value(value), SLICE_NULL);
+        if (p->prune[APPLY_CONFIGS] && !belongs_to_moves(key) && !declares_config(t, key))
+            change_config(&changes, apply_string(p->a, slice_str(key)), SLICE_NULL);
     }
+    return changes;
+}
+
+static void add_config_change(struct apply *p, const struct topic *t, const char *key, const char *old,
+                              struct slice value, const char *when)
+{
+    bool deletes = slice_is_null(value);
+    apply_add_change(p, deletes ? "delete" : "change", "config", t->name,
+                     arena_printf(&p->a->arena, "%s: %s -> %s%s", key, old ? old : "(default)",
+                                  deletes ? "(default)" : apply_string(p->a, value), when));
+}
+
+static void plan_configs(struct apply *p, const struct topic *t, const config_changes *changes,
+                         const json_t *own)
+{
+    if (changes->configs_count == 0)
+        return;
+    for (int32_t i = 0; i < changes->configs_count; i++) {
+        const char *key = (const char *)changes->configs[i].name.data;
+        add_config_change(p, t, key, json_string_value(json_object_get(own, key)), changes->configs[i].value,
+                          "");
+    }
+    apply_add_step(p, (struct apply_step){.send = send_configs,
+                                          .request = arena_dup(&p->a->arena, changes, sizeof *changes),
+                                          .validates = true,
+                                          .line = t->map->line});
+    if (p->assesses)
+        impact_of_configs(p->a, changes);
+}
+
+static void plan_min_isr(struct apply *p, const struct topic *t, const struct min_isr_order *order)
+{
+    const char *old = arena_printf(&p->a->arena, "%d", order->before);
+    struct apply_step step = {.send = send_held_min_isr,
+                              .request = arena_dup(&p->a->arena, order, sizeof *order),
+                              .validates = true,
+                              .line = t->map->line};
+    if (order->meanwhile > 0) {
+        const char *held = arena_printf(&p->a->arena, "%d", order->meanwhile);
+        add_config_change(p, t, MIN_ISR_KEY, old, slice_str(held), ", while the replicas are copied");
+        apply_add_step(p, step);
+        old = held;
+    }
+    step.send = send_final_min_isr;
+    step.phase = APPLY_AFTER_MOVES;
+    add_config_change(p, t, MIN_ISR_KEY, old, order->final, ", once the replicas are copied");
+    apply_add_step(p, step);
+}
+
+static void compare_configs_and_order(struct apply *p, const struct topic *t, const listed_topic *now)
+{
+    json_t *own = json_object();
+    apply_locate(p, t->map->line);
+    bool has_configs = t->configs_count > 0 || p->prune[APPLY_CONFIGS];
+    int status = has_configs ? configs_of_topic(p->a, slice_str(t->name), own) : ADMIN_OK;
+    config_changes changes = compare_configs(p, t, own);
+    struct min_isr_order order = {0};
+    if (status == ADMIN_OK)
+        status = min_isr_plan(p->a, t->name, t->factor == factor_of(now) ? 0 : t->factor, &changes, &order);
+    if (apply_check(p, status))
+        plan_configs(p, t, &changes, own);
+    if (status == ADMIN_OK && order.waits)
+        plan_min_isr(p, t, &order);
     json_decref(own);
-    if (changes.configs_count > 0)
-        apply_add_step(p, (struct apply_step){.send = send_configs,
-                                              .request = arena_dup(&a->arena, &changes, sizeof changes),
-                                              .validates = true,
-                                              .line = t->map->line});
 }
 
 static void compare_topic(struct apply *p, const struct topic *t, const listed_topic *now)
 {
     struct admin *a = p->a;
     struct apply_step step = {.request = t, .validates = true};
-    if (t->configs_count > 0 || p->prune[APPLY_CONFIGS])
-        compare_configs(p, t);
+    compare_configs_and_order(p, t, now);
     if (t->partitions && t->partitions != now->partitions_count) {
         step.send = send_partitions;
         step.line = document_get(t->map, "partitions")->line;
@@ -260,6 +326,8 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
                          factor_of(now) ? arena_printf(&a->arena, "%d", factor_of(now)) : "mixed",
                          t->factor));
         apply_add_step(p, step);
+        if (p->assesses)
+            impact_of_replicas(a, t->name, IMPACT_ALL_PARTITIONS, t->factor);
     }
 }
 
@@ -308,6 +376,8 @@ static void plan_topics(struct apply *p, void *entries, size_t count)
             continue;
         apply_add_change(p, "delete", "topic", name, "with all its records");
         apply_add_step(p, (struct apply_step){.send = send_delete, .request = name, .validates = true});
+        if (p->assesses)
+            impact_of_deletion(p->a, name, NULL);
     }
 }
 

@@ -8,6 +8,7 @@
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 typedef struct kp_describe_user_scram_credentials_response_describe_user_scram_credentials_result listed_user;
 typedef struct kp_describe_user_scram_credentials_response_credential_info listed_credential;
@@ -129,7 +130,13 @@ static void add(struct apply *p, int line, const char *action, const struct cred
     struct arena *arena = &p->a->arena;
     apply_add_change(p, action, "user", c->user,
                      arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
+    if (!c->password && p->assesses)
+        impact_report_add(p->a,
+                          &(struct impact_change){IMPACT_LOGIN, slice_str(c->user),
+                                                  .mechanism = scram_mechanism_name(c->mechanism)},
+                          NULL);
     apply_add_step(p, (struct apply_step){.send = send_credential,
+                                          .phase = c->password ? APPLY_FIRST : APPLY_REMOVE_USERS,
                                           .request = arena_dup(arena, c, sizeof *c),
                                           .unverifiable = unverifiable,
                                           .line = line});

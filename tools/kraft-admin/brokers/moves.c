@@ -7,6 +7,7 @@
 #include "core/protocol/gen/describe_autopilot_request.h"
 #include "core/protocol/gen/describe_autopilot_response.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define PLAN_ATTEMPTS 5 // a plan is computed again if the cluster changed meanwhile
 
@@ -150,7 +151,7 @@ int moves_run(struct admin *a, const struct move_goal *goal)
     else if (planned && !a->json)
         moves_print_plan(report, true);
     if (planned && a->json)
-        (void)admin_print_json(json_incref(report));
+        (void)admin_print_json(impact_report_attach(a, json_incref(report)));
     json_decref(report);
     return status == ADMIN_OK && request.partial ? ADMIN_REFUSED : status;
 }
@@ -164,15 +165,17 @@ static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t 
                               .dry_run = dry_run};
 }
 
-int moves_set_factor(struct admin *a, const char *topic, int32_t factor)
+int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool min_isr_ordered)
 {
     struct move_goal goal = factor_goal(a, topic, factor, args_flag(&a->args, "dry-run"));
+    goal.min_isr_ordered = min_isr_ordered;
     return moves_run(a, &goal);
 }
 
 int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed)
 {
     struct move_goal goal = factor_goal(a, topic, factor, dry_run);
+    goal.min_isr_ordered = true;
     struct kp_alter_move_plan_request request;
     json_t *report = json_object();
     int status = moves_request(a, MOVE_PLAN_START, &request);

@@ -16,7 +16,7 @@
     {"wait", NULL, "show progress until the moves have finished; interrupting leaves them running"}, \
     {"throttle", "RATE", "bytes per second copied from or to each broker, such as 50MB (default: 0, no limit)"}, \
     {"concurrency", "N", "partitions copied at a time from or to each broker (default: 8)"}, \
-    {"yes", NULL, "do not ask at a terminal before a move that pauses writes"}
+    {"yes", NULL, "do not ask at a terminal"}
 // clang-format on
 
 struct move_goal {
@@ -28,6 +28,7 @@ struct move_goal {
     partition_id partition;    // the one that moves, if there is a target
     struct broker_list target; // its new replicas; empty: the planner chooses
     bool dry_run;              // only show the plan
+    bool min_isr_ordered;      // the caller keeps writes going with min_isr_order.h
 };
 
 // moves_plan.c: computes the moves into `request` and describes them in `report`. If only some are
@@ -41,8 +42,10 @@ int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter
 int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request, bool *changed);
 // Plans, submits, waits if --wait is given, and prints the outcome.
 int moves_run(struct admin *a, const struct move_goal *goal);
-int moves_set_factor(struct admin *a, const char *topic, int32_t factor); // the same for a replication factor
-// Only plans, and submits unless `dry_run`. *needed: some partition has to move.
+// The same for a replication factor.
+int moves_set_factor(struct admin *a, const char *topic, int32_t factor, bool min_isr_ordered);
+// Only plans, and submits unless `dry_run`. *needed: some partition has to move. The caller orders
+// min.insync.replicas.
 int moves_start_factor(struct admin *a, const char *topic, int32_t factor, bool dry_run, bool *needed);
 
 // moves_progress.c

@@ -288,7 +288,7 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         report_obstacles(&d, request->moves_count > 0);
     if (request->partial && request->moves_count == 0)
         return ADMIN_REFUSED;
-    if (warn_of_write_pauses(&d) && !goal->dry_run &&
+    if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run &&
         !admin_confirm(a, "producers with acks=all will have to wait."))
         return admin_refused(a, "no replica was moved");
     return report_brokers(&d, report);

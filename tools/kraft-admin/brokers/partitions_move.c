@@ -5,6 +5,7 @@
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
 #include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 // Puts each broker of `to` in the place of the one in `from`. A pair that is swapped already stays.
 static int replace_replicas(struct admin *a, struct broker_list from, struct broker_list to,
@@ -64,7 +65,9 @@ static int move_to_brokers(struct admin *a, const char *topic, partition_id inde
         return status;
     goal.name = arena_printf(&a->arena, "move %s-%d to %s", topic, index,
                              admin_numbers(a, goal.target.ids, goal.target.count));
-    return moves_run(a, &goal);
+    if (impact_report_is_wanted(a))
+        impact_of_replicas(a, topic, index, goal.target.count);
+    return impact_report_confirm(a) ? moves_run(a, &goal) : admin_refused(a, "no replica was moved");
 }
 
 static int move_to_directory(struct admin *a, const char *topic, partition_id index)

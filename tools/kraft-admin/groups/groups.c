@@ -4,6 +4,7 @@
 
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/session/names.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define DELETE_GROUPS_VERSION 2
 
@@ -22,8 +23,11 @@ static int preview_deletion(struct group_client *g, json_t *rows)
         return refuse_with_members(g);
     if (status || (status = g->share ? share_group_offsets(g, &offsets) : group_committed(g, &offsets)))
         return status;
-    json_array_append_new(rows, json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets",
-                                          (int)json_object_size(offsets)));
+    int count = (int)json_object_size(offsets);
+    json_t *row = json_pack("{s:s, s:b, s:i}", "group", g->id, "dry_run", true, "offsets", count);
+    impact_report_add(g->a, &(struct impact_change){IMPACT_DELETE_GROUP, slice_str(g->id), .amount = count},
+                      row);
+    json_array_append_new(rows, row);
     return ADMIN_OK;
 }
 
@@ -90,6 +94,11 @@ static int groups_delete_offsets(struct group_client *g)
     for (size_t i = 0; (row = json_array_get(rows, i)); i++)
         if (group_find_row(committed, field_text(row, "topic"), field_number(row, "partition")))
             json_array_append(deleted, row);
+    if (dry_run)
+        impact_report_add(g->a,
+                          &(struct impact_change){IMPACT_OFFSETS, slice_str(g->id),
+                                                  .amount = (int64_t)json_array_size(deleted)},
+                          NULL);
     (void)admin_print(g->a, deleted, &view);
     return status;
 }

@@ -223,7 +223,6 @@ int admin_print_json(json_t *document)
 
 int admin_print(struct admin *a, json_t *answer, const struct view *view)
 {
-    a->rows_printed += json_is_array(answer) ? json_array_size(answer) : 1;
     if (a->json)
         return admin_print_json(answer);
     view_print(view, answer, stdout);

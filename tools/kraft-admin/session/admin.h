@@ -17,8 +17,8 @@
 #define ADMIN_UNREACHABLE 3 // no server answers
 
 #define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
-#define ADMIN_DELETES                                                                                        \
-    2u // in a command's flags: at a terminal, it runs with --dry-run first and asks to go on
+// In a command's flags: at a terminal, it runs with --dry-run first, and asks if that would destroy something.
+#define ADMIN_DELETES 2u
 #define ADMIN_YES_OPTION                                                                                     \
     {                                                                                                        \
         "yes", NULL, "do not ask at a terminal"                                                              \
@@ -39,7 +39,7 @@ struct admin {
     bool patient;   // requests outlast a lost quorum until --timeout, unless `impatient` is set
     int64_t voters_seen_ms; // private to no_quorum.c
     bool majority_lost;     // the same
-    size_t rows_printed;    // by admin_print
+    json_t *destroys;       // private to impact_report.c
     json_t *names;          // private to names.c
     const struct kp_describe_voters_response
         *no_quorum;                // the voters, if the last such request failed for that

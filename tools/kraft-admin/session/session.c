@@ -2,6 +2,7 @@
 // Runs one command: reads the common options, connects unless the command does that itself, and cleans up.
 #include "tools/kraft-admin/session/profile.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 #define CONNECT_PAUSE_MS 200 // between attempts of --retry-connect
 #define SECONDS_MAX 86400    // of --timeout and --retry-connect
@@ -82,7 +83,8 @@ static int preview(struct admin *a, const struct admin_verb *v)
     a->args.options_count--;
     a->json = json;
     stdout = output;
-    bool agreed = status == ADMIN_OK && (a->rows_printed == 0 || admin_confirm(a, "this cannot be undone."));
+    bool agreed = status == ADMIN_OK && impact_report_confirm(a);
+    json_array_clear(a->destroys);
     if (agreed || status == ADMIN_USAGE)
         return status;
     (void)admin_refused(a, "nothing was deleted");
@@ -109,6 +111,9 @@ int admin_run(const struct args *args)
         status = preview(&a, v);
     if (status == ADMIN_OK)
         status = v->run(&a);
+    if (!a.json && args_flag(args, "dry-run"))
+        impact_report_print(&a, stdout);
+    json_decref(a.destroys);
     json_decref(a.names);
     admin_disconnect(&a);
     kclient_security_fini(&s.security);

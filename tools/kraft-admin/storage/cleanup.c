@@ -4,12 +4,31 @@
 
 #include "core/config/tier_config.h"
 #include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 static int set_paused(struct admin *a, bool paused)
 {
     static const struct view view = {.line = "retention and compaction {paused?are paused:run again}"};
-    int status = configs_set(a, CONFIG_RESOURCE_BROKER, "", CLEANUP_PAUSED_KEY, paused ? "true" : NULL);
-    return status != ADMIN_OK ? status : admin_print(a, json_pack("{s:b}", "paused", paused), &view);
+    static const struct view preview = {.line = "retention and compaction would run again"};
+    struct kp_incremental_alter_configs_request_alterable_config config = {
+        .name = SLICE_LIT(CLEANUP_PAUSED_KEY),
+        .config_operation = paused ? CONFIGS_OP_SET : CONFIGS_OP_DELETE,
+        .value = slice_str(paused ? "true" : NULL)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource changes = {
+        .resource_type = CONFIG_RESOURCE_BROKER,
+        .resource_name = SLICE_LIT(""),
+        .configs = &config,
+        .configs_count = 1};
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = paused ? ADMIN_OK : configs_assess(a, &changes);
+    if (status == ADMIN_OK && !impact_report_confirm(a))
+        return admin_refused(a, "cleanup stays paused");
+    if (status == ADMIN_OK && !dry_run)
+        status = configs_send(a, &changes, false);
+    if (status != ADMIN_OK)
+        return status;
+    return admin_print(a, impact_report_attach(a, json_pack("{s:b}", "paused", paused)),
+                       dry_run ? &preview : &view);
 }
 
 static int cleanup_pause(struct admin *a)
@@ -22,6 +41,12 @@ static int cleanup_resume(struct admin *a)
     return set_paused(a, false);
 }
 
+static const struct args_option resume_options[] = {
+    {"dry-run", NULL, "show the records that would expire, and stay paused"},
+    ADMIN_YES_OPTION,
+    {0},
+};
+
 const struct admin_verb cleanup_verbs[] = {
     {{.name = "cleanup pause",
       .purpose = "suspend retention and compaction on all brokers",
@@ -30,7 +55,8 @@ const struct admin_verb cleanup_verbs[] = {
      cleanup_pause},
     {{.name = "cleanup resume",
       .purpose = "let retention and compaction run again, as after a restore",
-      .details = "Records are deleted by the configs that the topics have now, so check those first.",
+      .options = resume_options,
+      .details = "Records are deleted by the configs that the topics have now, so look at --dry-run first.",
       .example = "kraft-admin cleanup resume"},
      cleanup_resume},
     {.run = NULL},

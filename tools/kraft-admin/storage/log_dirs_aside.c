@@ -4,6 +4,7 @@
 
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
+#include "tools/kraft-admin/session/impact_report.h"
 
 typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
 typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
@@ -109,6 +110,11 @@ static int report_removal(struct admin *a, node_id broker, const struct kp_manag
             bool failed = !slice_is_null(d->items[i].problem);
             json_t *row = item_json(broker, d, &d->items[i]);
             json_object_set_new(row, "result", json_string(failed ? "failed" : success));
+            if (q->validate_only && !failed)
+                impact_report_add(
+                    a,
+                    &(struct impact_change){IMPACT_SET_ASIDE, d->items[i].name, .amount = d->items[i].bytes},
+                    row);
             json_array_append_new(rows, row);
             if (failed)
                 status = admin_refusal(a, d->items[i].name, KE_KAFKA_STORAGE_ERROR, d->items[i].problem);

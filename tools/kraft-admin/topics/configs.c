@@ -12,10 +12,13 @@
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tools/cli/quantity.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define SOURCE_TOPIC 1 // where a value comes from, as DescribeConfigs says it
 #define SOURCE_CLUSTER 3
 #define SOURCE_GROUP 8
+
+typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
 
 static const char *source_name(int source)
 {
@@ -311,7 +314,8 @@ int configs_send(struct admin *a,
     return ADMIN_OK;
 }
 
-int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
+int configs_from_options(struct admin *a, int8_t type, const char *name, const char *set, const char *unset,
+                         config_changes *out)
 {
     struct kp_incremental_alter_configs_request_alter_configs_resource resource;
     struct kp_incremental_alter_configs_request_alterable_config *configs =
@@ -338,14 +342,41 @@ int configs_change(struct admin *a, int8_t type, const char *name, const char *s
         c->name = slice_str(text);
         c->config_operation = CONFIGS_OP_DELETE;
     }
+    *out = resource;
+    return ADMIN_OK;
+}
+
+int configs_assess(struct admin *a, config_changes *changes)
+{
+    if (!impact_report_is_wanted(a))
+        return ADMIN_OK;
+    int status = configs_send(a, changes, true);
+    if (status == ADMIN_OK)
+        impact_of_configs(a, changes);
+    return status;
+}
+
+int configs_carry_out(struct admin *a, config_changes *changes)
+{
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = configs_send(a, &resource, dry_run);
+    struct slice name = changes->resource_name.len > 0 ? changes->resource_name : SLICE_LIT("all brokers");
+    int status = configs_send(a, changes, dry_run);
+    if (status == ADMIN_OK && !a->json)
+        printf("%s " SLICE_FMT ": %d config%s\n", dry_run ? "would change" : "changed", SLICE_ARG(name),
+               changes->configs_count, changes->configs_count == 1 ? "" : "s");
+    return status;
+}
+
+int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset)
+{
+    config_changes changes;
+    int status = configs_from_options(a, type, name, set, unset, &changes);
+    if (status == ADMIN_OK)
+        status = configs_assess(a, &changes);
     if (status != ADMIN_OK)
         return status;
-    if (!a->json)
-        printf("%s %s: %d config%s\n", dry_run ? "would change" : "changed", *name ? name : "all brokers",
-               resource.configs_count, resource.configs_count == 1 ? "" : "s");
-    return ADMIN_OK;
+    return impact_report_confirm(a) ? configs_carry_out(a, &changes)
+                                    : admin_refused(a, "nothing was changed");
 }
 
 static int configs_alter(struct admin *a)
@@ -358,8 +389,8 @@ static int configs_alter(struct admin *a)
         return admin_usage(a, "--set KEY=VALUE or --delete KEY is needed");
     int status = configs_change(a, type, name, "set", "delete");
     if (status == ADMIN_OK && a->json)
-        status = admin_print_json(
-            json_pack("{s:s, s:b}", "resource", name, "dry_run", args_flag(&a->args, "dry-run")));
+        status = admin_print_json(impact_report_attach(
+            a, json_pack("{s:s, s:b}", "resource", name, "dry_run", args_flag(&a->args, "dry-run"))));
     return status;
 }
 
@@ -384,7 +415,8 @@ static const struct args_option alter_options[] = {
     RESOURCE_OPTIONS,
     {"set", "KEY=VALUE", "set a config; times and sizes take units such as 7d or 1GiB; repeatable"},
     {"delete", "KEY", "restore the default; repeatable"},
-    {"dry-run", NULL, "validate the request without changing anything"},
+    {"dry-run", NULL, "validate the request and show what it would destroy"},
+    ADMIN_YES_OPTION,
     {0},
 };
 

@@ -15,8 +15,18 @@ int configs_send(struct admin *a,
                  struct kp_incremental_alter_configs_request_alter_configs_resource *resource,
                  bool validate_only);
 
-// Sets the KEY=VALUE of each option `set` and takes back the KEY of each option `unset`. Heeds --dry-run.
-// ADMIN_OK or an exit code.
+// Reads the KEY=VALUE of each option `set`, and the KEY to take back of each option `unset`. ADMIN_OK or an
+// exit code.
+int configs_from_options(struct admin *a, int8_t type, const char *name, const char *set, const char *unset,
+                         struct kp_incremental_alter_configs_request_alter_configs_resource *out);
+// If the report of impact_report.h is wanted, validates the changes and adds what they destroy. ADMIN_OK or
+// an exit code.
+int configs_assess(struct admin *a,
+                   struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
+// Makes the changes and says so. Heeds --dry-run. ADMIN_OK or an exit code.
+int configs_carry_out(struct admin *a,
+                      struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
+// All three, with the question at a terminal.
 int configs_change(struct admin *a, int8_t type, const char *name, const char *set, const char *unset);
 
 // Sets one config, or deletes it for a NULL value, and prints only errors. ADMIN_OK or an exit code.

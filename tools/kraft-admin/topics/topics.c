@@ -11,6 +11,8 @@
 #include "tools/kraft-admin/brokers/moves.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
+#include "tools/kraft-admin/topics/min_isr_order.h"
 
 // ---- create
 
@@ -189,6 +191,50 @@ static int set_partitions(struct admin *a, const char *name, int32_t count)
     return status;
 }
 
+struct alteration {
+    const char *topic;
+    int32_t partitions, factor; // 0: stay as they are
+    struct kp_incremental_alter_configs_request_alter_configs_resource configs;
+    bool changes_min_isr;
+    struct min_isr_order order; // if it does
+};
+
+// Changes nothing, and ends with the question at a terminal.
+static int prepare_alteration(struct admin *a, struct alteration *c)
+{
+    int status =
+        configs_from_options(a, CONFIG_RESOURCE_TOPIC, c->topic, "config", "delete-config", &c->configs);
+    if (status == ADMIN_OK && c->configs.configs_count > 0)
+        status = configs_assess(a, &c->configs);
+    if (status != ADMIN_OK)
+        return status;
+    c->changes_min_isr = c->factor > 0 && min_isr_find(&c->configs) >= 0;
+    if (c->changes_min_isr) { // a bad value must show before the moves, not after them
+        bool needed = false;
+        status = configs_send(a, &c->configs, true);
+        if (status == ADMIN_OK)
+            status = min_isr_plan(a, c->topic, c->factor, &c->configs, &c->order);
+        if (status == ADMIN_OK && c->order.waits)
+            status = moves_start_factor(a, c->topic, c->factor, true, &needed);
+    }
+    if (status == ADMIN_OK && c->factor > 0 && impact_report_is_wanted(a))
+        impact_of_replicas(a, c->topic, IMPACT_ALL_PARTITIONS, c->factor);
+    return status != ADMIN_OK || impact_report_confirm(a) ? status : admin_refused(a, "nothing was changed");
+}
+
+static int change_factor(struct admin *a, const struct alteration *c)
+{
+    bool dry_run = args_flag(&a->args, "dry-run");
+    int status = dry_run ? ADMIN_OK : min_isr_hold(a, &c->order);
+    if (status == ADMIN_OK)
+        status = moves_set_factor(a, c->topic, c->factor, c->changes_min_isr);
+    if (status == ADMIN_OK && !dry_run)
+        status = min_isr_finish(a, &c->order);
+    if (status == ADMIN_OK && c->order.waits && !a->json)
+        printf("%s %s: " MIN_ISR_KEY ", after the copy\n", dry_run ? "would change" : "changed", c->topic);
+    return status;
+}
+
 static int topics_alter(struct admin *a)
 {
     int64_t partitions, factor;
@@ -213,15 +259,18 @@ static int topics_alter(struct admin *a)
         return admin_refused(
             a, "share groups would lose their state if %s got more partitions; nothing was changed", name);
     int status = moves_request(a, MOVE_PLAN_START, &limits); // a bad --throttle must change nothing
-    if (status == ADMIN_OK && partitions)
-        status = set_partitions(a, name, (int32_t)partitions);
-    if (status == ADMIN_OK && configs)
-        status = configs_change(a, CONFIG_RESOURCE_TOPIC, name, "config", "delete-config");
-    if (status == ADMIN_OK && factor)
-        return moves_set_factor(a, name, (int32_t)factor);
+    struct alteration c = {.topic = name, .partitions = (int32_t)partitions, .factor = (int32_t)factor};
+    if (status == ADMIN_OK)
+        status = prepare_alteration(a, &c);
+    if (status == ADMIN_OK && c.partitions > 0)
+        status = set_partitions(a, name, c.partitions);
+    if (status == ADMIN_OK && c.configs.configs_count > 0)
+        status = configs_carry_out(a, &c.configs);
+    if (status == ADMIN_OK && c.factor > 0)
+        return change_factor(a, &c);
     if (status == ADMIN_OK && a->json)
-        status = admin_print_json(
-            json_pack("{s:s, s:b}", "topic", name, "dry_run", args_flag(&a->args, "dry-run")));
+        status = admin_print_json(impact_report_attach(
+            a, json_pack("{s:s, s:b}", "topic", name, "dry_run", args_flag(&a->args, "dry-run"))));
     return status;
 }
 
@@ -264,7 +313,7 @@ static const struct args_option alter_options[] = {
     MOVE_OPTIONS,
     {"config", "KEY=VALUE", "set a topic config; repeatable"},
     {"delete-config", "KEY", "restore the default; repeatable"},
-    {"dry-run", NULL, "validate the request without changing anything"},
+    {"dry-run", NULL, "validate the request and show what it would destroy"},
     {0},
 };
 static const struct args_option offsets_options[] = {

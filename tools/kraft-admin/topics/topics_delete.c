@@ -6,19 +6,17 @@
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define PREVIEW_MS 5000 // for finding the groups
 
 static const struct {
-    const char *topic, *warning, *loss;
+    const char *topic, *loss;
 } internal[] = {
-    {TOPIC_CONSUMER_OFFSETS, "the committed offsets of all groups",
-     "all groups lost their committed offsets and will restart at auto.offset.reset"},
-    {TOPIC_TRANSACTION_STATE, "all transactional ids and their open transactions",
-     "all transactional ids are lost, and open transactions block "
-     "read_committed consumers until you abort them"},
-    {TOPIC_SHARE_GROUP_STATE, "the delivery state of all share groups",
-     "all share groups lost their delivery state"},
+    {TOPIC_CONSUMER_OFFSETS, "all groups lost their committed offsets and will restart at auto.offset.reset"},
+    {TOPIC_TRANSACTION_STATE, "all transactional ids are lost, and open transactions block "
+                              "read_committed consumers until you abort them"},
+    {TOPIC_SHARE_GROUP_STATE, "all share groups lost their delivery state"},
 };
 #define INTERNAL_COUNT (sizeof internal / sizeof *internal)
 
@@ -92,17 +90,16 @@ static int preview(struct admin *a, const json_t *names)
             json_array_append_new(rows, preview_row(a, &m.topics[0]));
         else if (rc != ERR_NOTFOUND || !args_flag(&a->args, "if-exists"))
             status = admin_failed(a, rc);
-        for (size_t k = 0; rc == 0 && k < INTERNAL_COUNT; k++)
-            if (strcmp(names_at(names, i), internal[k].topic) == 0)
-                (void)admin_refused(a, "%s is an internal topic. Deleting it destroys %s.", internal[k].topic,
-                                    internal[k].warning);
     }
     a->muted = true;
     bool partial = json_array_size(rows) > 0 && !add_readers(a, rows);
     a->muted = false;
     kclient_set_timeout(a->client, a->timeout_ms);
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        json_object_set_new(json_array_get(rows, i), "groups_partial", json_boolean(partial));
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(row, "groups_partial", json_boolean(partial));
+        impact_of_deletion(a, field_text(row, "topic"), row);
+    }
     (void)admin_print(a, rows, &view);
     return status;
 }

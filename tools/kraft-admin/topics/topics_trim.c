@@ -6,6 +6,7 @@
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 struct trim {
     struct admin *a;                                           // the command
@@ -147,6 +148,8 @@ static int report(struct trim *t, bool single)
             json_array_append_new(rows, json_pack("{s:s, s:i, s:I}", "topic", t->name, "partition",
                                                   row->partition, "start_offset", (json_int_t)row->offset));
     }
+    if (t->dry_run && json_array_size(rows) > 0)
+        (void)impact_report_attach(t->a, json_array_get(rows, 0));
     if (!single || status == ADMIN_OK)
         (void)admin_print(t->a, json_incref(single ? json_array_get(rows, 0) : rows), &view);
     json_decref(rows);
@@ -167,7 +170,10 @@ int topics_trim(struct admin *a)
     if (status != ADMIN_OK)
         return status;
     plan_offsets(&t);
-    status = t.dry_run ? ADMIN_OK : trim_all(&t);
+    if (t.dry_run)
+        impact_of_trim(a, &t.topic, t.rows);
+    else
+        status = trim_all(&t);
     int reported = report(&t, only >= 0);
     return status == ADMIN_OK ? reported : status;
 }

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the answers of impact_assess for one command.
+#include "tools/kraft-admin/session/impact_report.h"
+
+bool impact_report_is_wanted(const struct admin *a)
+{
+    return args_flag(&a->args, "dry-run") || admin_may_ask(a);
+}
+
+void impact_report_add(struct admin *a, const struct impact_change *change, json_t *row)
+{
+    json_t *answer = impact_assess(change);
+    if (!a->destroys)
+        a->destroys = json_array();
+    if (row)
+        json_object_set_new(row, "destroys", json_pack("[O*]", answer));
+    if (answer)
+        json_array_append_new(a->destroys, answer);
+}
+
+json_t *impact_report_attach(const struct admin *a, json_t *document)
+{
+    if (a->destroys || args_flag(&a->args, "dry-run"))
+        json_object_set_new(document, "destroys", a->destroys ? json_copy(a->destroys) : json_array());
+    return document;
+}
+
+void impact_report_print(struct admin *a, FILE *out)
+{
+    static const struct view view = {.line = "  {text}"};
+    if (json_array_size(a->destroys) == 0)
+        return;
+    (void)fflush(stdout);
+    (void)fputs("What this destroys:\n", out);
+    view_print(&view, a->destroys, out);
+    json_array_clear(a->destroys);
+}
+
+bool impact_report_confirm(struct admin *a)
+{
+    if (json_array_size(a->destroys) == 0 || args_flag(&a->args, "dry-run") || !admin_may_ask(a))
+        return true;
+    json_t *report = json_copy(a->destroys); // for the JSON output that follows
+    impact_report_print(a, stderr);
+    if (a->json)
+        json_array_extend(a->destroys, report);
+    json_decref(report);
+    return admin_confirm(a, "this cannot be undone.");
+}

@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks brokers for the offsets, sizes and configs of topics, with requests that Apache Kafka serves too.
+#include "tools/kraft-admin/topics/impact_facts.h"
+
+#include "core/base/strbuf.h"
+#include "core/config/check.h"
+#include "core/config/tier_config.h"
+#include "core/protocol/gen/describe_configs_request.h"
+#include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/describe_log_dirs_request.h"
+#include "core/protocol/gen/describe_log_dirs_response.h"
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/topics/configs.h"
+
+#define FACT_TIMEOUT_MS 5000
+
+typedef struct kp_metadata_response_metadata_response_topic listed_topic;
+typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
+
+struct survey {
+    struct admin *a;
+    bool was_muted;
+    struct kp_metadata_response metadata; // empty if it cannot be read
+    bool *silent;                         // for each of its brokers: it has failed, and is not asked again
+};
+
+// `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
+static bool survey_begin(struct survey *s, struct admin *a, const char *topic)
+{
+    *s = (struct survey){.a = a, .was_muted = a->muted};
+    a->muted = true;
+    kclient_set_timeout(a->client, FACT_TIMEOUT_MS < a->timeout_ms ? FACT_TIMEOUT_MS : a->timeout_ms);
+    bool listed = admin_metadata(a, topic, &s->metadata) == ADMIN_OK;
+    if (!listed)
+        s->metadata = (struct kp_metadata_response){0};
+    s->silent = arena_zalloc(&a->arena, (size_t)s->metadata.brokers_count * sizeof *s->silent + 1);
+    return listed;
+}
+
+static void survey_end(struct survey *s)
+{
+    kclient_set_timeout(s->a->client, s->a->timeout_ms);
+    s->a->muted = s->was_muted;
+}
+
+// `broker` is an index into the metadata's brokers.
+static bool ask(struct survey *s, int32_t broker, int api, const void *request, void *response)
+{
+    if (!s->silent[broker])
+        s->silent[broker] =
+            admin_call_node(s->a, s->metadata.brokers[broker].node_id, api, -1, request, response) != 0;
+    return !s->silent[broker];
+}
+
+static bool has_replica_on(const listed_topic *t, broker_id id)
+{
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        if (broker_list_has(BROKER_LIST(&t->partitions[i], replica_nodes), id))
+            return true;
+    return false;
+}
+
+// ---- offsets and sizes
+
+static void list_partitions(struct survey *s, const listed_topic *t, struct impact_change *c)
+{
+    c->subject = t->name;
+    c->partitions_count = t->partitions_count;
+    c->partitions = arena_alloc(&s->a->arena, (size_t)t->partitions_count * sizeof *c->partitions + 1);
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        c->partitions[i] = impact_partition(t->partitions[i].partition_index, 0);
+}
+
+static void note_size(struct impact_change *c, partition_id index, int64_t bytes)
+{
+    // A whole topic is usually listed in order.
+    bool in_place = index >= 0 && index < c->partitions_count && c->partitions[index].index == index;
+    int32_t i = in_place ? index : 0;
+    while (i < c->partitions_count && c->partitions[i].index != index)
+        i++;
+    if (i < c->partitions_count && bytes > c->partitions[i].bytes)
+        c->partitions[i].bytes = bytes;
+}
+
+static void fetch_sizes(struct survey *s, const listed_topic *t, struct impact_change *c)
+{
+    int32_t *indexes = arena_alloc(&s->a->arena, (size_t)c->partitions_count * sizeof *indexes + 1);
+    for (int32_t i = 0; i < c->partitions_count; i++)
+        indexes[i] = c->partitions[i].index;
+    struct kp_describe_log_dirs_request_describable_log_dir_topic wanted = {
+        .topic = t->name, .partitions = indexes, .partitions_count = c->partitions_count};
+    const struct kp_describe_log_dirs_request q = {.topics = &wanted, .topics_count = 1};
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        struct kp_describe_log_dirs_response r;
+        if (!has_replica_on(t, s->metadata.brokers[b].node_id) ||
+            !ask(s, b, KP_API_DESCRIBE_LOG_DIRS, &q, &r))
+            continue;
+        for (int32_t d = 0; d < r.results_count; d++)
+            for (int32_t i = 0; i < r.results[d].topics_count; i++) {
+                const struct kp_describe_log_dirs_response_describe_log_dirs_topic *found =
+                    &r.results[d].topics[i];
+                for (int32_t k = 0; slice_equal(found->name, t->name) && k < found->partitions_count; k++)
+                    note_size(c, found->partitions[k].partition_index, found->partitions[k].partition_size);
+            }
+    }
+}
+
+// A copy of the topic in which the partitions of silent leaders have none, so that they cost no more time.
+static listed_topic without_silent_leaders(const struct survey *s, const listed_topic *t)
+{
+    listed_topic copy = *t;
+    copy.partitions =
+        arena_dup(&s->a->arena, t->partitions, (size_t)t->partitions_count * sizeof *t->partitions);
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++)
+        for (int32_t i = 0; s->silent[b] && i < copy.partitions_count; i++)
+            if (copy.partitions[i].leader_id == s->metadata.brokers[b].node_id)
+                copy.partitions[i].leader_id = -1;
+    return copy;
+}
+
+// The change has the partitions of `t`, in the same order.
+static void fetch_and_report(struct survey *s, const listed_topic *t, struct impact_change *c, json_t *row)
+{
+    int64_t timestamps[IMPACT_PLACES];
+    int places = impact_questions(c, group_wall_ms(), timestamps);
+    if (places > 0 && t->partitions_count > 0) {
+        fetch_sizes(s, t, c);
+        const listed_topic reachable = without_silent_leaders(s, t);
+        for (int place = 0; place < places; place++) {
+            struct partition_offset *found = NULL;
+            (void)offsets_try(s->a, &reachable, timestamps[place], false, &found);
+            for (int32_t i = 0; i < t->partitions_count; i++)
+                if (found[i].error == KE_NONE)
+                    c->partitions[i].offsets[place] = found[i].offset;
+        }
+    }
+    impact_report_add(s->a, c, row);
+}
+
+// ---- configs
+
+static void add_synonyms(struct strbuf *settings,
+                         const struct kp_describe_configs_response_describe_configs_result *result)
+{
+    for (int32_t i = 0; i < result->configs_count; i++)
+        for (int32_t k = 0; k < result->configs[i].synonyms_count; k++) {
+            const struct kp_describe_configs_response_describe_configs_synonym *found =
+                &result->configs[i].synonyms[k];
+            const struct config_synonym setting = {found->name, found->value,
+                                                   (enum config_source)found->source};
+            strbuf_add(settings, &setting, sizeof setting);
+        }
+}
+
+// Adds what the edits change on one broker. False if it does not tell. The pause of cleanup is behind no
+// topic key, so it is asked for apart; a user who may not see it cannot end it either.
+static bool compare_on(struct survey *s, int32_t broker, const listed_topic *t,
+                       const struct config_edits *edits, struct cleanup_change *change)
+{
+    struct slice pause = SLICE_LIT(CLEANUP_PAUSED_KEY);
+    struct kp_describe_configs_request_describe_configs_resource resources[] = {
+        {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = t->name, .configuration_keys_count = -1},
+        {.resource_type = CONFIG_RESOURCE_BROKER,
+         .resource_name = slice_str(arena_printf(&s->a->arena, "%d", s->metadata.brokers[broker].node_id)),
+         .configuration_keys = &pause,
+         .configuration_keys_count = 1}};
+    const struct kp_describe_configs_request q = {.resources = resources,
+                                                  .resources_count =
+                                                      edits->layer == CONFIG_SOURCE_TOPIC ? 1 : 2,
+                                                  .include_synonyms = true};
+    struct kp_describe_configs_response r;
+    if (!ask(s, broker, KP_API_DESCRIBE_CONFIGS, &q, &r))
+        return false;
+    struct strbuf settings = {0};
+    bool told = false;
+    for (int32_t i = 0; i < r.results_count; i++) {
+        told |= r.results[i].resource_type == CONFIG_RESOURCE_TOPIC && r.results[i].error_code == KE_NONE;
+        add_synonyms(&settings, &r.results[i]);
+    }
+    if (told)
+        cleanup_change_add(change, edits, (const struct config_synonym *)(void *)settings.data,
+                           settings.len / sizeof(struct config_synonym));
+    strbuf_fini(&settings);
+    return told;
+}
+
+// `only` is the broker whose own defaults change, or else negative.
+static void report_configs(struct survey *s, const listed_topic *t, const struct config_edits *edits,
+                           int64_t only)
+{
+    struct impact_change c = {.kind = IMPACT_CONFIGS};
+    bool told = false;
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        broker_id id = s->metadata.brokers[b].node_id;
+        if ((only < 0 || id == only) && has_replica_on(t, id))
+            told |= compare_on(s, b, t, edits, &c.cleanup);
+    }
+    c.cleanup.unknown = !told;
+    list_partitions(s, t, &c);
+    fetch_and_report(s, t, &c, NULL);
+}
+
+static struct config_edits edits_of(struct admin *a, const config_changes *changes)
+{
+    struct config_pair *pairs = arena_alloc(&a->arena, (size_t)changes->configs_count * sizeof *pairs + 1);
+    for (int32_t i = 0; i < changes->configs_count; i++) {
+        bool deletes = changes->configs[i].config_operation == CONFIGS_OP_DELETE;
+        pairs[i] =
+            (struct config_pair){changes->configs[i].name, deletes ? SLICE_NULL : changes->configs[i].value};
+    }
+    struct config_edits edits = {CONFIG_SOURCE_TOPIC, pairs, (size_t)changes->configs_count};
+    if (changes->resource_type == CONFIG_RESOURCE_BROKER)
+        edits.layer =
+            changes->resource_name.len > 0 ? CONFIG_SOURCE_DYNAMIC_BROKER : CONFIG_SOURCE_DYNAMIC_CLUSTER;
+    return edits;
+}
+
+void impact_of_configs(struct admin *a, const config_changes *changes)
+{
+    const struct config_edits edits = edits_of(a, changes);
+    bool of_topic = changes->resource_type == CONFIG_RESOURCE_TOPIC;
+    if ((!of_topic && changes->resource_type != CONFIG_RESOURCE_BROKER) ||
+        !cleanup_change_is_possible(&edits))
+        return;
+    const char *topic =
+        of_topic ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(changes->resource_name)) : NULL;
+    int64_t only = -1;
+    if (edits.layer == CONFIG_SOURCE_DYNAMIC_BROKER)
+        (void)config_read_long(changes->resource_name, &only);
+    struct survey s;
+    if (!survey_begin(&s, a, topic))
+        impact_report_add(
+            a, &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true}, NULL);
+    struct arena kept = a->arena; // the answers about thousands of topics must not add up
+    arena_init(&a->arena);
+    for (int32_t i = 0; i < s.metadata.topics_count; i++) {
+        if (only < 0 || has_replica_on(&s.metadata.topics[i], (broker_id)only))
+            report_configs(&s, &s.metadata.topics[i], &edits, only);
+        arena_reset(&a->arena);
+    }
+    arena_fini(&a->arena);
+    a->arena = kept;
+    survey_end(&s);
+}
+
+// ---- other changes
+
+void impact_of_deletion(struct admin *a, const char *topic, json_t *row)
+{
+    struct impact_partition unknown = impact_partition(0, 0);
+    struct impact_change c = {IMPACT_DELETE_TOPIC, slice_str(topic), .partitions = &unknown,
+                              .partitions_count = 1};
+    struct survey s;
+    if (survey_begin(&s, a, topic)) {
+        list_partitions(&s, s.metadata.topics, &c);
+        fetch_and_report(&s, s.metadata.topics, &c, row);
+    } else {
+        impact_report_add(a, &c, row);
+    }
+    survey_end(&s);
+}
+
+void impact_of_trim(struct admin *a, const listed_topic *topic, const struct partition_offset *cuts)
+{
+    struct impact_change c = {.kind = IMPACT_TRIM};
+    struct survey s;
+    (void)survey_begin(&s, a, arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(topic->name)));
+    list_partitions(&s, topic, &c);
+    for (int32_t i = 0; i < c.partitions_count; i++)
+        if (cuts[i].error == KE_NONE)
+            c.partitions[i].offsets[IMPACT_CUT] = cuts[i].offset;
+    fetch_and_report(&s, topic, &c, NULL);
+    survey_end(&s);
+}
+
+// The controller tells the replicas, because a broker's metadata counts those that are leaving too. Without
+// it, no replica can be moved either.
+void impact_of_replicas(struct admin *a, const char *topic, partition_id only, int32_t replicas)
+{
+    struct impact_change c = {IMPACT_REPLICAS, slice_str(topic), .amount = replicas};
+    struct inventory inv;
+    struct survey s;
+    bool listed = survey_begin(&s, a, topic);
+    kclient_set_timeout(a->client, a->timeout_ms);
+    (void)inventory_read(a, topic, INVENTORY_ALL, &inv);
+    c.partitions = arena_alloc(&a->arena, (size_t)inv.partitions_count * sizeof *c.partitions + 1);
+    for (int32_t i = 0; i < inv.partitions_count; i++) {
+        const partition_info *p = inv.partitions[i].info;
+        if (only == IMPACT_ALL_PARTITIONS || only == p->partition_index)
+            c.partitions[c.partitions_count++] =
+                impact_partition(p->partition_index, p->replicas_count - p->removing_count);
+    }
+    if (listed)
+        fetch_sizes(&s, s.metadata.topics, &c);
+    impact_report_add(a, &c, NULL);
+    survey_end(&s);
+}

@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// Fetches the facts about topics that impact_assess needs, and adds its answers to the command's report.
+//
+// Nothing here fails or prints: a fact that the cluster does not tell is passed on as unknown.
+#ifndef KRAFT_TOOLS_ADMIN_IMPACT_FACTS_H
+#define KRAFT_TOOLS_ADMIN_IMPACT_FACTS_H
+
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/topics/topics.h"
+
+#define IMPACT_ALL_PARTITIONS (-1)
+
+// For the topic that the changes name, or for all topics that a broker's or the cluster's defaults reach.
+void impact_of_configs(struct admin *a,
+                       const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
+// `row` as for impact_report_add.
+void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
+// `cuts` has the first offset to keep for each partition of `topic`.
+void impact_of_trim(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
+                    const struct partition_offset *cuts);
+void impact_of_replicas(struct admin *a, const char *topic, partition_id only, int32_t replicas);
+
+#endif

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides whether min.insync.replicas has to wait for new replicas, and sets it before and after their copy.
+#include "tools/kraft-admin/topics/min_isr_order.h"
+
+#include "core/config/check.h"
+#include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/topics/configs.h"
+
+typedef struct kp_incremental_alter_configs_request_alter_configs_resource config_changes;
+
+struct replica_counts {
+    int32_t complete; // the fewest that a partition has, without those that are being copied
+    int32_t target;   // the fewest that a partition has after its running move
+    int32_t limit;    // min.insync.replicas
+};
+
+static struct replica_counts count_replicas(const struct inventory *inv)
+{
+    struct replica_counts counts = {INT32_MAX, INT32_MAX, 0};
+    for (int32_t i = 0; i < inv->partitions_count; i++) {
+        const partition_info *p = inv->partitions[i].info;
+        if (p->replicas_count - p->adding_count < counts.complete)
+            counts.complete = p->replicas_count - p->adding_count;
+        if (p->replicas_count - p->removing_count < counts.target)
+            counts.target = p->replicas_count - p->removing_count;
+        counts.limit = inv->partitions[i].topic->min_insync_replicas;
+    }
+    return counts;
+}
+
+int32_t min_isr_find(const config_changes *changes)
+{
+    for (int32_t i = 0; i < changes->configs_count; i++)
+        if (slice_equal_str(changes->configs[i].name, MIN_ISR_KEY))
+            return i;
+    return -1;
+}
+
+// The topic's own limit, to be restored after the moves.
+static int read_own_limit(struct admin *a, struct min_isr_order *order)
+{
+    json_t *own = json_object();
+    int status = configs_of_topic(a, slice_str(order->topic), own);
+    const char *value = json_string_value(json_object_get(own, MIN_ISR_KEY));
+    order->final = slice_str(value ? arena_printf(&a->arena, "%s", value) : NULL);
+    json_decref(own);
+    return status;
+}
+
+int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_changes *changes,
+                 struct min_isr_order *out)
+{
+    *out = (struct min_isr_order){.topic = topic};
+    int32_t at = min_isr_find(changes);
+    if (at < 0 && factor == 0)
+        return ADMIN_OK;
+    // Apache Kafka lacks this request, and also those that change a factor.
+    struct inventory inv;
+    bool muted = a->muted;
+    a->muted = muted || factor == 0;
+    int status = inventory_read(a, topic, INVENTORY_ALL, &inv);
+    a->muted = muted;
+    if (status != ADMIN_OK)
+        return factor == 0 ? ADMIN_OK : status;
+    struct replica_counts now = count_replicas(&inv);
+    out->factor = factor > 0 ? factor : now.target;
+    int64_t wanted = at < 0 ? now.limit : INT64_MAX; // a default may be any number
+    if (at >= 0 && changes->configs[at].config_operation == CONFIGS_OP_SET)
+        (void)config_read_long(changes->configs[at].value, &wanted);
+    out->waits = out->factor > now.complete && wanted > now.complete;
+    if (!out->waits)
+        return ADMIN_OK;
+    out->before = now.limit;
+    out->meanwhile = now.limit > now.complete ? now.complete : 0;
+    if (at < 0)
+        return read_own_limit(a, out);
+    out->final = changes->configs[at].value;
+    changes->configs_count--;
+    memmove(&changes->configs[at], &changes->configs[at + 1],
+            (size_t)(changes->configs_count - at) * sizeof *changes->configs);
+    return ADMIN_OK;
+}
+
+// The command that makes the last step, for a run that does not get there.
+static const char *final_command(struct admin *a, const struct min_isr_order *order)
+{
+    if (slice_is_null(order->final))
+        return arena_printf(&a->arena, "kraft-admin topics alter --topic=%s --delete-config " MIN_ISR_KEY,
+                            order->topic);
+    return arena_printf(&a->arena, "kraft-admin topics alter --topic=%s --config " MIN_ISR_KEY "=" SLICE_FMT,
+                        order->topic, SLICE_ARG(config_trim(order->final)));
+}
+
+int min_isr_hold(struct admin *a, const struct min_isr_order *order)
+{
+    if (order->meanwhile == 0)
+        return ADMIN_OK;
+    (void)admin_refused(a,
+                        "%s has " MIN_ISR_KEY "=%d while its replicas are copied. If this run ends early: %s",
+                        order->topic, order->meanwhile, final_command(a, order));
+    return configs_set(a, CONFIG_RESOURCE_TOPIC, order->topic, MIN_ISR_KEY,
+                       arena_printf(&a->arena, "%d", order->meanwhile));
+}
+
+static int check_arrival(struct admin *a, const struct min_isr_order *order, bool *arrived)
+{
+    struct inventory inv;
+    int status = inventory_read(a, order->topic, INVENTORY_ALL, &inv);
+    *arrived = status == ADMIN_OK && count_replicas(&inv).complete >= order->factor;
+    return status;
+}
+
+int min_isr_finish(struct admin *a, const struct min_isr_order *order)
+{
+    if (!order->waits)
+        return ADMIN_OK;
+    bool arrived = false;
+    int status = check_arrival(a, order, &arrived);
+    if (status == ADMIN_OK && !arrived) {
+        (void)admin_refused(a, "waiting for the new replicas of %s before " MIN_ISR_KEY " is set",
+                            order->topic);
+        json_t *progress = NULL;
+        status = moves_status(a, true, &progress);
+        json_decref(progress);
+        if (status == ADMIN_OK)
+            status = check_arrival(a, order, &arrived);
+    }
+    if (arrived)
+        return configs_set(
+            a, CONFIG_RESOURCE_TOPIC, order->topic, MIN_ISR_KEY,
+            slice_is_null(order->final) ? NULL : arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(order->final)));
+    (void)admin_refused(
+        a, "%s does not have %d complete replicas, so " MIN_ISR_KEY " was not set. Once it has: %s",
+        order->topic, order->factor, final_command(a, order));
+    return status == ADMIN_OK ? ADMIN_REFUSED : status;
+}
