@@ -6,6 +6,7 @@ import time
 
 import kraft
 import monitoring
+import moving
 import pytest
 import replicated
 import wire
@@ -120,3 +121,22 @@ def test_no_write_is_refused_while_replicas_are_added(cluster, topic, before, co
         finally:
             run.kill()
     kraft.wait_for('the final limit', lambda: own_configs(brokers, topic).get(MIN_ISR) == '2')
+
+
+@pytest.mark.extended
+@pytest.mark.timeout(600)
+def test_a_default_in_hours_is_found_on_apache_kafka(cluster):
+    stock = moving.Cluster(cluster, '4', 1, 0, False)
+    node, = stock.nodes
+    node.extra['log.retention.hours'] = 720
+    node.format(stock.id)
+    node.run(moving.KAFKA)
+    brokers = {11: node}
+    admin(brokers, 'topics create follows --retry-connect 120', timeout=180)
+    admin(brokers, 'topics create overrides -c retention.ms=60d')
+    for topic in 'follows', 'overrides':
+        admin(brokers, f'produce {topic}', input='paid\n')
+    assert 'only until the age of 30 d' in destroyed(brokers, 'topics alter overrides --delete-config retention.ms', 'text')['overrides']
+    assert destroyed(brokers, 'topics alter follows -c retention.ms=10d') == {'follows': 0}
+    assert destroyed(brokers, 'topics alter follows -c retention.ms=40d') == {}
+    assert destroyed(brokers, 'configs alter --all-brokers --set log.retention.ms=1') == {'follows': 1}

@@ -140,34 +140,51 @@ static void fetch_and_report(struct survey *s, const listed_topic *t, struct imp
 
 // ---- configs
 
+// Apache Kafka lists no synonym for a value that its file gives in hours or minutes. Such a value counts as
+// the file's value of the broker key in milliseconds.
 static void add_synonyms(struct strbuf *settings,
                          const struct kp_describe_configs_response_describe_configs_result *result)
 {
-    for (int32_t i = 0; i < result->configs_count; i++)
-        for (int32_t k = 0; k < result->configs[i].synonyms_count; k++) {
-            const struct kp_describe_configs_response_describe_configs_synonym *found =
-                &result->configs[i].synonyms[k];
-            const struct config_synonym setting = {found->name, found->value,
-                                                   (enum config_source)found->source};
+    for (int32_t i = 0; i < result->configs_count; i++) {
+        const struct kp_describe_configs_response_describe_configs_resource_result *c = &result->configs[i];
+        for (int32_t k = 0; k < c->synonyms_count; k++) {
+            const struct config_synonym setting = {c->synonyms[k].name, c->synonyms[k].value,
+                                                   (enum config_source)c->synonyms[k].source};
             strbuf_add(settings, &setting, sizeof setting);
         }
+        const struct config_key *key = config_find(CONFIG_KIND_TOPIC, c->name);
+        if (c->synonyms_count == 0 && key && key->broker_keys[0]) {
+            const struct config_synonym setting = {slice_str(key->broker_keys[0]), c->value,
+                                                   CONFIG_SOURCE_FILE};
+            strbuf_add(settings, &setting, sizeof setting);
+        }
+    }
 }
 
-// Adds what the edits change on one broker. False if it does not tell. The pause of cleanup is behind no
-// topic key, so it is asked for apart; a user who may not see it cannot end it either.
+// Only a change of the topic's own values can do without the broker's, which not every user may see.
+static bool needs_broker_keys(const struct config_edits *edits)
+{
+    for (size_t i = 0; i < edits->count; i++)
+        if (slice_is_null(edits->pairs[i].value))
+            return true;
+    return edits->layer != CONFIG_SOURCE_TOPIC;
+}
+
+// Adds what the edits change on one broker. False if it does not tell.
 static bool compare_on(struct survey *s, int32_t broker, const listed_topic *t,
                        const struct config_edits *edits, struct cleanup_change *change)
 {
-    struct slice pause = SLICE_LIT(CLEANUP_PAUSED_KEY);
+    // These are not among the synonyms of a topic's keys; the last two only on Apache Kafka.
+    struct slice broker_keys[] = {SLICE_LIT(CLEANUP_PAUSED_KEY), SLICE_LIT("log.retention.minutes"),
+                                  SLICE_LIT("log.retention.hours")};
     struct kp_describe_configs_request_describe_configs_resource resources[] = {
         {.resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = t->name, .configuration_keys_count = -1},
         {.resource_type = CONFIG_RESOURCE_BROKER,
          .resource_name = slice_str(arena_printf(&s->a->arena, "%d", s->metadata.brokers[broker].node_id)),
-         .configuration_keys = &pause,
-         .configuration_keys_count = 1}};
+         .configuration_keys = broker_keys,
+         .configuration_keys_count = sizeof broker_keys / sizeof *broker_keys}};
     const struct kp_describe_configs_request q = {.resources = resources,
-                                                  .resources_count =
-                                                      edits->layer == CONFIG_SOURCE_TOPIC ? 1 : 2,
+                                                  .resources_count = needs_broker_keys(edits) ? 2 : 1,
                                                   .include_synonyms = true};
     struct kp_describe_configs_response r;
     if (!ask(s, broker, KP_API_DESCRIBE_CONFIGS, &q, &r))
