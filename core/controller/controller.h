@@ -56,6 +56,20 @@ struct config_validator {
     void (*each_key)(void *data, int8_t type, void (*each)(void *to, struct slice key), void *to);
 };
 
+// How this node logs in to a listener of the others.
+struct scram_login {
+    int8_t mechanism;            // enum scram_mechanism; 0: not with SCRAM
+    const char *user, *password; // NULL without SCRAM
+};
+
+// The members of the quorum, which the image does not have.
+struct controller_voters {
+    bool (*has)(void *data, node_id id); // NULL: there are none
+    void *data;                          // for `has`
+};
+
+struct authorizer;
+
 // Features that this controller itself supports, and that the registered nodes are checked against.
 struct controller_opts {
     node_id id;                  // node.id of this controller
@@ -73,6 +87,8 @@ struct controller_opts {
     struct uuid local_broker;    // incarnation of the broker in this process; zero if there is none
     double imbalance_limit;      // leader.imbalance.per.broker.percentage / 100
     const struct config_validator *configs; // NULL: every config is taken as it is
+    struct authorizer *authorizer;          // of this node; NULL: it has none
+    const struct scram_login *own_logins;   // one for each enum node_listener_kind; may be NULL
 };
 
 // What an operation works on. Fill it anew for each operation.
@@ -88,10 +104,16 @@ struct controller {
     struct slice client_id;               // of the request; null for an internal operation
     struct mutation_budget mutations;     // the client's quota of partitions to create or delete
     struct controller_random random;      // random bits
+    struct controller_voters voters;      // of the quorum
     struct arena *arena;                  // takes responses, records and texts
     struct slice
         why; // set by operations whose answer has no room for a sentence: what was refused; for the log
 };
+
+static inline bool controller_is_voter(const struct controller *c, node_id id)
+{
+    return c->voters.has && c->voters.has(c->voters.data, id);
+}
 
 // ---- brokers and controllers (controller_brokers.c, controller_heartbeat.c, controller_nodes.c)
 // -----------------

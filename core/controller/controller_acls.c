@@ -3,7 +3,9 @@
 #include "core/controller/controller_acls.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/lockout.h"
 #include "core/metadata/acl_index.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/acl.h"
 
 #define COMPARISONS_MAX 5000000 // per DeleteAcls request, which runs on the quorum's loop
@@ -129,6 +131,13 @@ void controller_create_acls(struct controller *c, const struct kp_create_acls_re
         out->results[i].error_message = no.text;
     }
     hmap_fini(&seen);
+    all = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_acls(c, records);
+    for (int32_t i = 0; all.code != KE_NONE && i < in->creations_count; i++) {
+        if (out->results[i].error_code != KE_NONE)
+            continue;
+        out->results[i].error_code = (int16_t)all.code;
+        out->results[i].error_message = all.text;
+    }
 }
 
 // ---- delete
@@ -203,4 +212,10 @@ void controller_delete_acls(struct controller *c, const struct kp_delete_acls_re
         d.result->error_message = no.text;
     }
     hmap_fini(&d.removed);
+    struct refusal all =
+        kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_acls(c, records);
+    for (int32_t i = 0; all.code != KE_NONE && i < in->filters_count; i++)
+        if (out->filter_results[i].matching_acls_count > 0)
+            out->filter_results[i] =
+                (filter_result){.error_code = (int16_t)all.code, .error_message = all.text};
 }

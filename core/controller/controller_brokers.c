@@ -8,6 +8,7 @@
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
+#include "core/controller/node_logins.h"
 #include "core/controller/tier_store.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/broker_registration_response.h"
@@ -345,6 +346,8 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
     if (records->count + 1 < CONTROLLER_RECORDS_MAX)
         drain__set_mark(c->image, b->id, false, records);
+    if (records->count + NODE_LISTENER_KINDS < CONTROLLER_RECORDS_MAX && !controller_is_voter(c, b->id))
+        node_logins_forget(c->image, b->id, records);
     struct kp_unregister_broker_record *r =
         &record_list_add(records, METADATA_UNREGISTER_BROKER, 0)->body.unregister_broker;
     r->broker_id = b->id;
@@ -406,7 +409,10 @@ void controller_unregister_controller(struct controller *c, const struct kp_unre
                                 controller__mv(c)->name);
     out->error_code = (int16_t)no.code;
     out->error_message = no.code == KE_NONE ? SLICE_LIT("") : no.text;
-    if (no.code == KE_NONE)
-        record_list_add(records, METADATA_UNREGISTER_CONTROLLER, 0)
-            ->body.unregister_controller.controller_id = in->controller_id;
+    if (no.code != KE_NONE)
+        return;
+    record_list_add(records, METADATA_UNREGISTER_CONTROLLER, 0)->body.unregister_controller.controller_id =
+        in->controller_id;
+    if (!image_broker(c->image, in->controller_id))
+        node_logins_forget(c->image, in->controller_id, records);
 }

@@ -3,9 +3,12 @@
 #include "core/controller/controller_scram.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/lockout.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/scram.h"
 
-#define SALT_BYTES_MAX 1024 // every login carries it
+#define SALT_BYTES_MAX 1024   // every login carries it
+#define TRIAL_BYTES_MAX 65536 // enough for any one credential
 
 typedef struct kp_alter_user_scram_credentials_request alter_request;
 typedef struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion;
@@ -63,10 +66,16 @@ static struct refusal check_deletion(struct controller *c, const deletion *d)
     return NO_REFUSAL;
 }
 
-static void delete_credential(const deletion *d, struct record_list *records)
+static struct refusal delete_credential(struct controller *c, const deletion *d, bool forced,
+                                        struct record_list *records)
 {
+    struct refusal refusal =
+        lockout__change_credential(c, image_scram(c->image, d->mechanism, d->name), NULL, forced, records);
+    if (refusal.code != KE_NONE)
+        return refusal;
     record_list_add(records, METADATA_REMOVE_USER_SCRAM_CREDENTIAL, 0)->body.remove_user_scram_credential =
         (struct kp_remove_user_scram_credential_record){.name = d->name, .mechanism = d->mechanism};
+    return NO_REFUSAL;
 }
 
 static struct refusal check_upsertion(struct controller *c, const upsertion *u)
@@ -86,7 +95,8 @@ static struct refusal check_upsertion(struct controller *c, const upsertion *u)
     return NO_REFUSAL;
 }
 
-static struct refusal set_credential(struct controller *c, const upsertion *u, struct record_list *records)
+static struct refusal set_credential(struct controller *c, const upsertion *u, bool forced,
+                                     struct record_list *records)
 {
     enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
     uint8_t salted[SCRAM_KEY_BYTES_MAX] = {0}; // Kafka accepts a short one, which HMAC pads like this
@@ -94,6 +104,15 @@ static struct refusal set_credential(struct controller *c, const upsertion *u, s
     struct scram_keys *keys = arena_alloc(c->arena, sizeof *keys);
     if (!scram_derive_keys(mechanism, salted, keys))
         return controller__refuse(c, KE_UNKNOWN_SERVER_ERROR, "OpenSSL failed to derive the keys");
+    const struct image_scram next = {.user = u->name,
+                                     .mechanism = u->mechanism,
+                                     .iterations = u->iterations,
+                                     .salt = u->salt,
+                                     .stored_key = slice_of(keys->stored_key, keys->len)};
+    struct refusal refusal =
+        lockout__change_credential(c, image_scram(c->image, u->mechanism, u->name), &next, forced, records);
+    if (refusal.code != KE_NONE)
+        return refusal;
     record_list_add(records, METADATA_USER_SCRAM_CREDENTIAL, 0)->body.user_scram_credential =
         (struct kp_user_scram_credential_record){.name = u->name,
                                                  .mechanism = u->mechanism,
@@ -120,8 +139,8 @@ static void set_result(user_result *result, struct refusal refusal)
     result->error_message = refusal.text;
 }
 
-void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
-                            struct record_list *records)
+static void alter(struct controller *c, const alter_request *in, bool forced, alter_response *out,
+                  struct record_list *records)
 {
     int32_t count = in->deletions_count + in->upsertions_count;
     user_result **results = list_users(in, c->arena, out);
@@ -146,8 +165,30 @@ void controller_alter_scram(struct controller *c, const alter_request *in, alter
         if (results[i]->error_code != KE_NONE)
             continue;
         if (i < in->deletions_count)
-            delete_credential(&in->deletions[i], records);
+            set_result(results[i], delete_credential(c, &in->deletions[i], forced, records));
         else
-            set_result(results[i], set_credential(c, &in->upsertions[i - in->deletions_count], records));
+            set_result(results[i],
+                       set_credential(c, &in->upsertions[i - in->deletions_count], forced, records));
     }
+}
+
+void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
+                            struct record_list *records)
+{
+    bool forced = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE);
+    struct slice bytes = kp_tag_get(&in->unknown_tags, KP_TAG_TRIAL);
+    if (slice_is_null(bytes)) {
+        alter(c, in, forced, out, records);
+        return;
+    }
+    alter_request trial = {0};
+    struct kp_reader reader;
+    kp_reader_init(&reader, bytes, c->arena, NULL);
+    if (bytes.len > TRIAL_BYTES_MAX ||
+        kp_alter_user_scram_credentials_request_decode(&trial, &reader, 0) != 0) {
+        controller_fail_scram(in, KE_INVALID_REQUEST, c->arena, out);
+        return;
+    }
+    alter(c, &trial, forced, out, records);
+    record_list_cut(records, 0);
 }

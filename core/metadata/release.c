@@ -33,6 +33,7 @@ static const struct {
     [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
     [CAPABILITY_STREAMS_GROUPS] = {RELEASE_HAND_OVER, true, "serve streams groups", "streams.version", NULL},
     [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
+    [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

@@ -24,6 +24,9 @@
 #define KP_TAG_SHARE_GROUP 10000
 // DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or empty.
 #define KP_TAG_SCRAM_KEY 10000
+// AlterUserScramCredentials request without changes: another such request, to be judged but not carried out.
+// A server that does not know the tag therefore changes nothing either.
+#define KP_TAG_TRIAL 10001
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
 
@@ -50,6 +53,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_OBSERVER 10010
 // DescribeTransactions request for one id: a coordinator that may have been deposed must not answer.
 #define KP_TAG_CONFIRM 10000
+// AlterUserScramCredentials, CreateAcls and DeleteAcls requests: do it even if it locks nodes out.
+#define KP_TAG_FORCE 10000
 
 void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena);
 

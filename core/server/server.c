@@ -336,7 +336,9 @@ static void fill_controller(struct server *s)
                                                   .recovery_wait_ms = c->recovery_wait_ms,
                                                   .local_broker = s->incarnation,
                                                   .imbalance_limit = c->imbalance_percent / 100.0,
-                                                  .configs = s->validator};
+                                                  .configs = s->validator,
+                                                  .authorizer = c->authorizer ? &s->authorizer : NULL,
+                                                  .own_logins = s->own_logins};
 }
 
 static bool is_log_dir(const struct server_config *c, const char *dir)

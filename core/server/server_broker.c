@@ -335,6 +335,7 @@ void server_broker_image(struct server *s, struct image *newest)
     if (!metadata_history_admits(s->history, image))
         return;
     roll_call_client_update(s->roll_call, image);
+    login_reports_image(s->login_reports, image);
     if (s->lifecycle &&
         (s->published ? !holds_later_registration(s, image) : holds_own_registration(s, image))) {
         metadata_history_check_start(s->history, image);
@@ -534,6 +535,8 @@ static void close_lines(struct server *s)
     isr_proposals_stop(s->proposals);
     log_reports_stop(s->log_reports);
     load_reports_stop(s->load_reports);
+    login_reports_free(s->login_reports);
+    s->login_reports = NULL;
     tier_stop(s->broker.tier);
     controller_channel_close(s->isr_changes);
     controller_channel_close(s->forwards);
@@ -620,6 +623,7 @@ void server_broker_start(struct server *s)
     s->proposals = isr_proposals_start(&s->broker, s->broker_loop, s->isr_changes);
     s->log_reports = log_reports_start(&s->broker, s->broker_loop, s->isr_changes, s->dirs);
     s->load_reports = load_reports_start(&s->broker, s->broker_loop, s->forwards);
+    server_report_logins(s, s->broker_loop, s->forwards);
     s->fetchers = replica_fetchers_start(&s->broker);
     s->broker.mirrors = mirror_service_start(&s->broker);
     if (!c->is_controller)
@@ -642,6 +646,7 @@ void server_broker_start(struct server *s)
                                       .dir_epochs = s->lifecycle_epochs,
                                       .heartbeat_ms = c->broker_heartbeat_ms,
                                       .registration_timeout_ms = c->registration_timeout_ms,
+                                      .denied = &s->broker.heartbeats_denied,
                                       .registered = on_registered,
                                       .incarnation = s->incarnation,
                                       .min_isr = c->min_insync_replicas,

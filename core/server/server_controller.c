@@ -44,8 +44,10 @@ static void on_image(void *data, struct image *image)
         mail_image(s, image);
     else
         tls_config_follow(s->opts.tls, s->config->id, image, &s->tls_image);
-    if (!s->broker_loop)
+    if (!s->broker_loop) {
         roll_call_client_update(s->roll_call, image);
+        login_reports_image(s->login_reports, image);
+    }
     if (s->registration)
         controller_registration_image(s->registration, image);
     if (!s->broker_loop && !s->controller_announced && image_metadata_version(image) > 0) {
@@ -85,6 +87,10 @@ void server_controller_stop(struct server *s)
     s->membership = NULL;
     if (s->registration)
         controller_registration_free(s->registration);
+    if (!s->broker_loop) {
+        login_reports_free(s->login_reports);
+        s->login_reports = NULL;
+    }
     if (s->registrations)
         controller_channel_close(s->registrations);
     s->registration = NULL;
@@ -141,6 +147,8 @@ static void register_controller(struct server *s)
                                              .min_isr = s->config->min_insync_replicas,
                                              .endpoint = &s->controller_endpoint};
     s->registration = controller_registration_create(&o);
+    if (!s->broker_loop)
+        server_report_logins(s, s->controller_loop, s->registrations);
     struct controller_membership_opts m = {.loop = s->controller_loop,
                                            .log = s->log,
                                            .quorum = controller_node_quorum(s->controller),

@@ -12,6 +12,7 @@
 #include "core/base/logline.h"
 #include "core/base/mutex.h"
 #include "core/config/server_config.h"
+#include "core/controller/node_logins.h"
 #include "core/replica/liveness.h"
 #include "core/security/authorizer.h"
 #include "core/security/oauth_source.h"
@@ -28,6 +29,7 @@
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/controller_client/load_reports.h"
 #include "core/server/controller_client/log_reports.h"
+#include "core/server/controller_client/login_reports.h"
 #include "core/server/controller_client/forward.h"
 #include "core/server/replication/isr_proposals.h"
 #include "core/server/controller_client/metadata_follower.h"
@@ -161,6 +163,8 @@ struct server {
     // access control
     struct authorizer authorizer; // in use if config->authorizer
     struct image *peer_acls; // controller loop: the ACLs that admitted a quorum peer who is no super user
+    struct scram_login own_logins[NODE_LISTENER_KINDS]; // constant after server_sasl_start
+    struct login_reports *login_reports; // on the broker loop if there is one, else on the controller loop
 
     // start and stop
     struct node_task space_task;   // a log directory is full or has room again: to the broker loop
@@ -244,6 +248,8 @@ struct oauth_source *server_key_set(const struct server *s, uint32_t listener);
 void server_sasl_start(struct server *s);            // before the first outgoing connection
 void server_sasl_load_credentials(struct server *s); // on the controller loop, before it accepts connections
 bool server_sasl_is_own_user(const struct server *s, struct slice name); // it logs in to brokers as that
+// Starts login_reports, on the loop of the channel.
+void server_report_logins(struct server *s, struct node_loop *loop, struct controller_channel *channel);
 void server_sasl_stop(struct server *s);
 void server_sasl_free(struct server *s);
 

@@ -316,8 +316,30 @@ static void attach(struct dial_security *security, struct peer_identity *identit
         *security = (struct dial_security){.protocol = SECURITY_PLAINTEXT};
 }
 
+static struct scram_login scram_login_of(const struct peer_identity *identity)
+{
+    if (!identity || !sasl_is_scram(identity->credentials.mechanism))
+        return (struct scram_login){0};
+    const struct sasl_credentials *own = &identity->credentials;
+    return (struct scram_login){(int8_t)own->mechanism, own->user, own->password};
+}
+
+void server_report_logins(struct server *s, struct node_loop *loop, struct controller_channel *channel)
+{
+    s->login_reports = login_reports_create(
+        &(struct login_reports_opts){.loop = loop,
+                                     .channel = channel,
+                                     .id = s->config->id,
+                                     .has_authorizer = s->config->authorizer,
+                                     .logins = s->own_logins,
+                                     .failing = &s->broker.failing_login,
+                                     .to_brokers = s->config->is_broker ? &s->to_brokers : NULL});
+}
+
 void server_sasl_start(struct server *s)
 {
+    s->own_logins[TO_CONTROLLERS] = scram_login_of(s->sasl->to_controllers);
+    s->own_logins[TO_BROKERS] = scram_login_of(s->sasl->to_brokers);
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
     s->broker.mirror_security = s->sasl->to_sources;

@@ -23,6 +23,12 @@ static uint64_t random_next(void *data)
     return node_random_u64(data);
 }
 
+static bool is_member(void *quorum, node_id id)
+{
+    struct quorum_endpoint at;
+    return quorum_endpoint_of(quorum, id, &at);
+}
+
 // ---- operations -----------------------------------------------------------------------------------------
 static void op_finish(struct controller_op *op)
 {
@@ -345,6 +351,7 @@ void controller_node_context(struct controller_node *cn, struct arena *arena, st
                                .wall = node_wall(cn->opts.node),
                                .kraft_version = quorum_kraft_version(cn->quorum),
                                .random = {random_next, cn->opts.node},
+                               .voters = {is_member, cn->quorum},
                                .arena = arena};
 }
 

@@ -25,6 +25,7 @@ struct replica_manager; // core/server/replicas/replica_manager.h: this broker's
 struct fetch_sessions;  // core/server/broker/fetch_session.h: incremental fetch sessions (KIP-227)
 struct data_plane;      // core/server/broker/data_plane.h: appends and parked requests of one loop
 struct forwarder;
+struct scram_login;
 struct stall_guard;
 
 // A data loop of the broker: request machinery plus what the data path keeps for it.
@@ -81,7 +82,9 @@ struct broker {
     struct log_limit internal_topic_warnings; // of failures to create one
     struct mutex image_lock;                  // guards `image`
     const struct image *image;                // newest published image; one reference
-    _Atomic broker_epoch epoch; // of our registration; -1 before. Written by the lifecycle, read anywhere
+    _Atomic broker_epoch epoch;    // of our registration; -1 before. Written by the lifecycle, read anywhere
+    atomic_bool heartbeats_denied; // the last one lacked the right; the same
+    _Atomic(const struct scram_login *) failing_login; // an own one that matches no credential; NULL: none
 
     struct object_store *store;            // of tiered storage; NULL: none is configured
     struct store_identity *store_identity; // guards `store`

@@ -281,6 +281,8 @@ static enum channel_verdict heartbeat_answer(struct channel_request *r, int err,
     lc->in_flight = false;
     if (lc->state == LC_STOPPED || err == ERR_CANCELED)
         return CHANNEL_DONE;
+    if (a && lc->opts.denied)
+        atomic_store(lc->opts.denied, error == KE_CLUSTER_AUTHORIZATION_FAILED);
     if (error == KE_NONE)
         heartbeat_ok(lc, a);
     else

@@ -13,6 +13,8 @@
 #ifndef KRAFT_SERVER_BROKER_LIFECYCLE_H
 #define KRAFT_SERVER_BROKER_LIFECYCLE_H
 
+#include <stdatomic.h>
+
 #include "core/base/node.h"
 #include "core/base/uuid.h"
 #include "core/config/endpoint.h"
@@ -22,25 +24,26 @@ struct controller_channel;
 struct log_sink;
 
 struct broker_lifecycle_opts {
-    struct node *node;                                  // the world
-    struct node_loop *loop;                             // broker loop
-    struct log_sink *log;                               // may be NULL
-    struct controller_channel *channel;                 // heartbeat line; outlives this
-    int32_t min_isr;                                    // min.insync.replicas of this node's file
-    int32_t num_partitions, replication_factor;         // its defaults for topics; 0: not set
-    node_id id;                                         // node.id
-    struct uuid incarnation;                            // new at every start of the process
-    bool controlled_shutdown;                           // controlled.shutdown.enable
-    const char *cluster_id;                             // text form
-    const char *rack;                                   // NULL none
-    const struct config_endpoint *listeners;            // advertised; constant
-    uint32_t listeners_count;                           // of them
-    const struct uuid *log_dirs;                        // ids of the online directories; constant
-    uint32_t log_dirs_count;                            // of them
-    broker_epoch previous_epoch;                        // of the last clean stop; -1 none
-    const broker_epoch *dir_epochs;                     // in the clean mark of each directory; -1 none
-    uint32_t heartbeat_ms;                              // broker.heartbeat.interval.ms
-    uint32_t registration_timeout_ms;                   // initial.broker.registration.timeout.ms
+    struct node *node;                          // the world
+    struct node_loop *loop;                     // broker loop
+    struct log_sink *log;                       // may be NULL
+    struct controller_channel *channel;         // heartbeat line; outlives this
+    int32_t min_isr;                            // min.insync.replicas of this node's file
+    int32_t num_partitions, replication_factor; // its defaults for topics; 0: not set
+    node_id id;                                 // node.id
+    struct uuid incarnation;                    // new at every start of the process
+    bool controlled_shutdown;                   // controlled.shutdown.enable
+    const char *cluster_id;                     // text form
+    const char *rack;                           // NULL none
+    const struct config_endpoint *listeners;    // advertised; constant
+    uint32_t listeners_count;                   // of them
+    const struct uuid *log_dirs;                // ids of the online directories; constant
+    uint32_t log_dirs_count;                    // of them
+    broker_epoch previous_epoch;                // of the last clean stop; -1 none
+    const broker_epoch *dir_epochs;             // in the clean mark of each directory; -1 none
+    uint32_t heartbeat_ms;                      // broker.heartbeat.interval.ms
+    uint32_t registration_timeout_ms;           // initial.broker.registration.timeout.ms
+    atomic_bool *denied;                        // set while the controller denies the heartbeats; may be NULL
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*id_taken)(void *data, const char *reason);   // another process keeps the id; may end the node

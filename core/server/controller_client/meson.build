@@ -12,6 +12,7 @@ server_sources += files(
   'kafka_probe.c',
   'load_reports.c',
   'log_reports.c',
+  'login_reports.c',
   'metadata_follower.c',
   'metadata_follower_snapshot.c',
   'metadata_history.c',

@@ -145,7 +145,7 @@ def test_secrets_need_an_explicit_right_even_if_everyone_is_allowed(cluster, tmp
         return kraft.admin(f'{kraft.HOST}:{node.ports["SHARED"]}', 'quorum', 'backup', tmp_path / user, '--command-config', login, check=False)
     assert 'holds secrets' in backup('guest').stderr and not (tmp_path / 'guest').exists()
     assert backup('node').returncode == 0
-    guarded.acls(node, 'add', '--principal', 'User:guest', '--operation', 'cluster-action', '--cluster')
+    guarded.acls(node, 'add', '--principal', 'User:guest', '--operation', 'cluster-action', '--cluster', '--force')
     kraft.wait_for('the backup', lambda: backup('guest').returncode == 0)
 
 

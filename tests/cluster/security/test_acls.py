@@ -86,6 +86,6 @@ def test_each_change_has_one_audit_line_without_secrets(node):
 
 
 def test_log_dirs_reports_a_denial(node):
-    acls(node, *'add --principal User:* --operation describe --cluster --permission deny'.split())
+    acls(node, *'add --principal User:* --operation describe --cluster --permission deny --force'.split())
     kraft.wait_for('the denial', lambda: kraft.admin(node.address, 'log-dirs', check=False).returncode == 1)
     assert 'broker 1: CLUSTER_AUTHORIZATION_FAILED' in kraft.admin(node.address, 'log-dirs', check=False).stderr

@@ -15,7 +15,7 @@ import quorum
 import wire
 
 # Every API that is not listed here must answer a user without rights with an authorization error.
-OPEN = {'ApiVersions', 'SaslHandshake', 'SaslAuthenticate'}
+OPEN = {'ApiVersions', 'SaslHandshake', 'SaslAuthenticate', 'DescribeLogin'}
 OPEN |= {f'{verb}DelegationToken' for verb in ('Create', 'Renew', 'Expire', 'Describe')}  # for one's own; see test_tokens.py
 OPEN_ON_BROKERS = {'DescribeCluster'}
 FILTERED = {'ListGroups': 'groups', 'ListTransactions': 'transactionStates'}
@@ -199,7 +199,7 @@ def test_a_voter_that_loses_cluster_action_cannot_lead(cluster):
     kraft.wait_for('the third voter as leader', voter_leads_after_transfer, 60)
     # The cluster's first ACLs close it to the voter. The broker goes on without being a super user.
     guarded.acls(broker, 'add', '--cluster', '--principal', 'User:broker', '--principal', 'User:ANONYMOUS',
-                 '--operation', 'cluster-action', '--operation', 'describe')
+                 '--operation', 'cluster-action', '--operation', 'describe', '--force')
     kraft.wait_for('another leader', lambda: quorum.wait_leader(broker, 30) != 3, 60)
     kraft.wait_for('the denial', lambda: 'User:voter is Denied operation = CLUSTER_ACTION' in log_of(controllers[0]))
 

@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_acls_request.h"
 #include "core/protocol/gen/describe_acls_response.h"
 #include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/access/force.h"
 
 // DescribeAcls and DeleteAcls have different structs with the same fields.
 #define FILTER_FIELDS(f)                                                                                     \
@@ -163,6 +164,7 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
                                                          .operation = acl->operation,
                                                          .permission_type = acl->permission};
     }
+    force_if_asked(a, &q.unknown_tags);
     struct kp_create_acls_response r;
     int err = admin_call(a, KP_API_CREATE_ACLS, &q, &r);
     if (err)
@@ -192,6 +194,7 @@ int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list
     q.filters = arena_alloc(&a->arena, (size_t)filters->count * sizeof *q.filters);
     for (int32_t i = 0; i < filters->count; i++)
         q.filters[i] = (struct kp_delete_acls_request_delete_acls_filter){FILTER_FIELDS(&filters->items[i])};
+    force_if_asked(a, &q.unknown_tags);
     struct kp_delete_acls_response r;
     int err = admin_call(a, KP_API_DELETE_ACLS, &q, &r);
     if (err)
@@ -255,11 +258,13 @@ static const struct args_option add_options[] = {
     {"host", "ADDRESS", "the client's IP address or a CIDR block (default: all hosts)"},
     {"permission", "allow|deny", "deny overrides allow (default: allow)"},
     {"pattern", "literal|prefixed", "how names are compared (default: literal)"},
+    FORCE_OPTION,
     {0},
 };
 static const struct args_option remove_options[] = {
     FILTER_OPTIONS,
     {"pattern", "literal|prefixed|any|match", "as in acls list (default: literal with a resource, else any)"},
+    FORCE_OPTION,
     {"all", NULL, "allow a filter without a resource or principal"},
     {"dry-run", NULL, "only list what would be removed"},
     ADMIN_YES_OPTION,

@@ -12,6 +12,7 @@
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/access/force.h"
 
 #define SALT_BYTES 24
 
@@ -64,27 +65,70 @@ static int users_list(struct admin *a)
     return print_credentials(a, &view);
 }
 
-int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
-                int iterations, json_t *rows)
+// The request for one credential, in the admin's arena.
+static int build_change(struct admin *a, struct slice user, enum scram_mechanism mechanism,
+                        const char *password, int iterations,
+                        struct kp_alter_user_scram_credentials_request *q)
 {
-    uint8_t salt[SALT_BYTES], salted[SCRAM_KEY_BYTES_MAX];
-    struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion = {
-        .name = user, .mechanism = (int8_t)mechanism};
-    struct kp_alter_user_scram_credentials_request_scram_credential_upsertion upsertion = {
+    *q = (struct kp_alter_user_scram_credentials_request){0};
+    if (!password) {
+        q->deletions = arena_zalloc(&a->arena, sizeof *q->deletions);
+        q->deletions->name = user;
+        q->deletions->mechanism = (int8_t)mechanism;
+        q->deletions_count = 1;
+        return ADMIN_OK;
+    }
+    uint8_t *salt = arena_alloc(&a->arena, SALT_BYTES), *salted = arena_alloc(&a->arena, SCRAM_KEY_BYTES_MAX);
+    if (getentropy(salt, SALT_BYTES) != 0 ||
+        !scram_salt_password(mechanism, slice_str(password), slice_of(salt, SALT_BYTES), iterations, salted))
+        return admin_refused(a, "the password could not be hashed");
+    q->upsertions = arena_alloc(&a->arena, sizeof *q->upsertions);
+    *q->upsertions = (struct kp_alter_user_scram_credentials_request_scram_credential_upsertion){
         .name = user,
         .mechanism = (int8_t)mechanism,
         .iterations = iterations,
-        .salt = {salt, sizeof salt},
+        .salt = {salt, SALT_BYTES},
         .salted_password = {salted, scram_key_bytes(mechanism)}};
-    if (password &&
-        (getentropy(salt, sizeof salt) != 0 ||
-         !scram_salt_password(mechanism, slice_str(password), upsertion.salt, iterations, salted)))
-        return admin_refused(a, "the password could not be hashed");
-    struct kp_alter_user_scram_credentials_request q = {.deletions = &deletion,
-                                                        .deletions_count = !password,
-                                                        .upsertions = &upsertion,
-                                                        .upsertions_count = password != NULL};
+    q->upsertions_count = 1;
+    return ADMIN_OK;
+}
+
+int users_check_lockout(struct admin *a, struct slice user, enum scram_mechanism mechanism,
+                        const char *password, int iterations)
+{
+    struct kp_alter_user_scram_credentials_request trial, q = {0};
     struct kp_alter_user_scram_credentials_response r;
+    int status = admin_connect(a);
+    if (status != ADMIN_OK)
+        return status;
+    if (args_flag(&a->args, "force") || kclient_version(a->client->first, KP_API_DESCRIBE_LOGIN, 0) < 0)
+        return ADMIN_OK; // the second: the server has no such guard
+    status = build_change(a, user, mechanism, password, iterations, &trial);
+    if (status != ADMIN_OK)
+        return status;
+    const struct kp_message_type *type = &kp_alter_user_scram_credentials_request_type;
+    size_t size = kp_message_size(type, &trial, 0);
+    uint8_t *bytes = arena_alloc(&a->arena, size);
+    if (kp_message_encode_into(type, &trial, bytes, 0) != 0)
+        return ADMIN_OK; // the change itself reports that
+    kp_tag_add(&q.unknown_tags, KP_TAG_TRIAL, slice_of(bytes, size), &a->arena);
+    int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
+    if (rc)
+        return admin_failed(a, rc);
+    if (r.results_count == 1 && r.results[0].error_code == KE_POLICY_VIOLATION)
+        return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
+    return ADMIN_OK;
+}
+
+int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+                int iterations, json_t *rows)
+{
+    struct kp_alter_user_scram_credentials_request q;
+    struct kp_alter_user_scram_credentials_response r;
+    int status = build_change(a, user, mechanism, password, iterations, &q);
+    if (status != ADMIN_OK)
+        return status;
+    force_if_asked(a, &q.unknown_tags);
     int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -97,6 +141,21 @@ int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechani
     return ADMIN_OK;
 }
 
+static bool is_selected(struct admin *a, enum scram_mechanism m)
+{
+    return !args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m));
+}
+
+// Before the first change, so that a refusal leaves both credentials as they were.
+static int check_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
+{
+    int status = ADMIN_OK;
+    for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
+        if (is_selected(a, m))
+            status = users_check_lockout(a, slice_str(user), m, password, iterations);
+    return status;
+}
+
 // A request can change only one credential of a user.
 static int alter_each_mechanism(struct admin *a, const char *user, const char *password, int iterations)
 {
@@ -105,7 +164,7 @@ static int alter_each_mechanism(struct admin *a, const char *user, const char *p
     json_t *rows = json_array();
     int status = ADMIN_OK;
     for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
-        if (!args_value(&a->args, "mechanism") || args_is(&a->args, "mechanism", scram_mechanism_name(m)))
+        if (is_selected(a, m))
             status = users_alter(a, slice_str(user), m, password, iterations, rows);
     if (json_array_size(rows) > 0) {
         (void)admin_print(a, rows, &view);
@@ -191,16 +250,20 @@ static int users_set(struct admin *a)
     if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
         return admin_usage(a, "give a password of 1 to %d bytes on standard input or in --password-file",
                            USERS_PASSWORD_BYTES_MAX);
-    return alter_each_mechanism(a, user, password, (int)iterations);
+    status = check_each_mechanism(a, user, password, (int)iterations);
+    return status ? status : alter_each_mechanism(a, user, password, (int)iterations);
 }
 
 static int users_delete(struct admin *a)
 {
     static const struct view preview = {.line = "would delete the {mechanism} credential of {user}"};
     const char *user = admin_need(a, "user");
-    if (user && args_flag(&a->args, "dry-run"))
+    int status = user ? check_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
+    if (status)
+        return status;
+    if (args_flag(&a->args, "dry-run"))
         return print_credentials(a, &preview);
-    return user ? alter_each_mechanism(a, user, NULL, 0) : ADMIN_USAGE;
+    return alter_each_mechanism(a, user, NULL, 0);
 }
 
 static const struct args_option list_options[] = {
@@ -213,12 +276,14 @@ static const struct args_option set_options[] = {
     {"password-file", "FILE", "take the password from the first line of this file (default: standard input)"},
     {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "set only this credential (default: both)"},
     {"iterations", "N", "rounds of hashing, from 4096 to 16384 (default: 4096)"},
+    FORCE_OPTION,
     {0},
 };
 
 static const struct args_option delete_options[] = {
     {"user", "NAME", "the user to delete"},
     {"mechanism", "SCRAM-SHA-256|SCRAM-SHA-512", "delete only this credential (default: both)"},
+    FORCE_OPTION,
     {"dry-run", NULL, "show what would be deleted, and delete nothing"},
     ADMIN_YES_OPTION,
     {0},

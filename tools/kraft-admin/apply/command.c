@@ -8,6 +8,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/security/acl.h"
 #include "tools/cli/named_file.h"
+#include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
@@ -307,6 +308,7 @@ static int run_export(struct admin *a)
 static const struct args_option apply_options[] = {
     {"file,f", "FILE", "a YAML or JSON file; - for standard input"},
     {"dry-run", NULL, "show and validate the changes without making them"},
+    FORCE_OPTION,
     {"prune", "KINDS",
      "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas"},
     {"yes", NULL, "do not ask at a terminal"},

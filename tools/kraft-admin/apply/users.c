@@ -128,6 +128,11 @@ static void add(struct apply *p, int line, const char *action, const struct cred
                 bool unverifiable)
 {
     struct arena *arena = &p->a->arena;
+    if (strcmp(action, "create") != 0) {
+        apply_locate(p, line);
+        (void)apply_check(
+            p, users_check_lockout(p->a, slice_str(c->user), c->mechanism, c->password, c->iterations));
+    }
     apply_add_change(p, action, "user", c->user,
                      arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
     if (!c->password && p->assesses)

@@ -9,6 +9,7 @@ groups = [
   'elections',
   'forced_removal',
   'leader_fitness',
+  'lockout',
   'move_plan',
   'partition_invariant',
   'partitions',

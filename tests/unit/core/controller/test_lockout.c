@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+// Which changes of credentials and ACLs would lock a node out, and which reports of logins count.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/controller/controller_acls.h"
+#include "core/controller/controller_scram.h"
+#include "core/controller/lockout.h"
+#include "core/controller/private_state.h"
+#include "core/metadata/acl_index.h"
+#include "core/security/authorizer.h"
+#include "core/security/scram.h"
+#include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
+
+#define USER SLICE_LIT("a node")
+#define VOTER 100
+#define NOT_REGISTERED 7
+
+typedef struct kp_report_logins_request_login login;
+
+static bool is_voter(void *data, node_id id)
+{
+    return id == VOTER;
+}
+
+// Deletes the credential if `password` is NULL. Each call uses another salt.
+static int16_t set_password(struct cluster *k, const char *password, bool forced)
+{
+    uint64_t salt = cluster_random(k);
+    uint8_t salted[SCRAM_KEY_BYTES_MAX];
+    struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion = {
+        .name = USER, .mechanism = SCRAM_SHA_256};
+    struct kp_alter_user_scram_credentials_request_scram_credential_upsertion upsertion = {
+        .name = USER,
+        .mechanism = SCRAM_SHA_256,
+        .iterations = SCRAM_ITERATIONS_MIN,
+        .salt = slice_of(&salt, sizeof salt),
+        .salted_password = slice_of(salted, scram_key_bytes(SCRAM_SHA_256))};
+    assert_true(!password || scram_salt_password(SCRAM_SHA_256, slice_str(password), upsertion.salt,
+                                                 SCRAM_ITERATIONS_MIN, salted));
+    struct kp_alter_user_scram_credentials_request in = {.deletions = &deletion,
+                                                         .deletions_count = !password,
+                                                         .upsertions = &upsertion,
+                                                         .upsertions_count = password != NULL};
+    struct kp_alter_user_scram_credentials_response out;
+    if (forced)
+        kp_tag_add_flag(&in.unknown_tags, KP_TAG_FORCE, &k->arena);
+    controller_alter_scram(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    return out.results[0].error_code;
+}
+
+static login with_password(const struct cluster *k, enum node_listener_kind listener, const char *password)
+{
+    const struct image_scram *credential = image_scram(k->img, SCRAM_SHA_256, USER);
+    return (login){.listener = (int8_t)listener,
+                   .mechanism = SCRAM_SHA_256,
+                   .user = USER,
+                   .host = SLICE_LIT("10.0.0.1"),
+                   .stamp = credential_stamp(credential),
+                   .matches = credential_matches(credential, password)};
+}
+
+static int16_t report(struct cluster *k, node_id node, login l)
+{
+    const struct request_context sender = {.principal_name = USER, .client_host = SLICE_LIT("10.0.0.1")};
+    const struct kp_report_logins_request in = {.node_id = node, .logins = &l, .logins_count = 1};
+    struct kp_report_logins_response out;
+    controller_report_logins(cluster_op(k), &sender, &in, &out, &k->records);
+    cluster_commit(k);
+    return out.error_code;
+}
+
+static bool can_log_in(const struct cluster *k, node_id node, enum node_listener_kind listener)
+{
+    struct node_login stored;
+    assert_true(node_login_find(k->img, node, listener, &stored));
+    return lockout_can_log_in(k->img, &stored);
+}
+
+static int16_t add_acl(struct cluster *k, const char *topic, enum acl_operation operation,
+                       enum acl_permission permission)
+{
+    struct kp_create_acls_request_acl_creation acl = {.resource_type = topic ? ACL_TOPIC : ACL_CLUSTER,
+                                                      .resource_name =
+                                                          topic ? slice_str(topic) : ACL_CLUSTER_NAME,
+                                                      .resource_pattern_type = ACL_LITERAL,
+                                                      .principal = SLICE_LIT("User:*"),
+                                                      .host = SLICE_LIT("*"),
+                                                      .operation = (int8_t)operation,
+                                                      .permission_type = (int8_t)permission};
+    struct kp_create_acls_request in = {.creations = &acl, .creations_count = 1};
+    struct kp_create_acls_response out = {0};
+    controller_create_acls(cluster_op(k), &in, &out, &k->records);
+    assert_int_equal(k->records.count, out.results[0].error_code == KE_NONE);
+    cluster_commit(k);
+    return out.results[0].error_code;
+}
+
+static int set_up(void **state)
+{
+    struct cluster *k = *state = test_malloc(sizeof *k);
+    cluster_init(k);
+    k->c.voters.has = is_voter;
+    cluster_brokers(k, 1, 2);
+    return set_password(k, "secret", false);
+}
+
+static int tear_down(void **state)
+{
+    cluster_fini(*state);
+    test_free(*state);
+    return 0;
+}
+
+static void a_password_that_the_controller_lacks_is_changed_only_by_force_and_repaired_without(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(report(k, 1, with_password(k, TO_BROKERS, "secret")), KE_NONE);
+    assert_int_equal(set_password(k, NULL, false), KE_POLICY_VIOLATION);
+    assert_int_equal(set_password(k, "secret", false), KE_POLICY_VIOLATION);
+    assert_true(can_log_in(k, 1, TO_BROKERS));
+    assert_int_equal(set_password(k, "other", true), KE_NONE);
+    assert_false(can_log_in(k, 1, TO_BROKERS));
+    assert_int_equal(set_password(k, "secret", false), KE_NONE);
+    assert_int_equal(report(k, 1, with_password(k, TO_BROKERS, "secret")), KE_NONE);
+    assert_true(can_log_in(k, 1, TO_BROKERS));
+}
+
+static void the_same_password_with_a_new_salt_stays_good_for_a_node_that_is_down(void **state)
+{
+    struct cluster *k = *state;
+    const struct scram_login own[NODE_LISTENER_KINDS] = {{SCRAM_SHA_256, "a node", "secret"}};
+    k->opts.own_logins = own;
+    assert_int_equal(report(k, 1, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(report(k, 2, with_password(k, TO_CONTROLLERS, "mistyped")), KE_NONE);
+    login late = with_password(k, TO_CONTROLLERS, "secret");
+    assert_int_equal(set_password(k, "other", false), KE_POLICY_VIOLATION);
+    assert_int_equal(set_password(k, "secret", false), KE_NONE);
+    assert_int_equal(report(k, 1, late), KE_INVALID_UPDATE_VERSION);
+    assert_true(can_log_in(k, 1, TO_CONTROLLERS));
+    assert_false(can_log_in(k, 2, TO_CONTROLLERS));
+}
+
+static void only_voters_and_registered_brokers_of_this_release_hold_a_credential(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_broker_registration_request *older = cluster_registration(k, 3, 103, NULL);
+    older->features[older->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+    assert_int_equal(cluster_register(k, older), KE_NONE);
+    assert_int_equal(report(k, 3, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(report(k, NOT_REGISTERED, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(set_password(k, "other", false), KE_NONE);
+    assert_int_equal(report(k, VOTER, with_password(k, TO_CONTROLLERS, "other")), KE_NONE);
+    assert_int_equal(set_password(k, NULL, false), KE_POLICY_VIOLATION);
+}
+
+static void a_malformed_report_stores_nothing(void **state)
+{
+    struct cluster *k = *state;
+    login bad[4];
+    for (size_t i = 0; i < 4; i++)
+        bad[i] = with_password(k, TO_BROKERS, "secret");
+    bad[0].listener = NODE_LISTENER_KINDS;
+    bad[1].mechanism = -1;
+    bad[2].guard = GUARD_ACLS_OR_NONE + 1;
+    bad[3].host = SLICE_LIT("two words");
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(report(k, 1, bad[i]), KE_INVALID_REQUEST);
+        assert_int_equal(k->records.count, 0);
+    }
+}
+
+static void a_restarting_broker_keeps_its_rights_protected(void **state)
+{
+    struct cluster *k = *state;
+    login l = {.listener = TO_BROKERS, .user = USER, .host = SLICE_LIT(""), .guard = GUARD_ACLS_OR_NONE};
+    assert_int_equal(report(k, 1, l), KE_NONE);
+    l.user = SLICE_LIT("");
+    l.guard = GUARD_UNKNOWN;
+    assert_int_equal(report(k, 1, l), KE_NONE);
+    assert_int_equal(add_acl(k, NULL, ACL_ALTER, ACL_ALLOW), KE_POLICY_VIOLATION);
+    assert_int_equal(add_acl(k, "*", ACL_DESCRIBE, ACL_DENY), KE_POLICY_VIOLATION);
+    assert_int_equal(add_acl(k, "*", ACL_READ, ACL_ALLOW), KE_NONE);
+}
+
+static void a_broker_keeps_its_rights_on_each_topic(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_create_topics_response created;
+    controller_create_topics(cluster_op(k), cluster_topic(k, "letters", 1, 1), true, &created, &k->records);
+    config_record_add(&k->records, CONFIG_RESOURCE_TOPIC, SLICE_LIT("letters"),
+                      SLICE_LIT("errors.deadletterqueue.group.enable"), SLICE_LIT("true"));
+    cluster_commit(k);
+    login l = {.listener = TO_BROKERS, .user = USER, .host = SLICE_LIT(""), .guard = GUARD_ACLS_OR_NONE};
+    assert_int_equal(report(k, 1, l), KE_NONE);
+    assert_int_equal(add_acl(k, "letters", ACL_READ, ACL_ALLOW), KE_POLICY_VIOLATION);
+    assert_int_equal(add_acl(k, "letters", ACL_WRITE, ACL_ALLOW), KE_NONE);
+    assert_int_equal(add_acl(k, "letters", ACL_DESCRIBE, ACL_DENY), KE_POLICY_VIOLATION);
+}
+
+static void super_users_and_rights_that_are_lacking_already_refuse_nothing(void **state)
+{
+    struct cluster *k = *state;
+    struct authorizer authorizer = {.super_users = SLICE_LIT("User:a node"), .allow_if_no_acl = true};
+    k->opts.authorizer = &authorizer;
+    assert_int_equal(report(k, 1, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(add_acl(k, NULL, ACL_CREATE, ACL_ALLOW), KE_NONE);
+    authorizer.super_users = SLICE_LIT("");
+    assert_int_equal(add_acl(k, NULL, ACL_CLUSTER_ACTION, ACL_DENY), KE_NONE);
+    assert_int_equal(add_acl(k, NULL, ACL_CREATE, ACL_DENY), KE_POLICY_VIOLATION);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+TEST_GROUP("lockout")
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_password_that_the_controller_lacks_is_changed_only_by_force_and_repaired_without),
+        TEST(the_same_password_with_a_new_salt_stays_good_for_a_node_that_is_down),
+        TEST(only_voters_and_registered_brokers_of_this_release_hold_a_credential),
+        TEST(a_malformed_report_stores_nothing),
+        TEST(a_restarting_broker_keeps_its_rights_protected),
+        TEST(a_broker_keeps_its_rights_on_each_topic),
+        TEST(super_users_and_rights_that_are_lacking_already_refuse_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
