@@ -106,8 +106,8 @@ static void report_voters(struct model *m)
     for (int32_t i = 0; i < voters->entries_count; i++)
         add_wait(m, "voter", true,
                  "voter " SLICE_FMT " is being replaced, and its new directory has not joined yet. Start "
-                 "that controller, or give it up with 'kraft-admin autopilot confirm'",
-                 SLICE_ARG(voters->entries[i].key));
+                 "that controller, or give it up with 'kraft-admin quorum remove " SLICE_FMT "'",
+                 SLICE_ARG(voters->entries[i].key), SLICE_ARG(voters->entries[i].key));
 }
 
 static void report_countdowns(struct model *m)

@@ -163,11 +163,10 @@ static struct refusal act(struct controller *c, const struct kp_alter_autopilot_
         *line = in->action == AUTOPILOT_PIN ? "topics were pinned" : "topics were unpinned";
         return set_pins(c, in, records);
     case AUTOPILOT_CONFIRM:
-        *line = "the absent nodes were confirmed as lost";
+        *line = "the absent brokers were confirmed as lost";
         for (const struct image_broker *b = NULL; (b = image_broker_next(c->image, b)) != NULL;)
             if (b->fenced)
                 autopilot_set_for_node(c->image, AUTOPILOT_CONFIRMED, b->id, true, records);
-        private_state_clear(records, c->image, AUTOPILOT_VOTERS);
         return NO_REFUSAL;
     default:
         return controller__refuse(c, KE_INVALID_REQUEST, "%d is not an action of the autopilot.", in->action);

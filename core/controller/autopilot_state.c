@@ -72,6 +72,26 @@ bool autopilot_replaces_voter(const struct image *img, node_id id)
     return lists_node(img, AUTOPILOT_VOTERS, id);
 }
 
+int64_t autopilot_voters_before(const struct image *img, node_id id)
+{
+    char key[12];
+    (void)snprintf(key, sizeof key, "%d", id);
+    return number_of(private_state_get(img, AUTOPILOT_VOTERS, slice_str(key)));
+}
+
+bool autopilot_next_replaced(const struct image *img, int32_t *cursor, node_id *out)
+{
+    const struct image_config *notes = private_state_section(img, AUTOPILOT_VOTERS);
+    while (*cursor < notes->entries_count) {
+        int64_t id = number_of(notes->entries[(*cursor)++].key);
+        if (id >= 0 && id <= INT32_MAX) {
+            *out = (node_id)id;
+            return true;
+        }
+    }
+    return false;
+}
+
 struct slice autopilot_running_goal(const struct image *img)
 {
     const struct image_config *goals = private_state_section(img, PLAN_GOALS);

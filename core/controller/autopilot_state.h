@@ -6,7 +6,8 @@
 //                        since = wall clock from which unclean epochs are complete; absent: they are not
 //   autopilot.pinned     TOPIC_ID = true
 //   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
-//   autopilot.voters     NODE_ID = true, while that voter is being replaced
+//   autopilot.voters     NODE_ID = the intended number of voters, while that voter is being replaced;
+//                        release 0.3.0 writes true
 //   autopilot.history    OFFSET = "TIME_MS TEXT", for the latest decisions
 //
 // A move plan is the autopilot's if its goal begins with AUTOPILOT_GOAL_PREFIX.
@@ -57,6 +58,10 @@ struct slice autopilot_running_goal(const struct image *img);
 // A number of the main section; -1 if it is absent.
 int64_t autopilot_number(const struct image *img, const char *key);
 bool autopilot_replaces_voter(const struct image *img, node_id id);
+// The number of voters that the quorum had before this one's replacement began; -1 if that is not stored.
+int64_t autopilot_voters_before(const struct image *img, node_id id);
+// Steps through the voters that are being replaced. `cursor` starts at 0.
+bool autopilot_next_replaced(const struct image *img, int32_t *cursor, node_id *out);
 
 // Each of these appends a record if the value changes. A null or negative value deletes the key.
 void autopilot_set(const struct image *img, const char *section, struct slice key, struct slice value,

@@ -6,12 +6,14 @@
 //
 // Each step follows from the quorum's state and the note, so the next controller finishes an interrupted
 // replacement and the quorum does not stay smaller. Without the note no observer is ever added. Voters take
-// turns, so one whose successor vanishes or cannot be added holds up no other.
+// turns, so one whose successor vanishes or cannot be added holds up no other. The note is also dropped when
+// the operator has given the place to another node (quorum_size.h).
 #include "core/base/mem.h"
 #include "core/config/endpoint.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_change.h"
+#include "core/server/active/quorum_size.h"
 
 #define LOOK_MS 1000
 #define CAUGHT_UP_MS 3000   // an observer that had the whole log this recently keeps up
@@ -21,14 +23,16 @@ struct note_op {
     struct controller_op op; // first member
     struct arena arena;      // op.arena
     node_id id;              // of the voter
-    bool on;                 // else the note is dropped
+    int32_t voters;          // the intended number; 0: the note is dropped
 };
 
 static void write_note(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     const struct note_op *n = (struct note_op *)op;
-    autopilot_set_for_node(c->image, AUTOPILOT_VOTERS, n->id, n->on, records);
-    if (n->on)
+    const char *value = n->voters > 0 ? arena_printf(c->arena, "%d", n->voters) : NULL;
+    autopilot_set(c->image, AUTOPILOT_VOTERS, slice_str(arena_printf(c->arena, "%d", n->id)),
+                  slice_str(value), records);
+    if (value)
         autopilot_remember(
             c, arena_printf(c->arena, "replace voter %d by the controller that has its new directory", n->id),
             records);
@@ -43,11 +47,11 @@ static void noted(struct controller_op *op)
     mem_free(op);
 }
 
-static void set_note(struct autopilot_host *h, node_id id, bool on)
+static void set_note(struct autopilot_host *h, node_id id, int32_t voters)
 {
     static const struct controller_op_type type = {"replace a voter", write_note, fail, noted, false};
     struct note_op *n = mem_alloc(sizeof *n);
-    *n = (struct note_op){.op = {.type = &type, .arena = &n->arena}, .id = id, .on = on};
+    *n = (struct note_op){.op = {.type = &type, .arena = &n->arena}, .id = id, .voters = voters};
     arena_init(&n->arena);
     h->voter.busy = true;
     controller_node_submit(h->node, &n->op);
@@ -110,7 +114,7 @@ struct step {
     node_id id;                                 // -1: none has
     const struct quorum_member *voter;          // NULL: the node is none
     bool due;                                   // that voter is to be removed
-    const struct controller_observer *observer; // to be added, if there is no voter
+    const struct controller_observer *observer; // to be added; NULL, also without a voter: only the note goes
 };
 
 // Unsigned distances put the ids below `turn` last.
@@ -118,15 +122,6 @@ static void consider(struct step *best, struct step next, uint32_t turn)
 {
     if (best->id < 0 || (uint32_t)next.id - turn < (uint32_t)best->id - turn)
         *best = next;
-}
-
-// An addition that was cut off leaves a member without a vote.
-static bool is_voter(const struct quorum_description *q, node_id id)
-{
-    for (const struct quorum_member *m = q->members; m < q->members + q->members_count; m++)
-        if (m->voter.id == id)
-            return m->is_voter;
-    return false;
 }
 
 static struct step find_step(struct autopilot_host *h, const struct quorum_description *q)
@@ -140,24 +135,27 @@ static struct step find_step(struct autopilot_host *h, const struct quorum_descr
             consider(&best, (struct step){m->voter.id, m, due, NULL}, h->voter.turn);
     }
     for (const struct controller_observer *o = cn->observers; o < cn->observers + cn->observers_count; o++)
-        if (autopilot_replaces_voter(cn->committed, o->id) && !is_voter(q, o->id) &&
-            find_observer(cn, o->id, UUID_ZERO) == o)
+        if (quorum_misses_voter(q, cn->committed, o->id) && find_observer(cn, o->id, UUID_ZERO) == o)
             consider(&best, (struct step){.id = o->id, .observer = o}, h->voter.turn);
+    node_id id;
+    for (int32_t at = 0; autopilot_next_replaced(cn->committed, &at, &id);)
+        if (!quorum_has_voter(q, id) && !quorum_misses_voter(q, cn->committed, id))
+            consider(&best, (struct step){.id = id}, h->voter.turn);
     return best;
 }
 
-static void take_step(struct autopilot_host *h, struct step step)
+static void take_step(struct autopilot_host *h, const struct quorum_description *q, struct step step)
 {
     struct controller_node *cn = h->node;
     h->voter.turn = (uint32_t)step.id;
-    if (!step.voter) {
+    if (step.observer) {
         add_observer(h, step.observer);
     } else if (step.due && autopilot_replaces_voter(cn->committed, step.id)) {
         log_info(cn->opts.log, "autopilot", "replacing a voter whose directory is gone", "voter=%d", step.id);
         h->voter.busy = true;
         quorum_remove_voter(cn->quorum, step.id, step.voter->voter.directory_id, changed, h);
     } else {
-        set_note(h, step.id, step.due);
+        set_note(h, step.id, step.due ? quorum_intended_count(q, cn->committed) : 0);
     }
 }
 
@@ -176,6 +174,6 @@ void voter_replacement_step(struct autopilot_host *h)
     quorum_describe(cn->quorum, q);
     struct step step = find_step(h, q);
     if (step.id >= 0)
-        take_step(h, step);
+        take_step(h, q, step);
     mem_free(q);
 }

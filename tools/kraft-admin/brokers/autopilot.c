@@ -260,8 +260,7 @@ const struct admin_verb autopilot_verbs[] = {
       .purpose = "let the autopilot heal although many brokers are away",
       .details =
           "It holds still while a whole rack or over a third of the brokers is away. This confirms that "
-          "the brokers that are away now are lost. It also gives up the replacement of a voter whose new "
-          "directory has not joined.",
+          "the brokers that are away now are lost.",
       .example = "kraft-admin autopilot confirm"},
      confirm},
     {.run = NULL},

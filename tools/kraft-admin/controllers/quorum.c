@@ -105,11 +105,14 @@ static bool directory_of(struct admin *a, int32_t id, bool voter, struct uuid *o
         *out = found->replica_directory_id;
         return true;
     }
+    if (voter) { // it may be one that the quorum misses, which only the controller knows
+        *out = UUID_DIR_LOST;
+        return true;
+    }
     (void)admin_refused(a,
-                        voter ? "node %d is not a voter; kraft-admin quorum describe lists the voters"
-                              : "the quorum does not know node %d yet: start it, or give --directory-id ID, "
-                                "which kraft-format info "
-                                "--config FILE prints on that node",
+                        "the quorum does not know node %d yet: start it, or give --directory-id ID, "
+                        "which kraft-format info "
+                        "--config FILE prints on that node",
                         id);
     return false;
 }
@@ -204,6 +207,8 @@ int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id
     int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
+    if (r.error_code == KE_VOTER_NOT_FOUND && uuid_equal(directory_id, UUID_DIR_LOST))
+        return admin_refused(a, "node %d is not a voter; kraft-admin quorum describe lists the voters", id);
     return r.error_code
                ? admin_refusal(a, slice_str(arena_printf(&a->arena, "%d", id)), r.error_code, r.error_message)
                : ADMIN_OK;
@@ -281,6 +286,8 @@ const struct admin_verb quorum_verbs[] = {
       .positional = "NODE",
       .purpose = "remove a controller from the voters",
       .options = remove_options,
+      .details = "For a voter that the autopilot has removed and could not replace, this accepts the smaller "
+                 "quorum.",
       .example = "kraft-admin quorum remove 2"},
      quorum_remove},
     {{.name = "quorum replace",

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-// RemoveRaftVoter (81): a voter leaves the quorum (KIP-853).
+// RemoveRaftVoter (81): a voter leaves the quorum (KIP-853), or the place of a missing one is given up.
 #include "core/server/api/controller_api.h"
 #include "core/server/active/quorum_change.h"
 
+#include "core/controller/autopilot_state.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
 #include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/quorum_size.h"
 
 static void answer(struct request *rq, enum kafka_error error, struct slice why)
 {
@@ -24,6 +26,24 @@ static void change_done(void *data, int err, const char *why)
     struct request *rq = data;
     answer(rq, quorum_change_error(err, CHANGE_REMOVE), slice_str(why));
 }
+
+static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    const struct kp_remove_raft_voter_request *in = op->in;
+    kp_remove_raft_voter_response_init(op->out);
+    autopilot_set_for_node(c->image, AUTOPILOT_VOTERS, in->voter_id, false, records);
+    if (records->count > 0)
+        autopilot_remember(c, arena_printf(c->arena, "voter %d was given up", in->voter_id), records);
+}
+
+CONTROLLER_API_FAIL(remove_raft_voter)
+
+static void reply(struct controller_op *op)
+{
+    REQUEST_REPLY(op->rq, remove_raft_voter_response, op->out);
+}
+
+static const struct controller_op_type give_up = {"give up a voter", decide, fail, reply, false};
 
 void api_remove_raft_voter(struct request *rq)
 {
@@ -44,5 +64,11 @@ void api_remove_raft_voter(struct request *rq)
         return;
     }
     audit_change(rq->loop->log, rq->ctx, "voter removal requested", "voter=%d", in->voter_id);
-    quorum_remove_voter(controller_node_quorum(cn), in->voter_id, in->voter_directory_id, change_done, rq);
+    struct quorum_description *q = arena_alloc(&rq->arena, sizeof *q);
+    quorum_describe(controller_node_quorum(cn), q);
+    if (quorum_misses_voter(q, c.image, in->voter_id) && !controller_is_voter(&c, in->voter_id))
+        controller_node_handle(rq, &give_up, in, sizeof out);
+    else
+        quorum_remove_voter(controller_node_quorum(cn), in->voter_id, in->voter_directory_id, change_done,
+                            rq);
 }

@@ -234,7 +234,7 @@ static void an_operators_copy_to_a_lost_broker_is_reported_and_left_alone(void *
     assert_int_equal(count_waits(f, "operator", true), 1);
 }
 
-static void a_voter_without_its_successor_is_reported_until_it_is_given_up(void **state)
+static void a_voter_without_its_successor_is_reported_whatever_is_confirmed(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
@@ -243,7 +243,7 @@ static void a_voter_without_its_successor_is_reported_until_it_is_given_up(void 
     fly(f, 10);
     assert_int_equal(count_waits(f, "voter", true), 1);
     assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
-    assert_false(autopilot_replaces_voter(f->k.img, 102));
+    assert_true(autopilot_replaces_voter(f->k.img, 102));
 }
 
 // ---- holding still ----
@@ -688,7 +688,7 @@ TEST_GROUP("autopilot")
         flight_test(a_copy_that_does_not_gain_goes_to_another_broker),
         flight_test(healing_goes_on_after_a_moving_partition_had_no_leader),
         flight_test(an_operators_copy_to_a_lost_broker_is_reported_and_left_alone),
-        flight_test(a_voter_without_its_successor_is_reported_until_it_is_given_up),
+        flight_test(a_voter_without_its_successor_is_reported_whatever_is_confirmed),
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
         flight_test(healing_never_narrows_the_racks),
