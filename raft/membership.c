@@ -437,6 +437,7 @@ static void describe_one(struct quorum *q, const struct quorum_server *s, struct
     raft_index match = 0;
     *m = (struct quorum_member){.voter = s->voter,
                                 .is_voter = s->role == RAFT_VOTER,
+                                .has_twin = p && transport_has_twin(q, p),
                                 .log_end_offset = -1,
                                 .last_fetch_ms = -1,
                                 .last_caught_up_ms = -1};

@@ -224,6 +224,7 @@ int quorum_read_snapshot(struct quorum *q, const struct quorum_snapshot_id *id, 
 struct quorum_member {
     struct quorum_voter voter; // who
     bool is_voter;             // false: is being added (SPARE or catching up)
+    bool has_twin;             // two processes keep connecting to this node under its identity
     log_offset log_end_offset; // what is known to be in its log; -1 unknown (only the leader knows others)
     time_ms last_fetch_ms;     // wall clock of its last answer; -1 unknown
     time_ms last_caught_up_ms; // wall clock when it last had everything; -1 never

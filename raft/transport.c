@@ -313,6 +313,11 @@ static void note_displacement(struct quorum *q, struct peer *p)
                  "node=%d", (int)p->node_id);
 }
 
+bool transport_has_twin(const struct quorum *q, const struct peer *p)
+{
+    return p->displacements >= TWIN_DISPLACEMENTS && node_clock(q->opts.node) - p->displaced_at < TWIN_GAP_US;
+}
+
 void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id)
 {
     forget_strangers(l->q);

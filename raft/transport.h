@@ -82,6 +82,7 @@ void transport_fini(struct quorum *q);
 struct peer *transport_peer(struct quorum *q, raft_id id); // NULL: not known
 void transport_forget_offers(struct quorum *q);            // of snapshots: whoever leads next makes its own
 bool transport_connected(const struct peer *p);
+bool transport_has_twin(const struct quorum *q, const struct peer *p); // see quorum_member
 // Queues a frame to a peer; empties `frame`. False: dropped.
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_answer(struct peer *p, struct rope *frame); // the same for an answer

@@ -49,6 +49,26 @@ PROBLEM(DEAD_LETTERS_BLOCKED, "dead_letters_blocked", CRITICAL, "shares",
     "the dead letters of a share partition cannot be written",
     "the dead letters of {count} share partitions cannot be written",
     "create or repair the dead letter topic of that group; 'kraft-admin groups list' has the groups")
+PROBLEM(NODE_LOGIN_LOST, "node_login_lost", CRITICAL, "brokers",
+    "node {node} could not log in again", "{count} logins of nodes would fail",
+    "before any node restarts, use kraft-admin users set to give that user the password in the node's file. "
+    "If it has that already, or the file is wrong, start the node with the right one")
+PROBLEM(NODE_RIGHT_LOST, "node_right_lost", CRITICAL, "brokers",
+    "node {node} may not act as a node", "{count} logins of nodes may not act as nodes",
+    "use kraft-admin acls add or remove to allow its principal cluster-action on the cluster, with a "
+    "controller's listener as the bootstrap server; or put the principal in super.users on every node")
+PROBLEM(VOTER_NOT_SUPER_USER, "voter_not_super_user", CRITICAL, "quorum",
+    "voter {node} is no super user, so the quorum cannot form after a full restart",
+    "{count} voters are no super users, so the quorum cannot form after a full restart",
+    "put its principal in super.users on every controller, and restart them one by one")
+PROBLEM(QUORUM_SHRUNK, "quorum_shrunk", CRITICAL, "quorum",
+    "voter {node} is missing from the quorum", "{count} voters are missing from the quorum",
+    "start controller {node}, which then becomes a voter again, or use kraft-admin quorum add for another "
+    "one; 'kraft-admin quorum describe' has the voters. To keep the smaller quorum, use kraft-admin quorum "
+    "remove {node}")
+PROBLEM(CLONED_CONTROLLER, "cloned_controller", CRITICAL, "quorum",
+    "two processes connect as controller {node}", "{count} controllers have two processes each",
+    "stop the one that runs on a copy of the disk; 'kraft-admin quorum describe' has the address of the other")
 
 PROBLEM(BROKER_DOWN, "broker_down", FAILING, "brokers",
     "broker {node} is down", "{count} brokers are down",
@@ -94,6 +114,10 @@ PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",
     "run 'kraft-admin quorum add {node}'")
+PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
+    "broker {node} lacks a right for part of its work", "{count} logins of brokers lack a right for part of their work",
+    "use kraft-admin acls add or remove to allow that operation, or put the principal in super.users on "
+    "every node; 'kraft-admin acls list' has the rules")
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")

@@ -142,6 +142,10 @@ void controller_node_observe(struct controller_node *cn, node_id id, struct uuid
 // Notes the listener of an observer. One that has not fetched yet is listed from now on.
 void controller_node_observe_controller(struct controller_node *cn, node_id id, struct uuid directory_id,
                                         struct slice listener);
+// A controller that gets no log has asked under this node's own id and directory. One such request may be a
+// late one of this process; a series comes from a copy of its disk.
+void controller_node_observe_twin(struct controller_node *cn);
+bool controller_node_has_twin(const struct controller_node *cn);
 const struct controller_observer *controller_node_observers(const struct controller_node *cn,
                                                             unsigned *count);
 // A fetch that waits for the high watermark to pass `offset`.

@@ -174,6 +174,21 @@ void controller_node_follow_image(struct controller_node *cn, const struct image
     cn->caught_up = true;
 }
 
+void controller_node_observe_twin(struct controller_node *cn)
+{
+    mono_us now = node_now(cn->opts.loop);
+    if (now - cn->twin_called > CONTROLLER_TWIN_GAP_US)
+        cn->twin_calls = 0;
+    cn->twin_calls++;
+    cn->twin_called = now;
+}
+
+bool controller_node_has_twin(const struct controller_node *cn)
+{
+    return cn->twin_calls >= CONTROLLER_TWIN_CALLS &&
+           node_now(cn->opts.loop) - cn->twin_called <= CONTROLLER_TWIN_GAP_US;
+}
+
 void controller_node_follow_leader(struct controller_node *cn, node_id leader)
 {
     cn->followed_leader = cn->state == CONTROLLER_FOLLOWING ? leader : -1;

@@ -12,7 +12,9 @@
 #define CONTROLLER_PAUSE_MS 1000 // a longer gap between ticks is a pause of the controller itself
 #define CONTROLLER_BALANCE_PAUSE_MS 250 // between the batches of a balance run, for clients to follow
 #define CONTROLLER_OBSERVER_FORGET_MS                                                                        \
-    300000 // an observer that has not fetched for so long is no longer listed
+    300000                             // an observer that has not fetched for so long is no longer listed
+#define CONTROLLER_TWIN_CALLS 3        // they come once a second
+#define CONTROLLER_TWIN_GAP_US 3000000 // a longer one ends the series
 
 enum controller_state {
     CONTROLLER_FOLLOWING,  // not active: operations are refused
@@ -80,7 +82,9 @@ struct controller_node {
     log_offset high_watermark;           // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
-    bool stopping;                                                  // shutdown has begun
+    unsigned twin_calls; // ObserveQuorum requests in a row that came under this node's own identity
+    mono_us twin_called; // the last of them
+    bool stopping;       // shutdown has begun
 };
 
 extern const struct controller_op_type controller_op_balance;

@@ -19,7 +19,19 @@ static void examine_damage(struct problems *list, struct broker *b, const struct
     }
 }
 
+// The controller finds these too, but a broker that is locked out may be unable to ask it.
+static void examine_access(struct problems *list, struct broker *b, const struct image *image)
+{
+    const struct scram_login *failing = atomic_load(&b->failing_login);
+    if (failing)
+        problem_of_login(list, image, b->settings.id, failing->mechanism, slice_str(failing->user));
+    if (atomic_load(&b->heartbeats_denied))
+        problems_add(list, PROBLEM_NODE_RIGHT_LOST, OF_NODE(b->settings.id),
+                     "the controller denies its heartbeats, and logs the principal");
+}
+
 void problems_of_broker(struct problems *list, struct broker *b, const struct image *image)
 {
     examine_damage(list, b, image);
+    examine_access(list, b, image);
 }

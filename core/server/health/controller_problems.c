@@ -2,10 +2,14 @@
 // Looks for problems in the quorum, the links between nodes, the autopilot and the metadata.
 #include "core/server/health/node_problems.h"
 
+#include "core/controller/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
+#include "core/security/audit.h"
+#include "core/security/scram.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/quorum_size.h"
 #include "core/server/liveness/reach.h"
 
 void problems_of_links(struct problems *list, struct reach *reach, mono_us now)
@@ -27,6 +31,59 @@ static void examine_voters(struct problems *list, struct controller_node *cn)
             problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(m->voter.id), NULL);
 }
 
+static void examine_membership(struct problems *list, struct controller_node *cn)
+{
+    struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
+    quorum_describe(controller_node_quorum(cn), d);
+    for (const struct quorum_member *m = d->members; m < d->members + d->members_count; m++)
+        if (m->has_twin || (m->voter.id == cn->opts.controller->id && controller_node_has_twin(cn)))
+            problems_add(list, PROBLEM_CLONED_CONTROLLER, OF_NODE(m->voter.id), NULL);
+    if (!controller_node_is_serving(cn))
+        return;
+    const struct image *image = controller_node_image(cn);
+    node_id id;
+    for (int32_t at = 0; autopilot_next_replaced(image, &at, &id);)
+        if (quorum_misses_voter(d, image, id))
+            problems_add(list, PROBLEM_QUORUM_SHRUNK, OF_NODE(id), "it has %d of %d voters",
+                         quorum_voters_count(d), quorum_intended_count(d, image));
+}
+
+void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
+                      struct slice user)
+{
+    problems_add(list, PROBLEM_NODE_LOGIN_LOST, OF_NODE(node), "the %s credential of %s %s",
+                 scram_mechanism_name((enum scram_mechanism)mechanism), AUDIT_TEXT(user),
+                 image_scram(image, mechanism, user) ? "is not known to match its password"
+                                                     : "does not exist");
+}
+
+// A node with one principal on both listeners is listed once.
+static void examine_logins(struct problems *list, struct controller_node *cn)
+{
+    struct controller c;
+    controller_node_context(cn, list->arena, &c);
+    struct node_login login, previous = {.node = -1};
+    bool was_lost = false, was_denied = false;
+    for (int32_t at = 0; node_login_next(&c, &at, &login); previous = login) {
+        bool same_user = login.node == previous.node && slice_equal(login.user, previous.user);
+        bool lost = !lockout_can_log_in(c.image, &login);
+        if (lost && !(was_lost && same_user && login.mechanism == previous.mechanism))
+            problem_of_login(list, c.image, login.node, login.mechanism, login.user);
+        was_lost = lost;
+        if (lockout_bars_voter(&c, &login))
+            problems_add(list, PROBLEM_VOTER_NOT_SUPER_USER, OF_NODE(login.node), "User:%s",
+                         AUDIT_TEXT(login.user));
+        struct node_right right;
+        bool lacks = lockout_missing_right(&c, &login, &right);
+        bool denied = lacks && right.operation == ACL_CLUSTER_ACTION;
+        if (lacks && !(denied && was_denied && same_user))
+            problems_add(list, denied ? PROBLEM_NODE_RIGHT_LOST : PROBLEM_BROKER_RIGHT_MISSING,
+                         OF_NODE(login.node), "User:%s lacks %s", AUDIT_TEXT(login.user),
+                         node_right_text(&right, list->arena));
+        was_denied = denied;
+    }
+}
+
 static void examine_autopilot(struct problems *list, struct controller_node *cn)
 {
     const struct autopilot_decision *last = autopilot_host_of(cn)->last;
@@ -40,10 +97,12 @@ void problems_of_controller(struct problems *list, struct controller_node *cn)
 {
     if (cn->opts.reach)
         problems_of_links(list, cn->opts.reach, node_now(cn->opts.loop));
+    examine_membership(list, cn);
     if (!controller_node_is_serving(cn))
         return;
     problems_of_image(list, image_visible(controller_node_image(cn)),
                       cn->opts.controller->min_insync_replicas);
     examine_voters(list, cn);
+    examine_logins(list, cn);
     examine_autopilot(list, cn);
 }

@@ -13,5 +13,8 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
 void problems_of_controller(struct problems *list, struct controller_node *cn);
 // The links between nodes that this node knows to be broken. Any thread.
 void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
+// Adds that the node's password does not open that SCRAM credential.
+void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
+                      struct slice user);
 
 #endif

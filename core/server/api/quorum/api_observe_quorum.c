@@ -25,6 +25,8 @@ static enum kafka_error observe(struct request *rq, const struct kp_observe_quor
             out->id_in_use = !out->is_voter;
         }
     }
+    if (in->node_id == d->leader && uuid_equal(in->directory_id, controller_node_directory_id(cn)))
+        controller_node_observe_twin(cn);
     if (!out->is_voter)
         controller_node_observe_controller(cn, in->node_id, in->directory_id, in->listener);
     return KE_NONE;

@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Problems that keep a node out of the cluster, or the quorum from being what its operator meant."""
+import json
+import shutil
+import socket
+
+import disaster
+import kraft
+import node_logins
+import quorum
+import replicated
+from node_logins import AUTHORIZER
+from problem_cases import case
+
+OPEN = {**AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true', 'broker.heartbeat.interval.ms': 100}
+
+
+@case('node_login_lost', slow=False)
+def forced_change_of_the_nodes_password(cluster, operator):
+    node = node_logins.start(cluster, controllers=1, combined=True)[1]
+    kraft.admin(node.address, 'users', 'set', 'node', '--force', input='another')
+    assert 'credential of node is not known to match' in operator.sees(node)
+    operator.follows()
+    kraft.admin(node.address, 'users', 'set', 'node', input='node-secret')
+
+
+@case('node_right_lost')
+def forced_first_acl_on_the_cluster(cluster, operator, tmp_path):
+    brokers = node_logins.start(cluster, OPEN, controllers=1, brokers=1)
+    kraft.admin(brokers[11].address, 'acls', 'add', '--principal', 'User:ops', '--operation', 'alter', '--cluster', '--force')
+    assert operator.sees(brokers[11], '--timeout', '2').startswith('node 11 may not act as a node')
+    operator.follows()
+    node_logins.on_controller(brokers.controllers[0], tmp_path, 'acls', 'add', '--principal', 'User:alice', '--operation', 'cluster-action', '--cluster')
+
+
+@case('broker_right_missing', slow=False)
+def forced_acls_without_the_right_to_create(cluster, operator):
+    broker = node_logins.start(cluster, OPEN, controllers=1, brokers=1)[11]
+    allow = ('acls', 'add', '--principal', 'User:alice', '--cluster', '--operation')
+    kraft.admin(broker.address, *allow, 'cluster-action', '--force')
+    assert operator.sees(broker).endswith('User:alice lacks CREATE on the cluster')
+    assert 'CLUSTER_ACTION' in operator.follows()
+    kraft.admin(broker.address, *allow, 'create')
+
+
+@case('voter_not_super_user')
+def voter_that_only_an_acl_admits(cluster, operator):
+    brokers = node_logins.start(cluster, OPEN, controllers=3, combined=True)
+    follower = next(node for node in brokers.nodes if node.id != quorum.wait_leader(brokers[1]))
+    node_logins.restart(follower, node_logins.logins('alice', listeners=['controller']))
+    assert operator.sees(follower).endswith('after a full restart: User:alice')
+    operator.follows()
+    for node in brokers.nodes:
+        node_logins.restart(node, {'super.users': AUTHORIZER['super.users'] + ';User:alice'})
+
+
+def shrunken_quorum(cluster, operator):
+    """The autopilot removes a wiped voter, whose successor cannot be dialed and then dies. Returns the broker and that node."""
+    brokers = replicated.start(cluster, brokers=1, controllers=3, extra={'kraft.autopilot.interval.ms': 100})
+    active = quorum.wait_leader(brokers[11])
+    wiped = next(node for node in brokers.controllers if node.id != active)
+    settings = wiped.extra
+    wiped.kill()
+    shutil.rmtree(wiped.data)
+    with socket.socket() as refusing:
+        refusing.bind((kraft.HOST, 0))
+        wiped.extra = {**settings, 'advertised.listeners': f'CONTROLLER://{kraft.HOST}:{refusing.getsockname()[1]}'}
+        wiped.format(cluster.cluster_id, '--no-initial-controllers')
+        wiped.start(wait=False)
+        operator.sees(brokers[11])
+        wiped.kill()
+    wiped.extra = settings
+    wiped.write_config()
+    kraft.admin(brokers[11].address, 'autopilot', 'confirm')
+    kraft.admin(brokers[11].address, 'quorum', 'transfer')
+    assert operator.sees(brokers[11]) == f'voter {wiped.id} is missing from the quorum: it has 2 of 3 voters'
+    operator.follows()
+    return brokers[11], wiped
+
+
+@case('quorum_shrunk')
+def successor_of_a_voter_that_returns_late(cluster, operator):
+    _, wiped = shrunken_quorum(cluster, operator)
+    wiped.start(wait=False)
+
+
+@case('quorum_shrunk')
+def missing_voter_whose_place_another_node_takes(cluster, operator):
+    broker, wiped = shrunken_quorum(cluster, operator)
+    other = cluster.add(4, roles='controller', bootstrap=broker.bootstrap, extra=wiped.extra)
+    other.format(cluster.cluster_id, '--no-initial-controllers')
+    other.start(wait=False)
+    kraft.admin(broker.address, 'quorum', 'add', '4')
+    kraft.wait_for('the end of the replacement', lambda: not json.loads(kraft.admin(broker.address, 'autopilot', '-o', 'json').stdout)['waits'], 30, 0.1)
+
+
+@case('quorum_shrunk')
+def missing_voter_that_is_given_up(cluster, operator):
+    broker, wiped = shrunken_quorum(cluster, operator)
+    assert 'node 4 is not a voter' in kraft.admin(broker.address, 'quorum', 'remove', '4', check=False).stderr
+    kraft.admin(broker.address, 'quorum', 'remove', str(wiped.id))
+
+
+def cloned_voter(cluster, operator, of_the_leader):
+    brokers = disaster.start(cluster, controllers=3, brokers=1)
+    active = quorum.wait_leader(brokers[11])
+    holder = next(node for node in brokers.controllers if (node.id == active) == of_the_leader)
+    clone = cluster.add(99, roles=holder.roles, bootstrap=holder.bootstrap, extra=holder.extra)
+    clone.id = holder.id
+    clone.write_config()
+    with kraft.frozen(holder):
+        shutil.copytree(holder.data, clone.data)
+    clone.start(wait=False)
+    assert operator.sees(brokers[11]) == f'two processes connect as controller {holder.id}'
+    operator.follows()
+    clone.kill()
+
+
+@case('cloned_controller')
+def standby_controller_on_a_copied_disk(cluster, operator):
+    cloned_voter(cluster, operator, of_the_leader=False)
+
+
+@case('cloned_controller')
+def active_controller_on_a_copied_disk(cluster, operator):
+    cloned_voter(cluster, operator, of_the_leader=True)
