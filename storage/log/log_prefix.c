@@ -148,14 +148,25 @@ void plog_release_start(struct partition_log *log)
         log_dir__touch(log->dir, false);
 }
 
+// A history that was rebuilt around a hole lacks the epochs that begin in it, until a patch corrects that.
+static bool has_hole_below(const struct partition_log *log, log_offset offset)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count && l->segments[i]->base < offset; i++)
+        if (plog__hole_from(l->segments[i], plog_start_offset(log)) != NULL)
+            return true;
+    return false;
+}
+
 int plog_prefix_prepare(struct partition_log *log, log_offset log_start, log_offset offset,
                         struct mutex *lock, struct errmsg *msg)
 {
     int rc = plog__need(log, msg);
     if (rc || offset <= plog_start_offset(log))
         return rc;
-    struct epoch_cache epochs;
-    plog_epoch_history(log, offset, &epochs);
+    struct epoch_cache epochs = {0};
+    if (!has_hole_below(log, offset))
+        plog_epoch_history(log, offset, &epochs);
     set_prefix(log, log_start, offset, epochs);
     rc = lock ? plog__prefix_write(log, lock, msg) : 0;
     // A full disk must not keep the segments. The old file ends too early then, and counts as none.

@@ -47,7 +47,8 @@ int plog_local_expire(struct partition_log *log, const struct plog_local_retenti
 // The first offset of the segment that holds `offset`; 0 if the log is not loaded.
 log_offset plog_segment_base_of(const struct partition_log *log, log_offset offset);
 // Moves the local start up to `offset`, and keeps the epochs from `log_start` on. The segments go with the
-// next retention step. With a NULL `lock` nothing is written before the next plog_prefix_save_start.
+// next retention step. If one of them is damaged, the epochs are in doubt and none is kept: get them from the
+// store. With a NULL `lock` nothing is written before the next plog_prefix_save_start.
 int plog_prefix_extend(struct partition_log *log, log_offset log_start, log_offset offset, struct mutex *lock,
                        struct errmsg *msg);
 // The same without the move. The caller completes it with plog_advance_start, or leaves it at that.

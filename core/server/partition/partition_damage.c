@@ -117,6 +117,7 @@ static void skip_missing_locally(struct partition *p, log_offset offset)
                                    : plog_advance_start(p->log, offset, NULL);
     if (err != 0)
         return;
+    p->tier->sought_epochs = false;
     log_offset lost_from = remote_end > old_start ? remote_end : old_start;
     log_warn(p->env->log, "log", "the oldest local segments are missing; the store is used instead",
              "log=%s-%d old_local_start=%lld new_local_start=%lld lost_offsets=%lld", plog_topic(p->log),

@@ -178,7 +178,10 @@ int local_retention_release(struct partition *p, bool *dropped, struct errmsg *w
     err = err == ERR_EXISTS ? 0 : err;
     lock_both(p);
     *dropped = r.safe > r.from && drop_locked(&r);
-    p->tier->has_expired = err != 0;
+    // Damaged segments take the older epochs with them. The realigner's next attempt reads the store's.
+    bool needs_epochs = *dropped && partition_lacks_epochs_locked(p);
+    p->tier->sought_epochs &= !needs_epochs;
+    p->tier->has_expired = err != 0 || needs_epochs;
     unlock_both(p);
     wake_list_send(&r.wl);
     return err;

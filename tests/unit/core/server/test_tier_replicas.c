@@ -390,6 +390,28 @@ static void the_only_replica_leaves_a_damaged_segment_to_the_store(void **state)
     check_readable(0, 7);
 }
 
+// The history that is rebuilt around the damage lets the second epoch begin too late.
+static void the_epochs_of_a_damaged_segment_come_from_the_store(void **state)
+{
+    tier_start(0, "kraft.log.scrub.interval.ms=5000\n", "");
+    produce_and_settle(2);
+    struct sim_node *s = tier_leader();
+    stop(s);
+    start(s);
+    produce_and_settle(5);
+    leader_epoch second = plog_epoch_of(replica(s)->log, 2);
+    assert_true(second > plog_epoch_of(replica(s)->log, 1));
+    stop(s);
+    remove_file(s, DIR "/leader-epoch-checkpoint");
+    assert_int_equal(vfs_faulty_corrupt(world_host_disk(s->host), DIR "/00000000000000000002.log", 100, 1),
+                     0);
+    start(s);
+    tier_run(TIER_SETTLE_MS);
+    assert_true(tier_local_start() == 4 && tier_log_start() == 0);
+    assert_int_equal(plog_epoch_of(replica(s)->log, 1), 0);
+    assert_int_equal(plog_epoch_of(replica(s)->log, 2), second);
+}
+
 // ---- turning the tier off -------------------------------------------------------------------------------
 static void every_replica_starts_locally_once_the_tier_is_off(void **state)
 {
@@ -850,6 +872,7 @@ TEST_GROUP("tier_replicas")
         TEST(a_deletion_is_durable_once_the_tier_is_off),
         TEST(lost_files_do_not_move_the_log_start),
         TEST(the_only_replica_leaves_a_damaged_segment_to_the_store),
+        TEST(the_epochs_of_a_damaged_segment_come_from_the_store),
         TEST(every_replica_starts_locally_once_the_tier_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_key_is_off),
         TEST(local_retention_under_way_deletes_nothing_once_the_head_is_off),
