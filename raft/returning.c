@@ -153,6 +153,7 @@ static void recover_term(struct quorum *q)
                                   .voted_directory = q->dynamic ? q->opts.directory_id : UUID_ZERO,
                                   .imported = q->state.imported,
                                   .lost = LOST_LOG});
+    q->voters_changed = true; // the links to former voters are no longer needed
     quorum__leave(q);
 }
 

@@ -152,6 +152,21 @@ const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const s
     return &v->endpoints[0];
 }
 
+static void keep_link_to(struct quorum *q, const struct quorum_server *s)
+{
+    if (s->id == q->self)
+        return;
+    struct peer *p = peer_get(q, s->id);
+    p->member = true;
+    p->node_id = s->voter.id;
+    if (s->voter.endpoints_count)
+        p->endpoint = *transport_endpoint(q, &s->voter);
+    if (q->dynamic && !uuid_equal(p->directory, s->voter.directory_id))
+        close_ready_links(p); // it was admitted by its node id alone, while the quorum was static
+    if (!p->out && !p->dialing && !node_timer_running(&p->retry))
+        dial(p);
+}
+
 void transport_update(struct quorum *q)
 {
     struct voter_set *set = quorum__voters(q);
@@ -160,20 +175,14 @@ void transport_update(struct quorum *q)
         struct peer *p = LIST_ENTRY(it, struct peer, node);
         p->member = false;
     }
-    for (uint32_t i = 0; set && i < set->count; i++) {
-        const struct quorum_server *s = &set->servers[i];
-        if (s->id == q->self)
-            continue;
-        struct peer *p = peer_get(q, s->id);
-        p->member = true;
-        p->node_id = s->voter.id;
-        if (s->voter.endpoints_count)
-            p->endpoint = *transport_endpoint(q, &s->voter);
-        if (q->dynamic && !uuid_equal(p->directory, s->voter.directory_id))
-            close_ready_links(p); // it was admitted by its node id alone, while the quorum was static
-        if (!p->out && !p->dialing && !node_timer_running(&p->retry))
-            dial(p);
-    }
+    for (uint32_t i = 0; set && i < set->count; i++)
+        keep_link_to(q, &set->servers[i]);
+    // A member that has lost its vote needs the terms of its last voters (returning.c). Its log may no longer
+    // name them, and they do not dial a member that was removed.
+    const struct voter_set *last = q->dynamic && q->state.lost == LOST_VOTE ? q->known.voters : NULL;
+    for (uint32_t i = 0; last && i < last->count; i++)
+        if (!voter_set_find_node(set, last->servers[i].voter.id))
+            keep_link_to(q, &last->servers[i]);
     LIST_FOR_EACH(it, &q->transport.peers)
     {
         struct peer *p = LIST_ENTRY(it, struct peer, node);

@@ -42,7 +42,7 @@ struct peer {
     struct quorum_endpoint endpoint; // port 0: not known
     uint32_t guess;                  // it is dialled at transport.addresses[guess - 1]; 0: at `endpoint`
     bool refused;                    // at `endpoint`, in this round of dials: no hurry with the next one
-    bool member;                     // in the newest configuration: keep a link to it
+    bool member;                     // a link is kept to it; transport_update decides
     bool dialing;                    // a dial is out
     struct link *out, *in;           // links that shook hands, or are about to (out)
     bool asks_over_in;               // its last request came that way

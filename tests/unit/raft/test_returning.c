@@ -398,6 +398,31 @@ static void a_voter_that_lost_its_vote_does_not_follow_an_old_leader(void **stat
     expect_healed(c, i);
 }
 
+// It needs the term of a former voter, to which neither its empty log nor the leader's connects it.
+static void a_removed_voter_that_lost_its_vote_and_its_log_can_be_added_again(void **state)
+{
+    struct cluster *c = running(10, (struct cluster_opts){.voters = 3, .dynamic = true});
+    unsigned i = follower(c, 1), other = follower(c, 2);
+    cluster_stop(c, i);
+    cluster_remove(c, i);
+    assert_true(cluster_wait_change(c, 1, 20000));
+    cluster_remove(c, other);
+    assert_true(cluster_wait_change(c, 2, 20000));
+    cluster_stop(c, other);
+    harm_all(c, i, ".checkpoint", FLIP);
+    harm_all(c, i, "quorum-state", FLIP);
+    start_forgetful(c, i);
+    cluster_run(c, 2000);
+    assert_int_equal(c->servers[i].q->state.lost, LOST_VOTE);
+    cluster_start(c, other);
+    cluster_add(c, i);
+    assert_true(cluster_wait_change(c, 3, 20000));
+    assert_int_equal(c->change_err, 0);
+    cluster_add(c, other);
+    assert_true(cluster_wait_change(c, 4, 20000));
+    expect_healed(c, i);
+}
+
 static void a_new_quorum_may_start_with_disk_replaced_everywhere(void **state)
 {
     struct cluster *c = cluster_new(1, &(struct cluster_opts){.voters = 3});
@@ -426,6 +451,7 @@ TEST_GROUP("returning")
         cmocka_unit_test(an_older_disk_insists_on_the_commits_that_it_has_heard_of),
         cmocka_unit_test(an_older_disk_gets_the_log_from_the_same_leader),
         cmocka_unit_test(a_voter_that_lost_its_vote_does_not_follow_an_old_leader),
+        cmocka_unit_test(a_removed_voter_that_lost_its_vote_and_its_log_can_be_added_again),
         cmocka_unit_test(a_new_quorum_may_start_with_disk_replaced_everywhere),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
