@@ -78,6 +78,7 @@ void checkpoint_begin(struct checkpoint_writer *w)
 {
     strbuf_init(&w->lines);
     w->count = 0;
+    w->sum_if_empty = false;
 }
 
 void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id partition, log_offset offset)
@@ -89,9 +90,10 @@ void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id
 void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out)
 {
     strbuf_init(out);
-    strbuf_printf(out, "0\n%u\n", w->count ? w->count + 1 : 0);
+    bool has_sum = w->count > 0 || w->sum_if_empty;
+    strbuf_printf(out, "0\n%u\n", w->count + has_sum);
     uint32_t crc = crc32c(w->lines.data, w->lines.len);
-    if (w->count)
+    if (has_sum)
         strbuf_printf(out, CHECKSUM_TOPIC " %u %u\n", crc / 2, crc);
     strbuf_add_slice(out, strbuf_slice(&w->lines));
     strbuf_fini(&w->lines);

@@ -39,6 +39,7 @@ enum checkpoint_author checkpoint_author_of(struct slice text);
 struct checkpoint_writer {
     struct strbuf lines; // entries so far
     unsigned count;      // of them
+    bool sum_if_empty;   // never for the cleaner's file: all empty files have the same N
 };
 void checkpoint_begin(struct checkpoint_writer *w);
 void checkpoint_add(struct checkpoint_writer *w, const char *topic, partition_id partition,

@@ -188,6 +188,7 @@ static void collect(struct log_dir *d, struct texts *t)
 {
     checkpoint_begin(&t->recovery);
     checkpoint_begin(&t->watermark);
+    t->watermark.sum_if_empty = true; // it may be Kraft's only trace in the directory (log_origin.c)
     checkpoint_begin(&t->start);
     checkpoint_begin(&t->cleaner);
     LIST_FOR_EACH(it, &d->logs)

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
+#include "storage/log/log_foreign.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
@@ -181,6 +182,21 @@ static void checkpoints_are_kafkas_and_hold_what_the_logs_say(void **state)
     assert_int_equal(plog_start_offset(log), 3);
     assert_int_equal(plog_high_watermark(log), 8);
     plog_drop(log);
+    store_fini(&s);
+}
+
+// After a crash on a full disk there is neither a manifest nor a reserve.
+static void damage_in_a_directory_without_logs_is_not_taken_for_a_newer_format(void **state)
+{
+    struct store s;
+    store_init(&s, 1);
+    store_close_dir(&s);
+    store_open_dir(&s);
+    store_drop_dir(&s);
+    vfs_faulty_replace(s.disk, "/data/.kraft-reserve", SLICE_NULL);
+    put_file(&s, "/data/recovery-point-offset-checkpoint", "1\n1\n");
+    assert_int_equal(log_foreign_check(vfs_faulty_fs(s.disk), "/data", NULL), 0);
+    expect_text(&s, "/data/log-start-offset-checkpoint", "0\n0\n");
     store_fini(&s);
 }
 
@@ -444,6 +460,7 @@ TEST_GROUP("log_dir")
         cmocka_unit_test(a_mark_is_gone_as_soon_as_it_was_read),
         cmocka_unit_test(a_log_that_was_not_closed_well_leaves_no_mark),
         cmocka_unit_test(checkpoints_are_kafkas_and_hold_what_the_logs_say),
+        cmocka_unit_test(damage_in_a_directory_without_logs_is_not_taken_for_a_newer_format),
         cmocka_unit_test(a_checkpoint_that_cannot_be_read_makes_the_directory_unclean),
         cmocka_unit_test(a_clean_start_reads_the_manifest_and_no_partition),
         cmocka_unit_test(a_manifest_is_not_believed_when_kafka_used_the_directory_in_between),
