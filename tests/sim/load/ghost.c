@@ -146,7 +146,7 @@ static void haunt_producer(struct client *c)
     struct old_producer old;
     if (p->plan.kind != PLAN_IDEMPOTENT_PRODUCER || !producer_old_epoch(p, draw, &old))
         return;
-    int leader = haunt_knowing_leader(c, old.topic_id, old.partition, -1);
+    int leader = haunt_knowing_leader(c, old.topic_id, old.partition, old.over_in - 1);
     if (leader < 0)
         return;
     struct haunt *h = haunt_new(c, "Produce with an old producer epoch", (unsigned)leader, old.epoch, NULL);

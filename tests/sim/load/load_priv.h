@@ -76,7 +76,8 @@ struct old_producer {
     struct uuid topic_id;
     int32_t partition;
     int64_t producer_id;
-    int16_t epoch; // over
+    int16_t epoch;        // over
+    leader_epoch over_in; // earlier leaders may not know that, and rightly answer a duplicate of it
 };
 bool producer_old_epoch(const struct client *c, uint64_t draw, struct old_producer *out);
 // Operator: carries out an event of the plan. From outside of the world's events.

@@ -56,6 +56,7 @@ struct lane {
     bool has_older;             // epochs before `epoch` were used here
     unsigned acked_node;        // which node answered so
     unsigned acked_disk;        // and its disk_number then
+    leader_epoch acked_in;      // the leader epoch of the first such answer
     unsigned sent_count;        // batches with an attempt under way
     uint64_t retry_ms;          // not before this
     struct batch *first, *last; // without an outcome
@@ -197,8 +198,10 @@ static void acked(struct batch *b, log_offset offset)
 {
     struct lane *l = b->lane;
     l->careful = l->careful && l->first != b;
-    int leader = topics_leader(&l->client->topics, l->topic_id, l->partition, NULL);
+    leader_epoch led_in;
+    int leader = topics_leader(&l->client->topics, l->topic_id, l->partition, &led_in);
     if (leader >= 0 && batch_producer_epoch(b->bytes) == l->epoch) {
+        l->acked_in = l->has_acked ? l->acked_in : led_in;
         l->has_acked = true;
         l->acked_node = (unsigned)leader;
         l->acked_disk = sim_cluster_node(l->client->load->sim->cluster, (unsigned)leader)->disk_number;
@@ -587,8 +590,8 @@ bool producer_old_epoch(const struct client *c, uint64_t draw, struct old_produc
     unsigned which = (unsigned)(draw % count);
     for (struct lane *l = producer_of(c)->lanes; l; l = l->next)
         if (old_epoch_is_known(c, l) && which-- == 0)
-            *out =
-                (struct old_producer){l->topic_id, l->partition, producer_of(c)->id, (int16_t)(l->epoch - 1)};
+            *out = (struct old_producer){l->topic_id, l->partition, producer_of(c)->id,
+                                         (int16_t)(l->epoch - 1), l->acked_in};
     return true;
 }
 
