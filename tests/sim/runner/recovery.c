@@ -197,6 +197,21 @@ static void write_disk(void *data)
     metadata_copy_fini(&first);
 }
 
+// Like kraft-format rejoin, it leaves alone a controller that has joined the new quorum by itself.
+static void rejoin_disk(void *data)
+{
+    struct participant *p = data;
+    struct raft_copy found;
+    struct errmsg msg = {""};
+    bool belongs = false;
+    if (raft_inspect(world_host_fs(p->node->host), LOG_PATH, &found, NULL, &msg) == 0) {
+        belongs = found.generation >= p->recovery->generation;
+        raft_copy_fini(&found);
+    }
+    if (!belongs)
+        write_disk(p);
+}
+
 // The checkers see the founding as one batch that spans the gap in the offsets and names the voters.
 static void tell_reference(struct run *r, const struct run_recovery *rec, const struct image *image)
 {
@@ -279,7 +294,7 @@ static void on_rejoin(struct run *r, void *data, uint64_t number)
             continue;
         sim_trace(&r->sim, "recover", "n%u rejoins", i);
         hold(r, n);
-        run_tool(r, &rec->nodes[i], write_disk);
+        run_tool(r, &rec->nodes[i], rejoin_disk);
         n->superseded = false;
         run_node_of(r, n)->joins = r->sim.plan->dynamic;
         start(r, n);
