@@ -129,6 +129,14 @@ void autopilot_set_for_node(const struct image *img, const char *section, node_i
                   on ? SLICE_LIT("true") : SLICE_NULL, records);
 }
 
+void autopilot_set_replacement(const struct image *img, node_id id, int32_t voters,
+                               struct record_list *records)
+{
+    const char *value = voters > 0 ? arena_printf(records->arena, "%d", voters) : NULL;
+    autopilot_set(img, AUTOPILOT_VOTERS, slice_str(arena_printf(records->arena, "%d", id)), slice_str(value),
+                  records);
+}
+
 void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
                              struct slice value, struct record_list *records)
 {

@@ -70,6 +70,9 @@ void autopilot_set_number(const struct image *img, const char *key, int64_t valu
                           struct record_list *records);
 void autopilot_set_for_node(const struct image *img, const char *section, node_id id, bool on,
                             struct record_list *records);
+// Notes a voter's replacement with the intended number of voters; 0 drops the note.
+void autopilot_set_replacement(const struct image *img, node_id id, int32_t voters,
+                               struct record_list *records);
 void autopilot_set_for_topic(const struct image *img, const char *section, struct uuid topic,
                              struct slice value, struct record_list *records);
 // Adds a line to the history and drops the oldest. Call it at most once in an operation.

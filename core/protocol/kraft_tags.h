@@ -55,6 +55,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_CONFIRM 10000
 // AlterUserScramCredentials, CreateAcls and DeleteAcls requests: do it even if it locks nodes out.
 #define KP_TAG_FORCE 10000
+// RemoveRaftVoter request: another voter is to take the place, so the intended number of voters stays.
+#define KP_TAG_KEEPS_PLACE 10000
 
 void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena);
 

@@ -43,5 +43,7 @@ struct autopilot_host *autopilot_host_of(struct controller_node *cn);
 void autopilot_host_tick(struct controller_node *cn);
 
 void voter_replacement_step(struct autopilot_host *h);
+// Takes no step for so long, while an operator's command does; 0 ends that.
+void voter_replacement_hold(struct autopilot_host *h, uint32_t ms);
 
 #endif

@@ -7,6 +7,7 @@
 //
 // Invariant: `latest` is the committed image when `batches` is empty, else the image behind the last batch.
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/quorum_size.h"
 #include "core/server/active/removal_log.h"
 
 #include "core/base/assert.h"
@@ -23,10 +24,13 @@ static uint64_t random_next(void *data)
     return node_random_u64(data);
 }
 
-static bool is_member(void *quorum, node_id id)
+static bool is_voter(void *quorum, node_id id)
 {
-    struct quorum_endpoint at;
-    return quorum_endpoint_of(quorum, id, &at);
+    struct quorum_description *q = mem_alloc(sizeof *q);
+    quorum_describe(quorum, q);
+    bool found = quorum_has_voter(q, id);
+    mem_free(q);
+    return found;
 }
 
 // ---- operations -----------------------------------------------------------------------------------------
@@ -351,7 +355,7 @@ void controller_node_context(struct controller_node *cn, struct arena *arena, st
                                .wall = node_wall(cn->opts.node),
                                .kraft_version = quorum_kraft_version(cn->quorum),
                                .random = {random_next, cn->opts.node},
-                               .voters = {is_member, cn->quorum},
+                               .voters = {is_voter, cn->quorum},
                                .arena = arena};
 }
 

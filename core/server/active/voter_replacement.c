@@ -29,10 +29,8 @@ struct note_op {
 static void write_note(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     const struct note_op *n = (struct note_op *)op;
-    const char *value = n->voters > 0 ? arena_printf(c->arena, "%d", n->voters) : NULL;
-    autopilot_set(c->image, AUTOPILOT_VOTERS, slice_str(arena_printf(c->arena, "%d", n->id)),
-                  slice_str(value), records);
-    if (value)
+    autopilot_set_replacement(c->image, n->id, n->voters, records);
+    if (n->voters > 0)
         autopilot_remember(
             c, arena_printf(c->arena, "replace voter %d by the controller that has its new directory", n->id),
             records);
@@ -157,6 +155,11 @@ static void take_step(struct autopilot_host *h, const struct quorum_description 
     } else {
         set_note(h, step.id, step.due ? quorum_intended_count(q, cn->committed) : 0);
     }
+}
+
+void voter_replacement_hold(struct autopilot_host *h, uint32_t ms)
+{
+    h->voter.next_look = h->watch.clock_ms + ms;
 }
 
 void voter_replacement_step(struct autopilot_host *h)

@@ -54,9 +54,9 @@ def voter_that_only_an_acl_admits(cluster, operator):
         node_logins.restart(node, {'super.users': AUTHORIZER['super.users'] + ';User:alice'})
 
 
-def shrunken_quorum(cluster, operator):
-    """The autopilot removes a wiped voter, whose successor cannot be dialed and then dies. Returns the broker and that node."""
-    brokers = replicated.start(cluster, brokers=1, controllers=3, extra={'kraft.autopilot.interval.ms': 100})
+def shrunken_quorum(cluster, operator, by_hand=False):
+    """A wiped voter is removed, but its successor cannot be dialed and then dies. Returns the broker and that node."""
+    brokers = replicated.start(cluster, brokers=1, controllers=3, extra={} if by_hand else {'kraft.autopilot.interval.ms': 100})
     active = quorum.wait_leader(brokers[11])
     wiped = next(node for node in brokers.controllers if node.id != active)
     settings = wiped.extra
@@ -64,9 +64,13 @@ def shrunken_quorum(cluster, operator):
     shutil.rmtree(wiped.data)
     with socket.socket() as refusing:
         refusing.bind((kraft.HOST, 0))
-        wiped.extra = {**settings, 'advertised.listeners': f'CONTROLLER://{kraft.HOST}:{refusing.getsockname()[1]}'}
+        wiped.extra = {**settings, 'listeners': f'CONTROLLER://{kraft.HOST}:{kraft.free_ports(1)[0]}',  # the leader also tries the old port
+                       'advertised.listeners': f'CONTROLLER://{kraft.HOST}:{refusing.getsockname()[1]}'}
         wiped.format(cluster.cluster_id, '--no-initial-controllers')
         wiped.start(wait=False)
+        if by_hand:
+            done = kraft.admin(brokers[11].address, 'quorum', 'replace', str(wiped.id), '--timeout', '3', check=False)
+            assert done.returncode != 0, done.stdout
         operator.sees(brokers[11])
         wiped.kill()
     wiped.extra = settings
@@ -80,7 +84,7 @@ def shrunken_quorum(cluster, operator):
 
 @case('quorum_shrunk')
 def successor_of_a_voter_that_returns_late(cluster, operator):
-    _, wiped = shrunken_quorum(cluster, operator)
+    _, wiped = shrunken_quorum(cluster, operator, by_hand=True)
     wiped.start(wait=False)
 
 

@@ -200,10 +200,12 @@ static int quorum_add(struct admin *a)
     return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
 }
 
-int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id)
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id, bool keeps_place)
 {
     struct kp_remove_raft_voter_request q = {.voter_id = id, .voter_directory_id = directory_id};
     struct kp_remove_raft_voter_response r;
+    if (keeps_place)
+        kp_tag_add_flag(&q.unknown_tags, KP_TAG_KEEPS_PLACE, &a->arena);
     int rc = admin_call(a, KP_API_REMOVE_RAFT_VOTER, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -223,7 +225,7 @@ static int quorum_remove(struct admin *a)
         return ADMIN_USAGE;
     if (!directory_of(a, id, true, &directory_id))
         return ADMIN_REFUSED;
-    int status = quorum_remove_voter_at(a, id, directory_id);
+    int status = quorum_remove_voter_at(a, id, directory_id, false);
     return status ? status : admin_print(a, json_pack("{s:i}", "node", id), &view);
 }
 
@@ -286,7 +288,7 @@ const struct admin_verb quorum_verbs[] = {
       .positional = "NODE",
       .purpose = "remove a controller from the voters",
       .options = remove_options,
-      .details = "For a voter that the autopilot has removed and could not replace, this accepts the smaller "
+      .details = "For a voter whose replacement has not joined, this accepts the smaller "
                  "quorum.",
       .example = "kraft-admin quorum remove 2"},
      quorum_remove},

@@ -31,7 +31,8 @@ int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
 // `listener` is NAME://HOST:PORT; NULL takes every --listener.
 int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, const char *listener);
-int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id);
+// `keeps_place`: a successor is to follow, and the quorum counts as too small until then.
+int quorum_remove_voter_at(struct admin *a, node_id id, struct uuid directory_id, bool keeps_place);
 int quorum_describe_command(struct admin *a);
 int quorum_replace(struct admin *a);
 int quorum_transfer(struct admin *a);

@@ -64,12 +64,12 @@ static int exchange(struct admin *a, const struct replacement *r)
 {
     int status = ADMIN_OK;
     if (r->old && !r->old_runs)
-        status = quorum_remove_voter_at(a, r->old_id, r->old->replica_directory_id);
+        status = quorum_remove_voter_at(a, r->old_id, r->old->replica_directory_id, !r->added);
     if (status == ADMIN_OK && r->observer)
         status = quorum_add_voter_at(a, r->new_id, r->observer->replica_directory_id,
                                      quorum_listener_of(a, r->observer));
     if (status == ADMIN_OK && r->old && r->old_runs)
-        status = quorum_remove_voter_at(a, r->old_id, r->old->replica_directory_id);
+        status = quorum_remove_voter_at(a, r->old_id, r->old->replica_directory_id, false);
     return status;
 }
 

@@ -6,6 +6,7 @@
 #include "core/protocol/gen/add_raft_voter_request.h"
 #include "core/protocol/gen/add_raft_voter_response.h"
 #include "core/security/audit.h"
+#include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
 
 static void answer(struct request *rq, enum kafka_error error, struct slice why)
@@ -22,6 +23,8 @@ static void answer(struct request *rq, enum kafka_error error, struct slice why)
 static void change_done(void *data, int err, const char *why)
 {
     struct request *rq = data;
+    if (err == 0)
+        voter_replacement_hold(autopilot_host_of(rq->listener->controller_node), 0);
     answer(rq, quorum_change_error(err, CHANGE_ADD), slice_str(why));
 }
 

@@ -6,9 +6,13 @@
 #include "core/controller/autopilot_state.h"
 #include "core/protocol/gen/remove_raft_voter_request.h"
 #include "core/protocol/gen/remove_raft_voter_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
+#include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
 #include "core/server/active/quorum_size.h"
+
+#define SUCCESSOR_WAIT_MS 10000 // for the caller to add the successor, before the controller tries to
 
 static void answer(struct request *rq, enum kafka_error error, struct slice why)
 {
@@ -27,11 +31,18 @@ static void change_done(void *data, int err, const char *why)
     answer(rq, quorum_change_error(err, CHANGE_REMOVE), slice_str(why));
 }
 
-static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
+static const struct quorum_description *describe(struct controller_node *cn, struct arena *arena)
+{
+    struct quorum_description *q = arena_alloc(arena, sizeof *q);
+    quorum_describe(controller_node_quorum(cn), q);
+    return q;
+}
+
+static void drop_note(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     const struct kp_remove_raft_voter_request *in = op->in;
     kp_remove_raft_voter_response_init(op->out);
-    autopilot_set_for_node(c->image, AUTOPILOT_VOTERS, in->voter_id, false, records);
+    autopilot_set_replacement(c->image, in->voter_id, 0, records);
     if (records->count > 0)
         autopilot_remember(c, arena_printf(c->arena, "voter %d was given up", in->voter_id), records);
 }
@@ -43,7 +54,48 @@ static void reply(struct controller_op *op)
     REQUEST_REPLY(op->rq, remove_raft_voter_response, op->out);
 }
 
-static const struct controller_op_type give_up = {"give up a voter", decide, fail, reply, false};
+// An addition that was cut off has left the successor as a member without a vote.
+static void remove_successor(struct controller_op *op)
+{
+    const struct kp_remove_raft_voter_request *in = op->in;
+    if (!op->committed) {
+        reply(op);
+        return;
+    }
+    const struct quorum_description *q = describe(op->node, op->arena);
+    for (const struct quorum_member *m = q->members; m < q->members + q->members_count; m++) {
+        if (m->voter.id != in->voter_id)
+            continue;
+        quorum_remove_voter(controller_node_quorum(op->node), m->voter.id, m->voter.directory_id, change_done,
+                            op->rq);
+        return;
+    }
+    reply(op);
+}
+
+static void write_note(struct controller_op *op, struct controller *c, struct record_list *records)
+{
+    const struct kp_remove_raft_voter_request *in = op->in;
+    const struct quorum_description *q = describe(op->node, c->arena);
+    voter_replacement_hold(autopilot_host_of(op->node), SUCCESSOR_WAIT_MS);
+    if (quorum_has_voter(q, in->voter_id))
+        autopilot_set_replacement(c->image, in->voter_id, quorum_intended_count(q, c->image), records);
+}
+
+static void remove_after_note(struct controller_op *op)
+{
+    const struct kp_remove_raft_voter_request *in = op->in;
+    if (op->committed)
+        quorum_remove_voter(controller_node_quorum(op->node), in->voter_id, in->voter_directory_id,
+                            change_done, op->rq);
+    else
+        reply(op);
+}
+
+static const struct controller_op_type give_up = {"give up a voter", drop_note, fail, remove_successor,
+                                                  false};
+static const struct controller_op_type keep_place = {"keep a voter's place", write_note, fail,
+                                                     remove_after_note, false};
 
 void api_remove_raft_voter(struct request *rq)
 {
@@ -64,9 +116,9 @@ void api_remove_raft_voter(struct request *rq)
         return;
     }
     audit_change(rq->loop->log, rq->ctx, "voter removal requested", "voter=%d", in->voter_id);
-    struct quorum_description *q = arena_alloc(&rq->arena, sizeof *q);
-    quorum_describe(controller_node_quorum(cn), q);
-    if (quorum_misses_voter(q, c.image, in->voter_id) && !controller_is_voter(&c, in->voter_id))
+    if (kp_tag_has(&in->unknown_tags, KP_TAG_KEEPS_PLACE))
+        controller_node_handle(rq, &keep_place, in, sizeof out);
+    else if (quorum_misses_voter(describe(cn, &rq->arena), c.image, in->voter_id))
         controller_node_handle(rq, &give_up, in, sizeof out);
     else
         quorum_remove_voter(controller_node_quorum(cn), in->voter_id, in->voter_directory_id, change_done,
