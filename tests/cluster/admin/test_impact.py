@@ -96,15 +96,31 @@ def test_a_terminal_is_asked_once_and_only_before_a_loss(brokers, tmp_path):
     assert own_configs(brokers, 'asked') == {'retention.ms': str(5 * DAY)}
 
 
+def test_a_minimum_that_is_too_high_already_is_never_lowered_unasked(brokers, tmp_path):
+    """A run that is killed could not put it back."""
+    brokers.create_topic('held', [[11]], {MIN_ISR: 2})
+    file = tmp_path / 'cluster.yaml'
+    file.write_text('topics: [{name: held, replicationFactor: 2}]')
+    for line in f'apply {file}', f'topics alter held -r 2 -c {MIN_ISR}=2':
+        status, shown = at_terminal(brokers[11], 'n\n', *line.split())
+        assert status == 1 and shown.count('rejects acks=all') == shown.count('Continue?') == 1, shown
+    assert [p.replicas for p in replicated.partitions(brokers[11], 'held')] == [[11]]
+    assert admin(brokers, 'apply - --dry-run', input=f'topics: [{{name: held, replicationFactor: 2, configs: {{{MIN_ISR}: 1}}}}]').stderr == ''
+    done = admin(brokers, f'apply {file} -o json')
+    assert done.stderr.count('rejects acks=all') == 1
+    assert [change['kind'] for change in json.loads(done.stdout)['changes']] == ['topic']
+    admin(brokers, 'rebalance --status --wait')
+    assert own_configs(brokers, 'held')[MIN_ISR] == '2'
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize('topic, before, command, file', [
-    ('raised', {}, 'apply -', f'topics: [{{name: raised, replicationFactor: 2, configs: {{{MIN_ISR}: 2}}}}]'),
-    ('held', {MIN_ISR: 2}, 'apply -', 'topics: [{name: held, replicationFactor: 2}]'),
-    ('altered', {}, f'topics alter altered -r 2 -c {MIN_ISR}=2', '')])
-def test_no_write_is_refused_while_replicas_are_added(cluster, topic, before, command, file):
+@pytest.mark.parametrize('topic, command, file', [
+    ('raised', 'apply -', f'topics: [{{name: raised, replicationFactor: 2, configs: {{{MIN_ISR}: 2}}}}]'),
+    ('altered', f'topics alter altered -r 2 -c {MIN_ISR}=2', '')])
+def test_no_write_is_refused_while_replicas_are_added(cluster, topic, command, file):
     """A throttle makes the copy last until it is lifted."""
     brokers = replicated.start(cluster, brokers=2)
-    brokers.create_topic(topic, [[11]], {**before, 'leader.replication.throttled.replicas': '*', 'follower.replication.throttled.replicas': '*'})
+    brokers.create_topic(topic, [[11]], {'leader.replication.throttled.replicas': '*', 'follower.replication.throttled.replicas': '*'})
     for _ in range(8):
         brokers.produce(topic, wire.batch([b'x' * 900_000]))
     rates = 'configs alter --all-brokers --set leader.replication.throttled.rate={0} --set follower.replication.throttled.rate={0}'

@@ -43,6 +43,7 @@ struct apply {
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
     bool assesses;       // the comparison also reports what its changes destroy
+    bool pauses_writes;  // it has warned that partitions will reject acks=all
     json_t *seen;        // "KIND NAME" -> line, of each thing that the file declares
     json_t *changes;     // the differences, as they are printed
     struct strbuf steps; // an array of struct apply_step

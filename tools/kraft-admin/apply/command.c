@@ -12,6 +12,7 @@
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
+#include "tools/kraft-admin/topics/min_isr_order.h"
 
 #define FILE_BYTES_MAX ((size_t)16 << 20)
 #define SETTLE_MS 5000 // how long the broker may take to show the changes
@@ -231,7 +232,7 @@ static int carry_out(struct apply *p, const struct entries *entries)
     size_t total = json_array_size(p->changes), done = 0;
     if (!a->json && total > 0)
         view_print(&view, p->changes, stdout);
-    if (!impact_report_confirm(a))
+    if ((p->pauses_writes && !min_isr_confirm_pause(a)) || !impact_report_confirm(a))
         return admin_refused(a, "nothing was changed");
     if (!a->json)
         impact_report_print(a, stdout);

@@ -124,11 +124,6 @@ static int send_factor(struct admin *a, const void *request, bool validate_only)
     return validate_only ? ADMIN_OK : moves_start_factor(a, t->name, t->factor, false, &needed);
 }
 
-static int send_held_min_isr(struct admin *a, const void *request, bool validate_only)
-{
-    return validate_only ? ADMIN_OK : min_isr_hold(a, request);
-}
-
 static int send_final_min_isr(struct admin *a, const void *request, bool validate_only)
 {
     return validate_only ? ADMIN_OK : min_isr_finish(a, request);
@@ -257,23 +252,22 @@ static void plan_configs(struct apply *p, const struct topic *t, const config_ch
         impact_of_configs(p->a, changes);
 }
 
-static void plan_min_isr(struct apply *p, const struct topic *t, const struct min_isr_order *order)
+static void plan_min_isr(struct apply *p, const struct topic *t, const struct min_isr_order *order,
+                         const json_t *own)
 {
-    const char *old = arena_printf(&p->a->arena, "%d", order->before);
-    struct apply_step step = {.send = send_held_min_isr,
-                              .request = arena_dup(&p->a->arena, order, sizeof *order),
-                              .validates = true,
-                              .line = t->map->line};
-    if (order->meanwhile > 0) {
-        const char *held = arena_printf(&p->a->arena, "%d", order->meanwhile);
-        add_config_change(p, t, MIN_ISR_KEY, old, slice_str(held), ", while the replicas are copied");
-        apply_add_step(p, step);
-        old = held;
+    if (order->pauses && p->assesses) {
+        min_isr_warn(p->a, t->name, order->meanwhile, order->complete);
+        p->pauses_writes = true;
     }
-    step.send = send_final_min_isr;
-    step.phase = APPLY_AFTER_MOVES;
-    add_config_change(p, t, MIN_ISR_KEY, old, order->final, ", once the replicas are copied");
-    apply_add_step(p, step);
+    if (!order->waits)
+        return;
+    add_config_change(p, t, MIN_ISR_KEY, json_string_value(json_object_get(own, MIN_ISR_KEY)), order->final,
+                      ", once the replicas are copied");
+    apply_add_step(p, (struct apply_step){.send = send_final_min_isr,
+                                          .request = arena_dup(&p->a->arena, order, sizeof *order),
+                                          .validates = true,
+                                          .phase = APPLY_AFTER_MOVES,
+                                          .line = t->map->line});
 }
 
 static void compare_configs_and_order(struct apply *p, const struct topic *t, const listed_topic *now)
@@ -286,10 +280,10 @@ static void compare_configs_and_order(struct apply *p, const struct topic *t, co
     struct min_isr_order order = {0};
     if (status == ADMIN_OK)
         status = min_isr_plan(p->a, t->name, t->factor == factor_of(now) ? 0 : t->factor, &changes, &order);
-    if (apply_check(p, status))
+    if (apply_check(p, status)) {
         plan_configs(p, t, &changes, own);
-    if (status == ADMIN_OK && order.waits)
-        plan_min_isr(p, t, &order);
+        plan_min_isr(p, t, &order, own);
+    }
     json_decref(own);
 }
 

@@ -28,7 +28,7 @@ struct move_goal {
     partition_id partition;    // the one that moves, if there is a target
     struct broker_list target; // its new replicas; empty: the planner chooses
     bool dry_run;              // only show the plan
-    bool min_isr_ordered;      // the caller keeps writes going with min_isr_order.h
+    bool min_isr_ordered;      // the caller warns of paused writes, with min_isr_order.h
 };
 
 // moves_plan.c: computes the moves into `request` and describes them in `report`. If only some are

@@ -3,6 +3,7 @@
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/brokers/moves.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/min_isr_order.h"
 
 #define REBALANCE_MOVES_MAX                                                                                  \
     50000 // a larger rebalance might not fit in the metadata log's batch; it takes several runs
@@ -256,12 +257,8 @@ static bool warn_of_write_pauses(const struct draft *d)
             broker_list_missing(p->target, p->replicas) == 0)
             continue;
         last = topic;
-        (void)admin_refused(
-            d->a,
-            "warning: " SLICE_FMT
-            " has fewer replicas than min.insync.replicas=%d, so a partition rejects acks=all while it is "
-            "copied. To avoid that, set the topic's min.insync.replicas to %d for the move.",
-            SLICE_ARG(topic->name), topic->min_insync_replicas, p->replicas.count);
+        min_isr_warn(d->a, arena_printf(&d->a->arena, SLICE_FMT, SLICE_ARG(topic->name)),
+                     topic->min_insync_replicas, p->replicas.count);
     }
     return last != NULL;
 }
@@ -288,8 +285,7 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         report_obstacles(&d, request->moves_count > 0);
     if (request->partial && request->moves_count == 0)
         return ADMIN_REFUSED;
-    if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run &&
-        !admin_confirm(a, "producers with acks=all will have to wait."))
+    if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
     return report_brokers(&d, report);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Decides whether min.insync.replicas has to wait for new replicas, and sets it before and after their copy.
+// Decides whether min.insync.replicas has to wait for new replicas, and sets it after their copy.
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
 #include "core/config/check.h"
@@ -36,17 +36,6 @@ int32_t min_isr_find(const config_changes *changes)
     return -1;
 }
 
-// The topic's own limit, to be restored after the moves.
-static int read_own_limit(struct admin *a, struct min_isr_order *order)
-{
-    json_t *own = json_object();
-    int status = configs_of_topic(a, slice_str(order->topic), own);
-    const char *value = json_string_value(json_object_get(own, MIN_ISR_KEY));
-    order->final = slice_str(value ? arena_printf(&a->arena, "%s", value) : NULL);
-    json_decref(own);
-    return status;
-}
-
 int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_changes *changes,
                  struct min_isr_order *out)
 {
@@ -67,13 +56,12 @@ int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_chan
     int64_t wanted = at < 0 ? now.limit : INT64_MAX; // a default may be any number
     if (at >= 0 && changes->configs[at].config_operation == CONFIGS_OP_SET)
         (void)config_read_long(changes->configs[at].value, &wanted);
-    out->waits = out->factor > now.complete && wanted > now.complete;
+    out->complete = now.complete;
+    out->waits = out->factor > now.complete && wanted > now.complete && wanted > now.limit;
+    out->meanwhile = wanted > 0 && wanted < now.limit ? (int32_t)wanted : now.limit;
+    out->pauses = out->factor > now.target && out->meanwhile > now.complete;
     if (!out->waits)
         return ADMIN_OK;
-    out->before = now.limit;
-    out->meanwhile = now.limit > now.complete ? now.complete : 0;
-    if (at < 0)
-        return read_own_limit(a, out);
     out->final = changes->configs[at].value;
     changes->configs_count--;
     memmove(&changes->configs[at], &changes->configs[at + 1],
@@ -91,15 +79,18 @@ static const char *final_command(struct admin *a, const struct min_isr_order *or
                         order->topic, SLICE_ARG(config_trim(order->final)));
 }
 
-int min_isr_hold(struct admin *a, const struct min_isr_order *order)
+void min_isr_warn(struct admin *a, const char *topic, int32_t limit, int32_t replicas)
 {
-    if (order->meanwhile == 0)
-        return ADMIN_OK;
-    (void)admin_refused(a,
-                        "%s has " MIN_ISR_KEY "=%d while its replicas are copied. If this run ends early: %s",
-                        order->topic, order->meanwhile, final_command(a, order));
-    return configs_set(a, CONFIG_RESOURCE_TOPIC, order->topic, MIN_ISR_KEY,
-                       arena_printf(&a->arena, "%d", order->meanwhile));
+    (void)admin_refused(
+        a,
+        "warning: %s has fewer replicas than " MIN_ISR_KEY "=%d, so a partition rejects acks=all "
+        "while it is copied. To avoid that, set the topic's " MIN_ISR_KEY " to %d for the move.",
+        topic, limit, replicas);
+}
+
+bool min_isr_confirm_pause(struct admin *a)
+{
+    return args_flag(&a->args, "dry-run") || admin_confirm(a, "producers with acks=all will have to wait.");
 }
 
 static int check_arrival(struct admin *a, const struct min_isr_order *order, bool *arrived)
@@ -117,8 +108,10 @@ int min_isr_finish(struct admin *a, const struct min_isr_order *order)
     bool arrived = false;
     int status = check_arrival(a, order, &arrived);
     if (status == ADMIN_OK && !arrived) {
-        (void)admin_refused(a, "waiting for the new replicas of %s before " MIN_ISR_KEY " is set",
-                            order->topic);
+        (void)admin_refused(a,
+                            "waiting for the new replicas of %s before " MIN_ISR_KEY
+                            " is set. If this run ends early, then after the copy: %s",
+                            order->topic, final_command(a, order));
         json_t *progress = NULL;
         status = moves_status(a, true, &progress);
         json_decref(progress);

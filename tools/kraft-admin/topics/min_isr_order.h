@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Orders a change of min.insync.replicas and a change of the replication factor, so that no write is refused.
+// Orders a change of min.insync.replicas and a change of the replication factor, so that writes go on.
 //
-// A new replica counts towards the limit from the start of its copy, but is in sync only at the end. So while
-// replicas are added, the limit must not exceed those that a partition has already:
+// A new replica counts towards the limit from the start of its copy, but is in sync only at the end. So a
+// limit above the replicas that a partition has already is set last:
 //
-//   other configs, and a limit that is low enough --> the moves --> wait --> the final limit
+//   other configs, or a lower limit --> the moves --> wait --> a higher limit
+//
+// The limit is never lowered unasked, because a run that is killed could not put it back. If it is too high
+// already, writes pause during the copy, and the user is told so first.
 #ifndef KRAFT_TOOLS_ADMIN_MIN_ISR_ORDER_H
 #define KRAFT_TOOLS_ADMIN_MIN_ISR_ORDER_H
 
@@ -16,10 +19,11 @@
 struct min_isr_order {
     const char *topic;
     int32_t factor;     // that the partitions are to reach
-    bool waits;         // min_isr_finish has to follow the moves; if not, the fields below are unset
-    int32_t before;     // the limit in effect
-    int32_t meanwhile;  // the limit for min_isr_hold to set; 0: the present one is low enough
-    struct slice final; // the limit for min_isr_finish to set; null: the default
+    int32_t complete;   // the fewest replicas that a partition has now
+    int32_t meanwhile;  // the limit during the copy
+    bool pauses;        // new moves make partitions reject acks=all
+    bool waits;         // min_isr_finish has to follow the moves
+    struct slice final; // the limit for it to set; null: the default
 };
 
 // The index of the change of min.insync.replicas; -1 if there is none.
@@ -30,7 +34,9 @@ int32_t min_isr_find(const struct kp_incremental_alter_configs_request_alter_con
 int min_isr_plan(struct admin *a, const char *topic, int32_t factor,
                  struct kp_incremental_alter_configs_request_alter_configs_resource *changes,
                  struct min_isr_order *out);
-int min_isr_hold(struct admin *a, const struct min_isr_order *order);   // before the moves start
-int min_isr_finish(struct admin *a, const struct min_isr_order *order); // waits for them first
+int min_isr_finish(struct admin *a, const struct min_isr_order *order); // waits for the moves first
+
+void min_isr_warn(struct admin *a, const char *topic, int32_t limit, int32_t replicas); // of a pause
+bool min_isr_confirm_pause(struct admin *a);                                            // true: go on
 
 #endif

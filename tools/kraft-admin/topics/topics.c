@@ -219,15 +219,18 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
     }
     if (status == ADMIN_OK && c->factor > 0 && impact_report_is_wanted(a))
         impact_of_replicas(a, c->topic, IMPACT_ALL_PARTITIONS, c->factor);
-    return status != ADMIN_OK || impact_report_confirm(a) ? status : admin_refused(a, "nothing was changed");
+    if (status != ADMIN_OK)
+        return status;
+    if (c->order.pauses)
+        min_isr_warn(a, c->topic, c->order.meanwhile, c->order.complete);
+    bool agreed = (!c->order.pauses || min_isr_confirm_pause(a)) && impact_report_confirm(a);
+    return agreed ? ADMIN_OK : admin_refused(a, "nothing was changed");
 }
 
 static int change_factor(struct admin *a, const struct alteration *c)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
-    int status = dry_run ? ADMIN_OK : min_isr_hold(a, &c->order);
-    if (status == ADMIN_OK)
-        status = moves_set_factor(a, c->topic, c->factor, c->changes_min_isr);
+    int status = moves_set_factor(a, c->topic, c->factor, c->changes_min_isr);
     if (status == ADMIN_OK && !dry_run)
         status = min_isr_finish(a, &c->order);
     if (status == ADMIN_OK && c->order.waits && !a->json)
