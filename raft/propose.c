@@ -21,7 +21,7 @@ bool quorum__peer_is_full(const struct quorum *q, const struct peer *p)
 }
 
 // Own space and that of a majority of voters (rule 22).
-static bool space_is_enough(struct quorum *q)
+bool quorum_has_space(struct quorum *q)
 {
     uint32_t voters = 0, short_of = 0;
     const struct voter_set *set = quorum__voters(q);
@@ -43,7 +43,7 @@ static int may_propose(struct quorum *q, size_t bytes)
         return ERR_NOTLEADER;
     if (q->outstanding > 0 && q->outstanding + bytes > q->opts.outstanding_bytes)
         return ERR_BUSY;
-    return space_is_enough(q) ? 0 : ERR_NOSPACE;
+    return quorum_has_space(q) ? 0 : ERR_NOSPACE;
 }
 
 // The library has it: remember it until its index is applied.

@@ -134,6 +134,7 @@ void quorum_destroy(struct quorum *q); // after `stopped` (or right after a fail
 // ---------------------------------------------------------------------------------------------------
 struct image *quorum_image(struct quorum *q);  // newest committed image, a new reference of the caller's
 bool quorum_is_active(const struct quorum *q); // leads, and its barrier was applied
+bool quorum_has_space(struct quorum *q);       // of a leader: false while proposals get ERR_NOSPACE
 node_id quorum_leader(const struct quorum *q); // -1 none known
 // Whether the last published image holds all that the current leader is known to have committed.
 bool quorum_is_caught_up(const struct quorum *q);

@@ -37,6 +37,17 @@ PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
 PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "a disk of broker {node} is full", "{count} disks are full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+PROBLEM(METADATA_DISK_FULL, "metadata_disk_full", CRITICAL, "quorum",
+    "the disk of controller {node}, or those of most voters, are full, so no leader can be elected",
+    "the disks of the controllers are full, so no leader can be elected",
+    "free space beside the metadata log, but delete none of its files")
+PROBLEM(CERTIFICATE_EXPIRED, "certificate_expired", CRITICAL, "brokers",
+    "a certificate of node {node} has expired", "{count} certificates have expired",
+    "put a new one in the key store, which the node reloads by itself")
+PROBLEM(KEY_STORE_REFUSED, "key_store_refused", CRITICAL, "brokers",
+    "node {node} cannot load new TLS stores, and keeps the old ones only until it restarts",
+    "{count} listeners cannot load new TLS stores, and keep the old ones only until a restart",
+    "correct the files; the log of the node says what is wrong with them")
 PROBLEM(STORE_FAILING, "store_failing", CRITICAL, "tiers",
     "broker {node} cannot use the object store", "{count} brokers cannot use the object store",
     "give the broker the store of this cluster; 'kraft-admin tier status' shows what each broker finds")
@@ -121,6 +132,12 @@ PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+PROBLEM(CERTIFICATE_EXPIRING, "certificate_expiring", WARNING, "brokers",
+    "a certificate of node {node} expires within two weeks", "{count} certificates expire within two weeks",
+    "put a new one in the key store, which the node reloads by itself")
+PROBLEM(CLOCK_AHEAD, "clock_ahead", WARNING, "brokers",
+    "the clock of broker {node} is ahead of the others", "the clocks of {count} brokers are ahead",
+    "set the clocks right, before records or offsets expire early")
 PROBLEM(AUTOPILOT_BLOCKED, "autopilot_blocked", WARNING, "autopilot",
     "the autopilot is blocked: {detail}", "the autopilot is blocked",
     "remove that obstacle; 'kraft-admin autopilot' shows all that it waits for")

@@ -138,14 +138,6 @@ void problems_merge(struct problems *list, const struct finding *f)
         count_in(known, f->count);
 }
 
-bool problems_have(const struct problems *list, enum problem problem)
-{
-    const struct finding *f = list->first;
-    while (f && f->type != &problem_types[problem])
-        f = f->next;
-    return f != NULL;
-}
-
 // ---- words ----------------------------------------------------------------------------------------------
 
 static bool skip(const char **text, const char *word)

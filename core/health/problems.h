@@ -60,7 +60,6 @@ void problems_add_partition(struct problems *list, enum problem problem, node_id
                             partition_id index);
 // Copies a finding, unless the list has that problem of that node and mirror already.
 void problems_merge(struct problems *list, const struct finding *f);
-bool problems_have(const struct problems *list, enum problem problem);
 
 const char *problem_severity_name(const struct problem_type *type); // "critical" or "warning"
 bool problem_adds_up(const struct problem_type *type);              // else each finding has its own sentence

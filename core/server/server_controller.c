@@ -209,6 +209,7 @@ void server_controller_start(struct server *s)
                                      .balance_interval_ms =
                                          c->auto_rebalance ? c->rebalance_check_seconds * 1000 : 0,
                                      .unclean_interval_ms = UNCLEAN_INTERVAL_MS,
+                                     .tls = c->is_broker ? NULL : s->opts.tls,
                                      .on_image = on_image,
                                      .quick_fencing_ms = c->quick_fencing_ms,
                                      .on_leader = on_leader,

@@ -8,6 +8,7 @@ import secrets
 import ssl
 import struct
 import subprocess
+import time
 
 LOCAL = 'DNS:localhost,IP:127.0.0.1'
 P256 = ('ec', '-pkeyopt', 'ec_paramgen_curve:P-256')
@@ -83,15 +84,16 @@ class Authority:
             openssl('req', '-x509', '-newkey', *P256, '-noenc', '-subj', f'/CN={name}', '-addext', usage, '-keyout', own.key, '-out', own.cert)
         self.key, self.cert, self.der = own.key, own.cert, own.der
 
-    def issue(self, subject, names=LOCAL, expired=False, key=P256, extensions=()):
+    def issue(self, subject, names=LOCAL, expired=False, key=P256, extensions=(), seconds=30 * 86400):
         """`subject` is a common name, or a whole name such as /O=Example/CN=alice."""
+        end = time.strftime('%Y%m%d%H%M%SZ', time.gmtime(time.time() + seconds))
         made = Identity(self, self.directory / str(next(self.numbers)))
         added = [word for e in [*extensions, *([f'subjectAltName={names}'] if names else [])] for word in ('-addext', e)]
         openssl('req', '-new', '-newkey', *key, '-noenc', '-utf8', '-subj', subject if subject.startswith('/') else f'/CN={subject}', *added,
                 '-keyout', made.key, '-out', f'{made.stem}.csr')
         openssl('ca', '-batch', '-notext', '-preserveDN', '-config', 'signing.cnf', '-cert', self.cert, '-keyfile', self.key,
                 '-in', f'{made.stem}.csr', '-out', made.cert,
-                '-startdate', '20200101000000Z', *(('-enddate', '20210101000000Z') if expired else ('-days', 30)), cwd=self.directory)
+                '-startdate', '20200101000000Z', '-enddate', '20210101000000Z' if expired else end, cwd=self.directory)
         if self.parent:
             install(made.cert, made.cert, self.cert)
         install(made.pem, made.key, made.cert)

@@ -92,6 +92,7 @@ struct controller_node_opts {
     void *data;
     struct reach *reach;                    // the node's
     const struct dial_security *to_brokers; // for liveness probes; NULL: plaintext
+    struct tls_provider *tls; // the node's certificates; NULL if it has none, or its broker reports them
 };
 
 struct controller_node;

@@ -59,6 +59,7 @@ struct broker {
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
     const struct dial_security *mirror_security; // for each of config->mirror_credentials
+    struct tls_provider *tls;                    // the node's certificates; may be NULL
     struct mirror_service *mirrors;              // copies the topics of other clusters
     void *ops_data;                              // the assembly's own
     struct thread_plan threads;                  // sizes of loops, fetchers and pools

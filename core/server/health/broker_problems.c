@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looks for problems in a broker's replicas.
+// Looks for problems in a broker's replicas, certificates and clock.
 #include "core/server/health/node_problems.h"
 
 #include "core/server/broker/replica_sample.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/replicas/replica_retention.h"
 
 static void examine_damage(struct problems *list, struct broker *b, const struct image *image)
 {
@@ -34,4 +35,8 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
 {
     examine_damage(list, b, image);
     examine_access(list, b, image);
+    problems_of_certificates(list, b->tls, b->settings.id, node_wall(b->node));
+    long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;
+    if (lead_seconds > 0)
+        problems_add(list, PROBLEM_CLOCK_AHEAD, OF_NODE(b->settings.id), "by %lld s", lead_seconds);
 }

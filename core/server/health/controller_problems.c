@@ -98,11 +98,16 @@ void problems_of_controller(struct problems *list, struct controller_node *cn)
     if (cn->opts.reach)
         problems_of_links(list, cn->opts.reach, node_now(cn->opts.loop));
     examine_membership(list, cn);
-    if (!controller_node_is_serving(cn))
+    node_id self = cn->opts.controller->id;
+    problems_of_certificates(list, cn->opts.tls, self, node_wall(cn->opts.node));
+    if (!quorum_is_active(cn->quorum))
         return;
+    if (!quorum_has_space(cn->quorum))
+        problems_add(list, PROBLEM_METADATA_DISK_FULL, OF_NODE(self), NULL);
     problems_of_image(list, image_visible(controller_node_image(cn)),
                       cn->opts.controller->min_insync_replicas);
     examine_voters(list, cn);
     examine_logins(list, cn);
-    examine_autopilot(list, cn);
+    if (controller_node_is_serving(cn))
+        examine_autopilot(list, cn);
 }

@@ -2,6 +2,7 @@
 server_sources += files(
   'broker_problems.c',
   'broker_stats.c',
+  'certificate_problems.c',
   'client_census.c',
   'controller_problems.c',
   'problem_watch.c',

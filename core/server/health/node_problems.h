@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_NODE_PROBLEMS_H
 
 #include "core/health/problems.h"
+#include "core/security/tls_provider.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/broker/broker.h"
 
@@ -16,5 +17,7 @@ void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
 // Adds that the node's password does not open that SCRAM credential.
 void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
                       struct slice user);
+// Those of the node's certificates; `tls` may be NULL. Any thread.
+void problems_of_certificates(struct problems *list, struct tls_provider *tls, node_id self, time_ms now);
 
 #endif

@@ -7,7 +7,7 @@ import kraft
 import replicated
 import verifying
 import wire
-from cases_nodes import pair
+from cases_nodes import add_broker, pair
 from problem_cases import case
 from test_full_disk import Disk
 from test_log_dirs import Disks
@@ -75,3 +75,17 @@ def damage_whose_good_copy_is_slow(cluster, operator):
             client.fetch('both', 0)
         assert operator.sees(brokers[1], health_options=['--timeout', '1']).endswith(': both-0')
         operator.follows()
+
+
+@case('metadata_disk_full')
+def full_disk_of_a_controller(cluster, operator, stack):
+    disk = Disk('tmpfs')
+    stack.callback(disk.remove)
+    controller = cluster.add(1, roles='controller', extra={'log.dirs': os.path.join(disk.path, 'data')})
+    controller.format(cluster.cluster_id, '--standalone')
+    broker = add_broker(cluster, controller.start(), 2).start()
+    ballast = disk.fill(leave=1 << 20)
+    operator.sees(broker)
+    assert 'KAFKA_STORAGE_ERROR' in kraft.admin(broker.address, 'topics', 'create', 't', check=False).stderr
+    operator.follows()
+    os.remove(ballast)

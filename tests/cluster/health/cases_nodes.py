@@ -6,6 +6,7 @@ import closed_ports
 import disaster
 import kraft
 import monitoring
+import nemeses
 import pytest
 import releases
 import replicated
@@ -114,6 +115,21 @@ def closed_port(operator, stack):
     with running.closed(rule, victim):
         assert f'cannot connect to the controller listener of node {victim.id}' in operator.sees(running.witness(victim))
         operator.follows()
+
+
+@case('clock_ahead')
+def wrong_clock(cluster, operator):
+    library = nemeses.faketime() or pytest.skip('libfaketime is not installed')
+    settings = replicated.SETTINGS | {'log.retention.check.interval.ms': 100, 'log.retention.ms': 86400000}
+    first = cluster.single(extra=settings)
+    second = add_broker(cluster, first, 2, settings)
+    second.env = {'LD_PRELOAD': library, 'FAKETIME': '+2h', 'FAKETIME_DONT_FAKE_MONOTONIC': '1'}
+    replicated.Brokers([first, second.start()]).create_topic('t', [[2, 1]])
+    assert operator.sees(first).startswith('the clock of broker 2 is ahead of the others: by 7')
+    operator.follows()
+    second.stop()
+    second.env = {}
+    second.start()
 
 
 @case('autopilot_paused', slow=False)

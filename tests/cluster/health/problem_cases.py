@@ -17,7 +17,7 @@ import problems_manual
 
 TABLE = {problem.code: problem for problem in problems_manual.problems()}
 CASES = []
-WAIT_SECONDS = 90
+WAIT_SECONDS = 100  # a mirror is late after a minute
 
 
 def case(*codes, slow=True):

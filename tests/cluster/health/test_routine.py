@@ -27,7 +27,7 @@ class Watcher(threading.Thread):
             done = kraft.admin(self.brokers.bootstrap, 'health', '--output', 'json', check=False)
             if done.stdout:
                 self.answers += 1
-                self.critical += [problem for problem in json.loads(done.stdout)['problems'] if problem['severity'] == 'critical']
+                self.critical += [problem['message'] for problem in json.loads(done.stdout)['problems'] if problem['severity'] == 'critical']
 
     def __enter__(self):
         self.start()
@@ -64,5 +64,5 @@ def test_a_rolling_restart_a_drain_and_a_rebalance_raise_no_critical_problem(clu
                 load.wait_for_more()
             assert load.producer.flush(60) == 0 and not load.errors
             rounds += 1
-    assert watcher.answers > rounds and watcher.critical == []
+    assert watcher.answers > rounds and not watcher.critical, '\n'.join(watcher.critical)
     assert [line for node in brokers.nodes for line in re.findall('.*severity=critical.*', disaster.log_of(node))] == []

@@ -22,8 +22,11 @@
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/session/waiting.h"
+#include "tools/kraft-admin/text/units.h"
 
 #define ANSWER_MS 5000 // a node that takes longer is unhealthy, unless --timeout is given
+#define REPEATS_MAX 10 // of a check that is in doubt
+#define REPEAT_PAUSE_MS 100
 #define WAIT_SECONDS_MAX (7 * 86400)
 
 struct health {
@@ -33,6 +36,8 @@ struct health {
     bool may_describe;     // the user may describe the cluster
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
+    int64_t asked_ms;      // when the active controller was last asked
+    bool is_in_doubt;      // the last check did not reach it, but another one may
 };
 
 static void set_number(struct health *h, const char *key, int64_t value)
@@ -45,8 +50,15 @@ static const char *topic_text(struct health *h, struct slice name)
     return arena_printf(&h->a->arena, SLICE_FMT, SLICE_ARG(name));
 }
 
+// Brokers wait for a controller, so a quick failure more likely means that the broker is stopping.
+static void miss_controller(struct health *h, const char *reason)
+{
+    problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s", reason);
+    h->is_in_doubt = kclient_now_ms() - h->asked_ms < h->a->timeout_ms;
+}
+
 // Only the active controller answers this request, so it also shows that there is one.
-static bool read_moves(struct health *h)
+static bool read_moves(struct health *h, bool *is_full)
 {
     const struct kp_list_partition_reassignments_request q = {.timeout_ms = h->a->timeout_ms,
                                                               .topics_count = -1};
@@ -55,9 +67,9 @@ static bool read_moves(struct health *h)
     h->may_describe = rc != 0 || r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED;
     if (rc == ERR_UNSUPPORTED || !h->may_describe)
         return h->may_describe;
-    if (rc != 0 || r.error_code) {
-        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s",
-                     rc ? h->a->err.text : kafka_error_name(r.error_code));
+    *is_full = rc == 0 && r.error_code == KE_KAFKA_STORAGE_ERROR;
+    if (rc != 0 || (r.error_code && !*is_full)) {
+        miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
         return false;
     }
     for (int32_t i = 0; i < r.topics_count; i++) {
@@ -75,13 +87,17 @@ static bool read_moves(struct health *h)
 static bool check_quorum(struct health *h)
 {
     struct quorum_health quorum;
-    if (!read_moves(h))
+    bool is_full = false;
+    h->asked_ms = kclient_now_ms();
+    if (!read_moves(h, &is_full))
         return false;
     if (quorum_check_health(h->a, -1, &quorum) != ADMIN_OK) {
-        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s", h->a->said.text);
+        miss_controller(h, h->a->said.text);
         return false;
     }
     set_number(h, "controller", quorum.leader);
+    if (is_full)
+        problems_add(&h->found, PROBLEM_METADATA_DISK_FULL, OF_NODE(quorum.leader), NULL);
     for (int32_t i = 0; i < quorum.voters.count; i++)
         if (!broker_list_has(quorum.caught_up, quorum.voters.ids[i]))
             problems_add(&h->found, PROBLEM_VOTER_BEHIND, OF_NODE(quorum.voters.ids[i]), NULL);
@@ -97,12 +113,12 @@ static void ask_controller(struct health *h)
 {
     const struct kp_describe_problems_request q = {.cluster = true};
     struct kp_describe_problems_response r = {0};
+    h->asked_ms = kclient_now_ms();
     int rc = admin_call(h->a, KP_API_DESCRIBE_PROBLEMS, &q, &r);
     if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
         return;
     if (rc != 0 || r.error_code)
-        problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s",
-                     rc ? h->a->err.text : kafka_error_name(r.error_code));
+        miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
 }
 
@@ -263,6 +279,7 @@ static int survey(struct health *h)
     struct kp_metadata_response m;
     json_decref(h->report);
     h->report = NULL;
+    h->is_in_doubt = false;
     int status = admin_connect(a);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
         return status;
@@ -293,12 +310,11 @@ static int survey(struct health *h)
 static enum waiting_outcome check(struct admin *a, void *data, int *status)
 {
     struct health *h = data;
-    int64_t began_ms = kclient_now_ms();
     *status = survey(h);
-    // Brokers wait for a controller. A quick failure means that the broker has stopped, so ask another one.
-    bool lacks_controller = h->report && problems_have(&h->found, PROBLEM_NO_CONTROLLER);
-    if (lacks_controller && kclient_now_ms() - began_ms < a->timeout_ms)
+    for (int repeats = 0; h->is_in_doubt && repeats < REPEATS_MAX; repeats++) {
+        sleep_ms(REPEAT_PAUSE_MS);
         *status = survey(h);
+    }
     if (*status != ADMIN_OK)
         return *status == ADMIN_UNREACHABLE ? WAITING_AGAIN : WAITING_FAILED;
     const json_t *first = field_at(h->report, "problems", 0);

@@ -50,7 +50,7 @@ void api_describe_problems_on_controller(struct request *rq)
     struct problems list = {.arena = &rq->arena};
     if (!in)
         return;
-    if (in->cluster && !controller_node_is_serving(cn)) {
+    if (in->cluster && !quorum_is_active(controller_node_quorum(cn))) {
         if (rq->embedded_cb)
             request_embedded_refuse(rq);
         refuse(rq, KE_NOT_CONTROLLER);

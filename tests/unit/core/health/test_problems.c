@@ -64,7 +64,7 @@ static void too_many_findings_are_still_counted_and_hide_no_other_problem(void *
         findings++;
         count += f->count;
     }
-    assert_true(problems_have(&list, PROBLEM_NO_CONTROLLER));
+    assert_string_equal(list.first->type->code, "no_controller");
     assert_int_equal(findings, PROBLEM_FINDINGS_MAX);
     assert_int_equal(count, 1000);
 }
