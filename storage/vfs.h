@@ -91,10 +91,9 @@ struct vfs_ops {
                 void *data);
     int (*lock)(struct vfs *fs, const char *path,
                 struct vfs_file **out); // creates and flocks; ERR_LOCKED; unlocked by vfs_file_unref
-    int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes,
-                 uint64_t *total_bytes); // for this process; ERR_UNSUPPORTED if unknown
-    // What is neither free nor withheld by the file system. May be NULL.
-    int (*used)(struct vfs *fs, const char *path, uint64_t *bytes);
+    // What this process can still write, and that plus what is used. As in df's percentage, blocks that the
+    // file system withholds count for neither. ERR_UNSUPPORTED if unknown.
+    int (*space)(struct vfs *fs, const char *path, uint64_t *free_bytes, uint64_t *total_bytes);
     // The memory of this name (vfs_memory.h), as the last process left it. Returns NULL if another process
     // has it or the system offers none. May be NULL itself.
     struct vfs_memory *(*open_memory)(struct vfs *fs, const char *name, size_t bytes_max);

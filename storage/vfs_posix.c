@@ -520,16 +520,8 @@ static int posix_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     if (st.f_blocks == 0) // ramfs and some FUSE file systems report no size
         return ERR_UNSUPPORTED;
     *free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
-    *total_bytes = (uint64_t)st.f_blocks * st.f_frsize;
-    return 0;
-}
-
-static int posix_used(struct vfs *fs, const char *path, uint64_t *bytes)
-{
-    struct statvfs st;
-    if (statvfs(path, &st) != 0)
-        return err_from_errno(errno);
-    *bytes = (uint64_t)(st.f_blocks - st.f_bfree) * st.f_frsize;
+    uint64_t used_blocks = st.f_blocks > st.f_bfree ? st.f_blocks - st.f_bfree : 0;
+    *total_bytes = used_blocks * st.f_frsize + *free_bytes;
     return 0;
 }
 
@@ -561,7 +553,6 @@ static const struct vfs_ops posix_ops = {
     .list = posix_list,
     .lock = posix_lock,
     .space = posix_space,
-    .used = posix_used,
     .open_memory = vfs_posix_open_memory,
 };
 

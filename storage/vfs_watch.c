@@ -283,13 +283,6 @@ static int watch_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     return leave(s, inner->ops->space(inner, path, free_bytes, total_bytes));
 }
 
-static int watch_used(struct vfs *fs, const char *path, uint64_t *bytes)
-{
-    struct vfs *inner = watch_of(fs)->inner;
-    struct slot *s = enter_path(fs, path, VFS_WATCH_SMALL);
-    return leave(s, inner->ops->used(inner, path, bytes));
-}
-
 static int watch_dirty_bytes(struct vfs *fs, uint64_t *out)
 {
     struct vfs *inner = watch_of(fs)->inner;
@@ -329,7 +322,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 29 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 28 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -360,7 +353,6 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .rmdir = watch_rmdir,
                             .stat = watch_stat,
                             .space = watch_space,
-                            .used = inner->used ? watch_used : NULL,
                             .open_memory = inner->open_memory ? watch_open_memory : NULL};
 }
 

@@ -64,19 +64,16 @@ static int32_t report_index(const struct load_reports *r, const struct log_dir *
     return -1;
 }
 
-// Like df, this leaves out the blocks that the file system withholds.
 static void measure_dir(struct load_reports *r, unsigned index, uint64_t *file_systems)
 {
     struct replica_manager *m = r->broker->replicas;
     struct log_dir *dir = replica_manager_dir(m, index);
     struct vfs *fs = log_dir_fs(dir);
     struct vfs_stat stat;
-    uint64_t available = 0, total = 0, used;
+    uint64_t available = 0, total = 0;
     if (fs->ops->stat(fs, log_dir_path(dir), &stat) != 0)
         return;
-    if (log_dir_space(dir, &available, &total) == 0 && fs->ops->used &&
-        fs->ops->used(fs, log_dir_path(dir), &used) == 0)
-        total = used + available;
+    (void)log_dir_space(dir, &available, &total); // an unknown size is reported as 0
     int32_t at = r->out.dirs_count++, disk = 0;
     file_systems[at] = stat.fs;
     while (file_systems[disk] != stat.fs)
