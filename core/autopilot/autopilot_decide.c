@@ -5,8 +5,6 @@
 // - Disks shed above the high mark and down to the low one. Balancing fills them only up to the low mark.
 // - Evening out leader counts makes no broker busy, and evening out traffic copies nothing.
 // - Nothing is planned on reports from before the last round, and a partition rests after a move.
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "core/autopilot/autopilot_model.h"
@@ -14,12 +12,7 @@
 
 #define ROUND_MOVES_MAX 2000
 #define FILL_PERCENT 90 // a broker is filled if it has less than this share of its due
-
-// Partitions that share a reason to wait.
-struct tally {
-    int32_t count;
-    const struct model_partition *first;
-};
+#define ROOM_PLENTY (INT64_MAX / 2)
 
 const char *autopilot_goal_name(enum autopilot_goal goal)
 {
@@ -32,93 +25,16 @@ const char *autopilot_goal_name(enum autopilot_goal goal)
 
 // ---- waits ----
 
-static void __attribute__((format(printf, 4, 5)))
-add_wait(struct model *m, const char *reason, bool blocked, const char *fmt, ...)
-{
-    struct autopilot_decision *d = m->d;
-    char text[ERRMSG_BYTES];
-    va_list args;
-    va_start(args, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, args);
-    va_end(args);
-    if (d->waits_count < (blocked ? AUTOPILOT_WAITS_MAX : AUTOPILOT_WAITS_MAX / 2))
-        d->waits[d->waits_count++] = (autopilot_wait){.reason = slice_str(reason),
-                                                      .blocked = blocked,
-                                                      .message = arena_dup_slice(&d->arena, slice_str(text))};
-}
-
-static void count(struct tally *t, const struct model_partition *p)
-{
-    t->first = t->count++ == 0 ? p : t->first;
-}
-
-static void report(struct model *m, enum autopilot_goal goal, const struct tally *t, const char *reason,
-                   bool blocked, const char *why)
-{
-    if (t->count > 0)
-        add_wait(m, reason, blocked, "cannot %s for " SLICE_FMT "-%d%s: %s", autopilot_goal_name(goal),
-                 SLICE_ARG(topic_name(t->first->topic)), t->first->index,
-                 t->count > 1 ? arena_printf(m->context.arena, " and %d more", t->count - 1) : "", why);
-}
-
-// An unregistered broker is gone by the operator's word, and an empty one is missed by nobody.
-static bool is_missed(const struct model *m, const struct model_broker *b)
-{
-    return b->info && !b->watch->up && b->summary->replicas > 0 &&
-           !autopilot_confirmed(m->d->image, b->info->id);
-}
-
-static bool is_rack_away(const struct model *m, struct slice rack)
-{
-    bool elsewhere = false;
-    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
-        if (b->watch->up && slice_equal(b->summary->rack, rack))
-            return false;
-        elsewhere = elsewhere || b->watch->up;
-    }
-    return elsewhere && !slice_is_null(rack);
-}
-
-// So many absent brokers are more likely cut off than dead, and copying their data could swamp the rest.
-static bool hold_for_absence(struct model *m)
-{
-    static const char remedy[] = "If they are lost for good, run 'kraft-admin autopilot confirm'";
-    int32_t missed = 0, all = 0;
-    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
-        if (is_missed(m, b) && is_rack_away(m, b->info->rack)) {
-            add_wait(m, "rack_away", true, "all brokers of rack " SLICE_FMT " are away, so nothing moves. %s",
-                     SLICE_ARG(b->info->rack), remedy);
-            return true;
-        }
-        missed += is_missed(m, b);
-        all += b->watch->up || is_missed(m, b);
-    }
-    if (3 * missed > all)
-        add_wait(m, "brokers_away", true, "%d of %d brokers are away, so nothing moves. %s", missed, all,
-                 remedy);
-    return 3 * missed > all;
-}
-
 // A voter that has been removed stays in this list until its successor is one.
 static void report_voters(struct model *m)
 {
     const struct image_config *voters = private_state_section(m->d->image, AUTOPILOT_VOTERS);
     for (int32_t i = 0; i < voters->entries_count; i++)
-        add_wait(m, "voter", true,
-                 "voter " SLICE_FMT " is being replaced, and its new directory has not joined yet. Start "
-                 "that controller, or give it up with 'kraft-admin quorum remove " SLICE_FMT "'",
-                 SLICE_ARG(voters->entries[i].key), SLICE_ARG(voters->entries[i].key));
-}
-
-static void report_countdowns(struct model *m)
-{
-    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
-        const struct broker_watch *w = b->watch;
-        int64_t left = m->d->settings.dead_after_ms - model_age(m, w->up ? w->failed_since : w->since);
-        if (left > 0 && (w->up ? w->has_failed : b->summary->replicas > 0))
-            add_wait(m, "countdown", false, "broker %d %s; its replicas count as lost in %lld s", w->id,
-                     w->up ? "has a failed log directory" : "is away", (long long)(left + 999) / 1000);
-    }
+        autopilot__wait(m, "voter", true,
+                        "voter " SLICE_FMT
+                        " is being replaced, and its new directory has not joined yet. Start "
+                        "that controller, or give it up with 'kraft-admin quorum remove " SLICE_FMT "'",
+                        SLICE_ARG(voters->entries[i].key), SLICE_ARG(voters->entries[i].key));
 }
 
 // A broker that is stopping, has come up within `intervals`, or is away but not yet dead; NULL if none is.
@@ -148,17 +64,11 @@ static int64_t room_of(const struct model *m, const struct model_broker *b, int3
     return best < 0 ? -1 : model_disk_room(m, b, best, mark) - b->arriving;
 }
 
-// A reassignment that only removes replicas, as a withdrawn move may, waits for all others to be in sync.
-// Healing therefore takes it over.
-static bool is_replaceable(const struct model_partition *p)
+static enum planner_freedom freedom_of(const struct model_partition *p)
 {
-    return !p->pinned && !p->damaged && p->measured && p->state->leader != LEADER_NONE &&
-           broker_list_missing(PARTITION_LIST(p->state, adding), PARTITION_LIST(p->state, removing)) == 0;
-}
-
-static bool is_untouchable(const struct model_partition *p)
-{
-    return !is_replaceable(p) || partition_reassigning(p->state);
+    if (p->skip == SKIP_NONE)
+        return PLANNER_FREE;
+    return p->skip < SKIP_CUTOFF ? PLANNER_FIXED : PLANNER_RESTING;
 }
 
 static void reset_input(struct model *m)
@@ -166,11 +76,8 @@ static void reset_input(struct model *m)
     for (int32_t i = 0; i < m->brokers_count; i++)
         m->plan_brokers[i].excess = 0;
     for (int32_t i = 0; i < m->partitions_count; i++) {
-        const struct model_partition *p = &m->partitions[i];
         m->plan_partitions[i].leaving.count = 0;
-        m->plan_partitions[i].freedom = is_untouchable(p)        ? PLANNER_FIXED
-                                        : p->stays || p->resting ? PLANNER_RESTING
-                                                                 : PLANNER_FREE;
+        m->plan_partitions[i].freedom = freedom_of(&m->partitions[i]);
     }
 }
 
@@ -181,25 +88,16 @@ static void add_leaving(struct model *m, struct planner_partition *p, broker_id 
     p->leaving.ids[p->leaving.count++] = id;
 }
 
-static void run_planner(struct model *m, enum autopilot_goal goal, enum planner_scope scope, int32_t mark)
+static void run_planner(struct model *m, enum planner_scope scope, int32_t mark)
 {
     for (int32_t i = 0; i < m->brokers_count; i++)
-        m->plan_brokers[i].room = room_of(m, &m->brokers[i], mark);
+        m->plan_brokers[i].room = m->unhindered ? ROOM_PLENTY : room_of(m, &m->brokers[i], mark);
     struct planner_input in = {.brokers = m->plan_brokers,
                                .brokers_count = m->brokers_count,
                                .partitions = m->plan_partitions,
                                .partitions_count = m->partitions_count,
                                .scope = scope};
-    if (planner_run(&in, m->context.arena) || goal != AUTOPILOT_REPLACE)
-        return;
-    struct tally tallies[PLANNER_OBSTACLES] = {{0}};
-    for (int32_t i = 0; i < m->partitions_count; i++)
-        count(&tallies[m->plan_partitions[i].obstacle], &m->partitions[i]);
-    report(m, goal, &tallies[PLANNER_TOO_FEW_BROKERS], "too_few_brokers", true,
-           "every usable broker has a replica already. Add a broker");
-    report(m, goal, &tallies[PLANNER_TOO_FEW_RACKS], "too_few_racks", true,
-           "fewer racks would remain. Add a broker in that rack, or drain with --allow-fewer-racks");
-    report(m, goal, &tallies[PLANNER_NO_ROOM], "no_room", true, "no disk has room. Add a disk or a broker");
+    (void)planner_run(&in, m->context.arena);
 }
 
 // What a round asks of one broker.
@@ -261,7 +159,11 @@ static bool collect_moves(struct model *m)
 
 static bool replace_lost(struct model *m)
 {
-    struct tally pinned = {0}, damaged = {0}, leaderless = {0}, stuck = {0};
+    static const enum skip obstacles[PLANNER_OBSTACLES] = {[PLANNER_FEASIBLE] = SKIP_NONE,
+                                                           [PLANNER_TOO_FEW_BROKERS] = SKIP_TOO_FEW_BROKERS,
+                                                           [PLANNER_TOO_FEW_RACKS] = SKIP_TOO_FEW_RACKS,
+                                                           [PLANNER_NO_ROOM] = SKIP_NO_ROOM};
+    struct skipped skipped = {0};
     bool any = false;
     for (int32_t i = 0; m->out_of_sync + image_reassigning_count(m->d->image) > 0 && i < m->partitions_count;
          i++) {
@@ -270,28 +172,20 @@ static bool replace_lost(struct model *m)
         for (int32_t k = 0; k < plan->replicas.count; k++)
             if (model_is_lost(m, p->state, plan->replicas.ids[k]))
                 add_leaving(m, plan, plan->replicas.ids[k]);
-        bool adds_lost =
-            broker_list_missing(plan->leaving, PARTITION_LIST(p->state, adding)) < plan->leaving.count;
-        struct tally *skipped = p->state->leader == LEADER_NONE ? &leaderless
-                                : adds_lost                     ? &stuck
-                                : p->pinned                     ? &pinned
-                                : p->damaged                    ? &damaged
-                                                                : NULL;
-        if (plan->leaving.count > 0 && skipped)
-            count(skipped, p);
-        if (!is_replaceable(p))
+        if (plan->leaving.count > 0 && p->skip < SKIP_SHRINKING) {
+            bool adds_lost =
+                broker_list_missing(plan->leaving, PARTITION_LIST(p->state, adding)) < plan->leaving.count;
+            autopilot__count_skip(&skipped, p->skip == SKIP_COPYING && adds_lost ? SKIP_LOST_TARGET : p->skip,
+                                  p);
             plan->leaving.count = 0;
+        }
         any = any || plan->leaving.count > 0;
     }
-    report(m, AUTOPILOT_REPLACE, &leaderless, "no_leader", true,
-           "there is no leader to copy from. See 'kraft-admin partitions explain'");
-    report(m, AUTOPILOT_REPLACE, &damaged, "damaged", true,
-           "a log is damaged, and the lost copy may be the good one");
-    report(m, AUTOPILOT_REPLACE, &stuck, "operator", true,
-           "a reassignment copies to the lost broker. Cancel it");
-    report(m, AUTOPILOT_REPLACE, &pinned, "pinned", false, "the topic is pinned");
     if (any)
-        run_planner(m, AUTOPILOT_REPLACE, PLANNER_REPLACE, AUTOPILOT_DISK_LIMIT);
+        run_planner(m, PLANNER_REPLACE, AUTOPILOT_DISK_LIMIT);
+    for (int32_t i = 0; any && i < m->partitions_count; i++)
+        autopilot__count_skip(&skipped, obstacles[m->plan_partitions[i].obstacle], &m->partitions[i]);
+    (void)autopilot__report_skips(m, AUTOPILOT_REPLACE, &skipped);
     return any;
 }
 
@@ -309,7 +203,8 @@ static int32_t find_sibling(const struct model *m, const struct model_broker *b,
 }
 
 // Moves replicas of the disk to the broker's other disks, and offers the rest to the planner.
-static void relieve_disk(struct model *m, struct model_broker *b, int32_t disk, bool urgent)
+static void relieve_disk(struct model *m, struct model_broker *b, int32_t disk, bool urgent,
+                         struct skipped *skipped)
 {
     struct autopilot_decision *d = m->d;
     int64_t excess = model_disk_excess(m, b, disk, AUTOPILOT_DISK_LOW);
@@ -319,9 +214,12 @@ static void relieve_disk(struct model *m, struct model_broker *b, int32_t disk, 
         const replica_load *r = partition_has_replica(p->state, b->watch->id)
                                     ? broker_load_replica(b->load, topic_id(p->topic), p->index)
                                     : NULL;
-        if (!r || r->size == 0 || b->load->dirs[r->dir].disk != disk || is_untouchable(p) || p->stays ||
-            (p->resting && !urgent))
+        if (!r || r->size == 0 || b->load->dirs[r->dir].disk != disk)
             continue;
+        if (p->skip < (urgent ? SKIP_RESTING : SKIP_NONE)) {
+            autopilot__count_skip(skipped, p->skip, p);
+            continue;
+        }
         int32_t sibling = d->transfers_count < ROUND_MOVES_MAX ? find_sibling(m, b, plan->size) : -1;
         if (sibling < 0) {
             plan->freedom = PLANNER_FREE;
@@ -338,19 +236,33 @@ static void relieve_disk(struct model *m, struct model_broker *b, int32_t disk, 
     m->plan_brokers[b - m->brokers].excess += excess > 0 ? excess : 0;
 }
 
-static bool gives_any(const struct model *m, broker_id id)
+// Says why the broker keeps its excess, if it gives no replica away.
+static void explain_full_disk(struct model *m, int32_t at, const struct skipped *skipped)
 {
-    for (int32_t i = 0; i < m->partitions_count; i++)
-        if (broker_list_has(m->plan_partitions[i].leaving, id) &&
-            !broker_list_has(m->plan_partitions[i].target, id))
-            return true;
-    return false;
+    broker_id id = m->plan_brokers[at].id;
+    bool offers = false;
+    for (const struct planner_partition *p = m->plan_partitions; p < m->plan_partitions + m->partitions_count;
+         p++) {
+        if (!broker_list_has(p->leaving, id))
+            continue;
+        if (!broker_list_has(p->target, id))
+            return;
+        offers = true;
+    }
+    if (!autopilot__report_skips(m, AUTOPILOT_RELIEVE, skipped) || offers)
+        autopilot__wait(
+            m, "no_room", true,
+            "a disk of broker %d is %d %% full, and none of its replicas can move now. Add a disk "
+            "or a broker, or delete data",
+            id, m->brokers[at].summary->disk_percent);
 }
 
 static bool relieve_disks(struct model *m)
 {
     const struct model_broker *restarting = find_restarting(m, AUTOPILOT_RESTART);
     int32_t mark = m->d->watch.unfinished == AUTOPILOT_RELIEVE ? AUTOPILOT_DISK_LOW : 0;
+    struct skipped *skipped =
+        arena_zalloc(m->context.arena, ((size_t)m->brokers_count + 1) * sizeof *skipped);
     bool any = false;
     for (struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
         for (int32_t disk = 0; b->fresh && b->watch->up && disk < b->load->dirs_count; disk++) {
@@ -358,23 +270,20 @@ static bool relieve_disks(struct model *m)
             if (b->load->dirs[disk].disk != disk || model_disk_excess(m, b, disk, mark) == 0)
                 continue;
             if (restarting && !urgent)
-                add_wait(m, "restart", false,
-                         "a disk of broker %d is %d %% full, but broker %d may be restarting", b->watch->id,
-                         b->summary->disk_percent, restarting->watch->id);
+                autopilot__wait(m, "restart", false,
+                                "a disk of broker %d is %d %% full, but broker %d may be restarting",
+                                b->watch->id, b->summary->disk_percent, restarting->watch->id);
             else
-                relieve_disk(m, b, disk, urgent);
+                relieve_disk(m, b, disk, urgent, &skipped[b - m->brokers]);
         }
         any = any || m->plan_brokers[b - m->brokers].excess > 0;
     }
     if (!any || m->d->transfers_count > 0)
         return false;
-    run_planner(m, AUTOPILOT_RELIEVE, PLANNER_RELIEVE, AUTOPILOT_DISK_LIMIT);
+    run_planner(m, PLANNER_RELIEVE, AUTOPILOT_DISK_LIMIT);
     for (int32_t i = 0; i < m->brokers_count; i++)
-        if (m->plan_brokers[i].excess > 0 && !gives_any(m, m->plan_brokers[i].id))
-            add_wait(m, "no_room", true,
-                     "a disk of broker %d is %d %% full, and none of its replicas can move now. Add a disk "
-                     "or a broker, or delete data",
-                     m->plan_brokers[i].id, m->brokers[i].summary->disk_percent);
+        if (m->plan_brokers[i].excess > 0)
+            explain_full_disk(m, i, &skipped[i]);
     return true;
 }
 
@@ -383,15 +292,23 @@ static bool spread_over_racks(struct model *m)
     bool several = false;
     for (int32_t i = 1; i < m->brokers_count; i++)
         several = several || !slice_equal(m->plan_brokers[i].rack, m->plan_brokers[0].rack);
+    for (const struct planner_broker *b = m->plan_brokers; several && b < m->plan_brokers + m->brokers_count;
+         b++) {
+        if (b->role == PLANNER_OPEN && slice_is_null(b->rack)) {
+            autopilot__wait(m, "rack_unset", false,
+                            "replicas are spread over racks once broker %d has a broker.rack", b->id);
+            return false;
+        }
+    }
     if (several)
-        run_planner(m, AUTOPILOT_RACKS, PLANNER_RACKS, AUTOPILOT_DISK_LOW);
+        run_planner(m, PLANNER_RACKS, AUTOPILOT_DISK_LOW);
     return several;
 }
 
 // Small differences are left alone, or every new topic would set off copies.
 static bool fill_brokers(struct model *m)
 {
-    run_planner(m, AUTOPILOT_FILL, PLANNER_FILL, AUTOPILOT_DISK_LOW);
+    run_planner(m, PLANNER_FILL, AUTOPILOT_DISK_LOW);
     int64_t *due = arena_zalloc(m->context.arena, (size_t)m->brokers_count * sizeof *due + 1);
     for (int32_t i = 0; i < m->partitions_count; i++)
         for (int32_t k = 0; k < m->plan_partitions[i].target.count; k++)
@@ -424,11 +341,11 @@ static bool even_out_traffic(struct model *m)
     const struct model_broker *busy = m->busiest;
     int64_t left = busy ? model_ms(m, AUTOPILOT_WINDOW) - model_age(m, busy->watch->even_until) : 0;
     if (busy && left > 0)
-        add_wait(m, "countdown", false,
-                 "broker %d leads much of the traffic; if that lasts, leaders can move in %lld s",
-                 busy->watch->id, (long long)(left + 999) / 1000);
+        autopilot__wait(m, "countdown", false,
+                        "broker %d leads much of the traffic; if that lasts, leaders can move in %lld s",
+                        busy->watch->id, model_seconds(left));
     else if (busy)
-        run_planner(m, AUTOPILOT_TRAFFIC, PLANNER_TRAFFIC, AUTOPILOT_DISK_LOW);
+        run_planner(m, PLANNER_TRAFFIC, AUTOPILOT_DISK_LOW);
     return busy && left <= 0;
 }
 
@@ -443,7 +360,7 @@ static const char *why_unsettled(const struct model *m, bool running)
         return "every partition is in sync";
     if (restarting)
         return arena_printf(arena, "broker %d has been up for %lld s", restarting->watch->id,
-                            (long long)(model_ms(m, AUTOPILOT_SETTLE) + 999) / 1000);
+                            model_seconds(model_ms(m, AUTOPILOT_SETTLE)));
     // A plan that leaves a broker out would have to be corrected by further copies.
     for (const struct model_broker *b = m->brokers; !running && b < m->brokers + m->brokers_count; b++)
         if (b->watch->up && !b->fresh)
@@ -493,21 +410,93 @@ static const char *summarize(const struct model *m)
                         (long long)(bytes + 500000) / 1000000, names);
 }
 
+static bool (*const planners[AUTOPILOT_GOALS])(struct model *m) = {
+    NULL, replace_lost, relieve_disks, spread_over_racks, fill_brokers, even_out_traffic};
+
+// Whether any partition is held back, or might not fit on a broker that takes replicas.
+static bool is_hindered(const struct model *m)
+{
+    int64_t largest = 0;
+    for (int32_t i = 0; i < m->partitions_count; i++) {
+        if (m->partitions[i].skip != SKIP_NONE)
+            return true;
+        largest = m->plan_partitions[i].size > largest ? m->plan_partitions[i].size : largest;
+    }
+    for (int32_t i = 0; i < m->brokers_count; i++)
+        if (m->plan_brokers[i].role == PLANNER_OPEN &&
+            room_of(m, &m->brokers[i], AUTOPILOT_DISK_LOW) < largest)
+            return true;
+    return false;
+}
+
+// What keeps a partition from the target that the planner has given it; SKIP_NONE if nothing does.
+static enum skip hindrance_of(const struct model *m, int32_t at)
+{
+    const struct planner_partition *plan = &m->plan_partitions[at];
+    const struct model_partition *p = &m->partitions[at];
+    struct broker_list added = broker_list_minus(m->context.arena, plan->target, plan->replicas);
+    for (int32_t i = 0; i < added.count; i++)
+        if (room_of(m, model_broker(m, added.ids[i]), AUTOPILOT_DISK_LOW) < plan->size)
+            return SKIP_NO_ROOM;
+    return added.count > 0 || freedom_of(p) == PLANNER_FIXED ? p->skip : SKIP_NONE;
+}
+
+// An optional goal has no moves. Plans it again with nothing in the way, and names what stops those moves.
+static void explain_idle_goal(struct model *m, enum autopilot_goal goal)
+{
+    if (!is_hindered(m))
+        return;
+    for (int32_t i = 0; i < m->partitions_count; i++)
+        m->plan_partitions[i].freedom = PLANNER_FREE;
+    int32_t waits_count = m->d->waits_count;
+    m->unhindered = true;
+    bool wanted = planners[goal](m);
+    m->unhindered = false;
+    m->d->waits_count = waits_count; // the goal has added its own before
+    struct skipped skipped = {0};
+    for (int32_t i = 0; wanted && i < m->partitions_count; i++)
+        if (!broker_list_equal(m->plan_partitions[i].replicas, m->plan_partitions[i].target))
+            autopilot__count_skip(&skipped, hindrance_of(m, i), &m->partitions[i]);
+    (void)autopilot__report_skips(m, goal, &skipped);
+}
+
 // Tries the goals up to `last`. Returns whether the round holds all the moves of its goal.
 static bool choose_goal(struct model *m, enum autopilot_goal last)
 {
-    static bool (*const plan[AUTOPILOT_GOALS])(struct model * m) = {
-        NULL, replace_lost, relieve_disks, spread_over_racks, fill_brokers, even_out_traffic};
     struct autopilot_decision *d = m->d;
     bool whole = true;
     for (enum autopilot_goal goal = AUTOPILOT_REPLACE; goal <= last && !d->goal; goal++) {
         reset_input(m);
-        whole = plan[goal](m) ? collect_moves(m) : d->transfers_count == 0;
+        whole = planners[goal](m) ? collect_moves(m) : d->transfers_count == 0;
         d->goal = d->moves.count + d->transfers_count > 0 ? goal : AUTOPILOT_NO_GOAL;
+        if (!d->goal && goal > AUTOPILOT_RELIEVE)
+            explain_idle_goal(m, goal);
     }
     if (d->goal)
         d->summary = summarize(m);
     return whole;
+}
+
+// Plans the healing that the hold prevents, and drops it. The hold blocks only if there is some, since
+// otherwise a confirmation would change nothing.
+static void report_hold(struct model *m, struct hold hold)
+{
+    struct autopilot_decision *d = m->d;
+    int32_t first = d->waits_count;
+    if (!is_early(m))
+        (void)choose_goal(m, AUTOPILOT_RELIEVE);
+    for (int32_t i = first; i < d->waits_count; i++)
+        d->waits[i].blocked = false;
+    if (d->goal && autopilot_mode(d->image) >= AUTOPILOT_HEAL)
+        autopilot__wait(
+            m, hold.reason, true,
+            "%s are away, so nothing moves. If they are lost for good, run 'kraft-admin autopilot confirm'",
+            hold.absent);
+    else
+        autopilot__wait(m, hold.reason, false, "%s are away, so nothing moves until they return",
+                        hold.absent);
+    d->goal = AUTOPILOT_NO_GOAL;
+    d->moves.count = d->transfers_count = 0;
 }
 
 // Whether the operator's settings and plans let the round start; says why not.
@@ -518,18 +507,18 @@ static bool is_allowed(struct model *m)
     enum autopilot_mode needed = d->goal >= AUTOPILOT_FILL ? AUTOPILOT_BALANCE : AUTOPILOT_HEAL;
     bool urgent = d->goal <= AUTOPILOT_RELIEVE;
     struct errmsg why;
-    if (autopilot_mode(d->image) < needed)
-        add_wait(m, "mode", false, "to let it %s, run 'kraft-admin autopilot mode %s'", goal,
-                 autopilot_mode_name((int)needed));
+    if (!release_cluster_can(d->image, CAPABILITY_AUTOPILOT, &why)) // first, since it refuses a new mode too
+        autopilot__wait(m, "upgrade", urgent && autopilot_mode(d->image) >= needed, "%s", why.text);
+    else if (autopilot_mode(d->image) < needed)
+        autopilot__wait(m, "mode", false, "to let it %s, run 'kraft-admin autopilot mode %s'", goal,
+                        autopilot_mode_name((int)needed));
     else if (autopilot_paused(d->image))
-        add_wait(m, "paused", urgent, "to let it %s, run 'kraft-admin autopilot resume'", goal);
-    else if (!release_cluster_can(d->image, CAPABILITY_AUTOPILOT, &why))
-        add_wait(m, "upgrade", urgent, "%s", why.text);
+        autopilot__wait(m, "paused", urgent, "to let it %s, run 'kraft-admin autopilot resume'", goal);
     else if (controller_plan_active(d->image))
-        add_wait(m, "operator", urgent,
-                 "it will %s after the running plan. See 'kraft-admin rebalance --status'", goal);
+        autopilot__wait(m, "operator", urgent,
+                        "it will %s after the running plan. See 'kraft-admin rebalance --status'", goal);
     else if (!urgent && image_reassigning_count(d->image) > 0)
-        add_wait(m, "operator", false, "it will %s after the running reassignments", goal);
+        autopilot__wait(m, "operator", false, "it will %s after the running reassignments", goal);
     else
         return true;
     return false;
@@ -538,10 +527,13 @@ static bool is_allowed(struct model *m)
 static void decide(struct model *m)
 {
     struct autopilot_decision *d = m->d;
-    bool held = hold_for_absence(m), running = !slice_is_null(autopilot_running_goal(d->image));
+    struct hold hold = autopilot__hold_for_absence(m);
+    bool held = hold.reason != NULL, running = !slice_is_null(autopilot_running_goal(d->image));
     const char *unsettled = why_unsettled(m, running);
+    if (held)
+        report_hold(m, hold);
     report_voters(m);
-    report_countdowns(m);
+    autopilot__report_countdowns(m);
     watch_traffic(m);
     d->early = !running && !held && is_early(m);
     bool whole = true;
@@ -552,7 +544,8 @@ static void decide(struct model *m)
     autopilot__review(m, held, unsettled != NULL,
                       d->goal == AUTOPILOT_REPLACE && autopilot_engaged(d->image));
     if (running && d->watch.plan.state == MOVE_PLAN_PAUSED)
-        add_wait(m, "paused", true, "its plan is paused. Run 'kraft-admin rebalance --resume'");
+        autopilot__wait(m, "paused", d->goal || autopilot__running_goal(d->image) <= AUTOPILOT_RELIEVE,
+                        "its plan is paused. Run 'kraft-admin rebalance --resume'");
     if (running) { // its pending moves have been planned again
         d->goal = AUTOPILOT_NO_GOAL;
         d->moves.count = 0;
@@ -560,7 +553,7 @@ static void decide(struct model *m)
     if (running || d->early || held)
         return;
     if (!d->goal && unsettled && m->brokers_count > 1)
-        add_wait(m, "unsettled", false, "racks and balance are looked at once %s", unsettled);
+        autopilot__wait(m, "unsettled", false, "racks and balance are looked at once %s", unsettled);
     d->acts = d->goal && is_allowed(m);
     if (d->acts || (!d->goal && !unsettled) || d->watch.unfinished == AUTOPILOT_RELIEVE)
         d->watch.unfinished = d->acts && !whole ? d->goal : AUTOPILOT_NO_GOAL;

@@ -106,10 +106,17 @@ bool model_is_lost(const struct model *m, const struct image_partition *p, broke
            m->d->settings.dead_after_ms;
 }
 
+static void skip_if(struct model_partition *part, bool applies, enum skip why)
+{
+    if (applies && why < part->skip)
+        part->skip = why;
+}
+
 static void measure(struct model *m, struct model_partition *part, struct planner_partition *plan,
                     const replica_load **reports)
 {
     const struct image_partition *p = part->state;
+    bool measured = false;
     for (int32_t i = 0; i < p->replicas_count; i++) {
         struct model_broker *b = model_broker(m, partition_replicas(p)[i]);
         const replica_load *r = reports[i] = broker_load_replica(b->load, topic_id(part->topic), part->index);
@@ -121,12 +128,15 @@ static void measure(struct model *m, struct model_partition *part, struct planne
             continue;
         plan->traffic += r->bytes_in + r->bytes_out;
         part->write_rate += r->bytes_in;
-        part->measured = part->measured || partition_in_isr(p, b->watch->id);
-        part->damaged = part->damaged || r->damaged;
-        part->stays = part->stays || r->has_cutoff || r->moving_to >= 0;
-        part->resting =
-            part->resting || (r->moved_age_ms >= 0 && r->moved_age_ms < model_ms(m, AUTOPILOT_REST));
+        measured = measured || partition_in_isr(p, b->watch->id);
+        skip_if(part, r->damaged, SKIP_DAMAGED);
+        skip_if(part, r->has_cutoff, SKIP_CUTOFF);
+        skip_if(part, r->moving_to >= 0, SKIP_TRANSFER);
+        if (r->moved_age_ms >= 0 && model_ms(m, AUTOPILOT_REST) - r->moved_age_ms > part->rest_ms)
+            part->rest_ms = model_ms(m, AUTOPILOT_REST) - r->moved_age_ms;
     }
+    skip_if(part, !measured, SKIP_UNMEASURED);
+    skip_if(part, part->rest_ms > 0, SKIP_RESTING);
 }
 
 static void add_partition(struct model *m, struct model_partition *part, struct planner_partition *plan)
@@ -169,10 +179,16 @@ static void add_topic(struct model *m, const struct image_topic *t)
         if (!p || !knows_replicas(m, p))
             continue;
         int32_t at = m->partitions_count++;
-        m->partitions[at] = (struct model_partition){
-            .topic = t, .state = p, .index = i, .pinned = pinned, .stays = p->replicas_count < min_isr};
+        struct model_partition *part = &m->partitions[at];
+        *part = (struct model_partition){.topic = t, .state = p, .index = i, .skip = SKIP_NONE};
+        skip_if(part, p->leader == LEADER_NONE, SKIP_NO_LEADER);
+        skip_if(part, broker_list_missing(PARTITION_LIST(p, adding), PARTITION_LIST(p, removing)) > 0,
+                SKIP_COPYING);
+        skip_if(part, pinned, SKIP_PINNED);
+        skip_if(part, partition_reassigning(p), SKIP_SHRINKING);
+        skip_if(part, p->replicas_count < min_isr, SKIP_FEW_REPLICAS);
         m->plan_partitions[at] = (struct planner_partition){.topic = first};
-        add_partition(m, &m->partitions[at], &m->plan_partitions[at]);
+        add_partition(m, part, &m->plan_partitions[at]);
     }
 }
 

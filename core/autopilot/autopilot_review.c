@@ -13,7 +13,7 @@ struct review {
     bool held, unsettled, healing_due;
 };
 
-static enum autopilot_goal running_goal(const struct image *img)
+enum autopilot_goal autopilot__running_goal(const struct image *img)
 {
     enum autopilot_goal goal = AUTOPILOT_TRAFFIC;
     while (goal > AUTOPILOT_NO_GOAL &&
@@ -129,7 +129,7 @@ static void review_moves(const struct review *r, struct plan_moves moves, bool r
 void autopilot__review(struct model *m, bool held, bool unsettled, bool healing_due)
 {
     struct autopilot_decision *d = m->d;
-    struct review r = {m, running_goal(d->image), held, unsettled, healing_due};
+    struct review r = {m, autopilot__running_goal(d->image), held, unsettled, healing_due};
     struct plan plan = plan_read(d->image);
     struct plan_moves running =
         r.goal ? plan_read_running(d->image, m->context.arena) : (struct plan_moves){0};

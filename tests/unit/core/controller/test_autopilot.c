@@ -33,6 +33,14 @@ static int count_waits(const struct flight *f, const char *reason, bool blocked)
     return count;
 }
 
+static bool says(const struct flight *f, const char *text)
+{
+    for (int32_t i = 0; i < f->last.waits_count; i++)
+        if (memmem(f->last.waits[i].message.data, f->last.waits[i].message.len, text, strlen(text)))
+            return true;
+    return false;
+}
+
 static void assert_within_one(const struct flight *f, enum image_set set, broker_id brokers)
 {
     for (broker_id a = 1; a <= brokers; a++)
@@ -196,7 +204,12 @@ static void a_copy_that_does_not_gain_goes_to_another_broker(void **state)
     struct flight *f = *state;
     f->brokers[1].stalls = true;
     begin_healing(f);
-    fly(f, 15 * MINUTE);
+    int minutes_shunned = 0;
+    for (int minute = 0; minute < 15; minute++) {
+        fly(f, MINUTE);
+        minutes_shunned += count_waits(f, "shunned", false);
+    }
+    assert_in_range(minutes_shunned, 4, 6);
     assert_whole(f, 3);
 }
 
@@ -279,6 +292,50 @@ static void an_absent_rack_holds_everything_until_it_is_confirmed(void **state)
     flight_revive(f, 3);
     fly(f, 10);
     assert_false(autopilot_confirmed(f->k.img, 3));
+}
+
+static void an_absent_rack_blocks_only_once_healing_is_due(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 3, 6, 2);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT - MINUTE);
+    assert_int_equal(count_waits(f, "rack_away", false), 1);
+    assert_int_equal(count_waits(f, NULL, true), 0);
+    assert_false(says(f, "confirm"));
+}
+
+static void an_absent_rack_does_not_block_what_could_not_heal_anyway(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 3, 6, 3);
+    cluster_gone(&f->k, 3);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(count_waits(f, "too_few_brokers", false), 1);
+    assert_int_equal(count_waits(f, NULL, true), 0);
+    assert_false(says(f, "confirm"));
+}
+
+static void healing_names_the_size_that_it_waits_for(void **state)
+{
+    struct flight *f = *state;
+    for (broker_id id = 1; id <= 4; id++)
+        f->brokers[id].mute = true;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 2);
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + MINUTE);
+    assert_int_equal(count_waits(f, "unmeasured", false), 1);
+}
+
+static void no_mode_is_suggested_while_an_older_node_would_refuse_it(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_ADVISE, 4, 0, 12, 3);
+    register_older_broker(f, 5);
+    cluster_gone(&f->k, 4);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(count_waits(f, "upgrade", false), 1);
+    assert_false(says(f, "autopilot mode"));
 }
 
 static void healing_never_narrows_the_racks(void **state)
@@ -365,6 +422,61 @@ static void a_fourth_broker_is_filled_with_the_fewest_copies(void **state)
     assert_within_one(f, IMAGE_SET_LEADER, 4);
 }
 
+static void filling_names_the_rest_and_goes_on_when_it_ends(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 3, 0, 12, 3);
+    fly(f, 10);
+    for (int i = 0; i < 12; i++)
+        f->parts[i].moved_s = f->seconds;
+    flight_add_broker(f, 4, 0);
+    fly(f, 50 * MINUTE);
+    assert_int_equal(count_waits(f, "resting", false), 1);
+    assert_true(says(f, "rests for another 60"));
+    fly(f, 20 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 9);
+    assert_int_equal(f->last.waits_count, 0);
+}
+
+static void filling_names_a_pin_and_a_lack_of_room(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_BALANCE, 3, 0, 12, 3);
+    assert_int_equal(flight_alter(f, AUTOPILOT_PIN, 0), KE_NONE);
+    flight_add_broker(f, 4, 0);
+    fly(f, 10 * MINUTE);
+    assert_int_equal(count_waits(f, "pinned", false), 1);
+    f->brokers[4].foreign = 750 * GB;
+    fly(f, MINUTE);
+    assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
+    fly(f, MINUTE);
+    assert_int_equal(count_waits(f, "no_room", false), 1);
+    assert_int_equal(f->last.waits_count, 1);
+}
+
+static void a_full_disk_whose_replicas_rest_asks_for_no_disk(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 8, 2);
+    fly(f, 10);
+    for (int i = 0; i < 8; i++)
+        f->parts[i].moved_s = f->seconds;
+    f->brokers[4].foreign = 830 * GB;
+    fly(f, 3 * MINUTE);
+    assert_true(says(f, "cannot relieve disks for t-"));
+    assert_int_equal(count_waits(f, "resting", false), 1);
+    assert_int_equal(count_waits(f, NULL, true), 0);
+}
+
+static void a_broker_without_a_rack_is_named(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 2, 2, 6, 2);
+    flight_add_broker(f, 3, 0);
+    fly(f, 10 * MINUTE);
+    assert_int_equal(count_waits(f, "rack_unset", false), 1);
+}
+
 static void filling_waits_for_a_broker_that_does_not_report(void **state)
 {
     struct flight *f = *state;
@@ -449,6 +561,7 @@ static void replicas_that_share_a_rack_are_spread_unless_they_keep_cutoff_files(
     fly(f, 10 * MINUTE);
     assert_int_equal(replicas_on(f, 3), 5);
     assert_int_equal(f->parts[0].copies, 0);
+    assert_int_equal(count_waits(f, "cutoff", false), 1);
 }
 
 static void hot_leaders_are_spread_once(void **state)
@@ -691,12 +804,20 @@ TEST_GROUP("autopilot")
         flight_test(a_voter_without_its_successor_is_reported_whatever_is_confirmed),
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
+        flight_test(an_absent_rack_blocks_only_once_healing_is_due),
+        flight_test(an_absent_rack_does_not_block_what_could_not_heal_anyway),
+        flight_test(healing_names_the_size_that_it_waits_for),
+        flight_test(no_mode_is_suggested_while_an_older_node_would_refuse_it),
         flight_test(healing_never_narrows_the_racks),
         flight_test(over_a_third_of_the_brokers_hold_everything),
         flight_test(without_a_mode_it_only_advises),
         flight_test(an_older_node_closes_the_gate),
         flight_test(an_operators_plan_wins_and_a_cancel_pauses),
         flight_test(a_fourth_broker_is_filled_with_the_fewest_copies),
+        flight_test(filling_names_the_rest_and_goes_on_when_it_ends),
+        flight_test(filling_names_a_pin_and_a_lack_of_room),
+        flight_test(a_full_disk_whose_replicas_rest_asks_for_no_disk),
+        flight_test(a_broker_without_a_rack_is_named),
         flight_test(filling_waits_for_a_broker_that_does_not_report),
         flight_test(a_small_disk_is_relieved_as_the_cluster_grows),
         flight_test(a_disk_goes_from_the_high_mark_to_the_low_one),
