@@ -141,10 +141,10 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
     }
     if (origin.promoted || !slice_equal(origin.mirror, m->name))
         return controller__refuse(c, KE_TOPIC_ALREADY_EXISTS,
-                                  "This cluster has another topic of that name. Delete it or exclude it.");
+                                  "This cluster has another topic of that name. Exclude it from the mirror.");
     if (!uuid_is_zero(origin.source_id) && !uuid_equal(origin.source_id, in->source_topic_id))
         return controller__refuse(c, KE_INCONSISTENT_TOPIC_ID,
-                                  "The source's topic was created again. Delete the copy to start anew.");
+                                  "The source's topic was created again" MIRROR_ADVICE_ANEW ".");
     cut(c, t, &origin, in, records);
     struct refusal no = in->partitions > topic_partition_count(t)
                             ? controller__grow_topic(c, in->name, in->partitions, records)

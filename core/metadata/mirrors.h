@@ -23,6 +23,9 @@ struct record_list;
 #define MIRRORS_MAX 32
 #define MIRROR_NAME_BYTES_MAX 64    // of letters, digits, '.', '_' and '-'
 #define MIRROR_REASON_BYTES_MAX 240 // of a stop
+// Ends the reason for which a copy cannot follow its source, which may have lost what the copy still has.
+#define MIRROR_ADVICE_ANEW                                                                                   \
+    "; this may be the last copy of its records: save them before you delete the topic here to copy it anew"
 
 // The settings. Patterns have RE2 syntax and match whole names.
 #define MIRROR_SOURCE "source"                         // HOST:PORT,...; required
@@ -113,6 +116,11 @@ struct mirrored_partition {
 };
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index);
+
+// Whether a mirror keeps clients from changing the partition. If so, `why` names the mirror and the step that
+// ends this in its present state.
+bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
+                              struct errmsg *why);
 
 // The section of a partition, or for the index -1 of its topic.
 struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES]);

@@ -2,11 +2,11 @@
 // A mirror's decisions: append, ask, retry or stop.
 #include "core/replica/mirror_rules.h"
 
+#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/legacy_message.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
-#define ANEW "; delete the topic here to copy it anew"
 
 static time_ms later(time_ms a, time_ms b)
 {
@@ -21,7 +21,7 @@ static enum mirror_step retry(struct errmsg *why, const char *reason)
 
 static enum mirror_step stop(struct errmsg *why, const char *what, log_offset offset)
 {
-    (void)err_set(why, ERR_STATE, "the source %s offset %lld" ANEW, what, (long long)offset);
+    (void)err_set(why, ERR_STATE, "the source %s offset %lld" MIRROR_ADVICE_ANEW, what, (long long)offset);
     return MIRROR_STEP_STOP;
 }
 

@@ -31,6 +31,10 @@
 #define METADATA_FILES_MAX 16           // descriptors kept open for a metadata directory of its own
 #define REQUEST_TIMEOUT_MS 30000        // request.timeout.ms
 #define REPLACED_NAME ".kraft-replaced" // in a log directory: its broker id has gone to another one
+#define ADVICE_REPLACED                                                                                      \
+    "Keep this machine's log directories, which may hold the only copy of some records. To make it that "    \
+    "broker again, stop the other and delete the file " REPLACED_NAME                                        \
+    " in each. To make it another broker, give it a new node.id and other directories"
 
 // ---- what the data path asks for (broker_ops) -----------------------------------------------------------
 static void op_auto_create(struct broker *b, struct request *rq, const struct slice *names, unsigned count,
@@ -478,10 +482,7 @@ static void on_id_taken(void *data, const char *reason)
         if (replica_manager_dir_is_online(s->broker.replicas, i) &&
             layout_join(path, s->config->log_dirs[i], REPLACED_NAME))
             (void)small_file_replace(s->opts.fs, path, slice_str(reason), true, NULL);
-    node_stop(s->node,
-              "%s To use this machine as another broker, empty its log directories and format them with a "
-              "new node.id",
-              reason);
+    node_stop(s->node, "%s " ADVICE_REPLACED, reason);
 }
 
 static void refuse_replaced_dirs(struct server *s)
@@ -492,12 +493,8 @@ static void refuse_replaced_dirs(struct server *s)
         if (replica_manager_dir_is_online(s->broker.replicas, i) &&
             layout_join(path, s->config->log_dirs[i], REPLACED_NAME) &&
             s->opts.fs->ops->stat(s->opts.fs, path, &st) == 0)
-            node_stop(
-                s->node,
-                "another machine has taken over as broker %d. If this one is to be that broker again, "
-                "stop the other and delete %s; otherwise empty the log directories and format them with "
-                "a new node.id",
-                s->config->id, path);
+            node_stop(s->node, "another machine has taken over as broker %d, as %s says. " ADVICE_REPLACED,
+                      s->config->id, path);
 }
 
 // Unfencing can make this broker a leader, so the controller must first know which logs it has lost.

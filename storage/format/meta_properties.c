@@ -192,12 +192,11 @@ static int check_one(const struct meta_dirs *d, const struct meta_dir *m, node_i
 {
     const struct meta_properties *p = &m->props;
     if (strcmp(p->cluster_id, cluster_id) != 0) {
-        return err_set(
-            msg, ERR_INVALID,
-            "%s/" META_PROPERTIES_NAME
-            " belongs to cluster %s, not to %s: this directory holds another cluster's data. "
-            "Name another directory in log.dirs, or empty this one if its data is no longer wanted",
-            m->path, p->cluster_id, cluster_id);
+        return err_set(msg, ERR_INVALID,
+                       "%s/" META_PROPERTIES_NAME
+                       " belongs to cluster %s, not to %s: this directory holds another cluster's data. "
+                       "Name another directory in log.dirs, or move this one away",
+                       m->path, p->cluster_id, cluster_id);
     }
     if (p->id != id) {
         return err_set(msg, ERR_INVALID,

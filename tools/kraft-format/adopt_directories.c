@@ -38,7 +38,8 @@ static const struct finding_kind inconvertible = {
     FINDING_BLOCKER, "inconvertible",
     "The segment is unchanged. After a crash, start Kafka and stop it cleanly. Otherwise move the "
     "partition's "
-    "directory away and let Kafka copy it from another replica, or delete the damaged records."};
+    "directory away and let Kafka copy it from another replica, or, if none has them, delete the damaged "
+    "records."};
 static const struct finding_kind no_space = {FINDING_BLOCKER, "no-space",
                                              "Free some space, or convert one topic at a time with --topic."};
 

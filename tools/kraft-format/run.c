@@ -212,7 +212,7 @@ static int look(struct work *w, struct errmsg *msg)
             return err_set(msg, ERR_EXISTS,
                            "%s is formatted for cluster %s, not for %s: it may hold another cluster's data. "
                            "Name another directory in "
-                           "log.dirs, or empty this one if its data is no longer wanted",
+                           "log.dirs, or move this one away",
                            m->path, m->props.cluster_id, w->o->cluster_id);
         }
         if (m->props.id != c->id) {
@@ -236,7 +236,7 @@ static int look(struct work *w, struct errmsg *msg)
         rc = err_set(
             msg, ERR_EXISTS,
             "%s holds a metadata log, but %s has no meta.properties: formatting would lose it. "
-            "Restore meta.properties. Empty the directory only if the other voters are a majority, or "
+            "Restore meta.properties. Move the directory away only if the other voters are a majority, or "
             "if the whole cluster is no longer wanted",
             log, c->metadata_log_dir);
     }

@@ -99,7 +99,8 @@ int join_cluster(const struct server_config *config, struct meta_dirs *dirs, str
     if (err == ERR_EXISTS)
         return err_set(msg, err,
                        "%s is not formatted, but the cluster knows node %d: mount its disk, choose another "
-                       "node.id, or replace it with kraft-format format --config FILE --cluster-id %s",
+                       "node.id, or, if that disk is lost for good, run kraft-format format --config FILE "
+                       "--cluster-id %s",
                        config->metadata_log_dir, config->id, dirs->cluster_id);
     if (err != 0)
         return err_set(msg, err,

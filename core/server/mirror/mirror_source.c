@@ -81,7 +81,7 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
                                                                           : kafka_error_name(t->error_code));
         else if (!uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(t->topic_id) &&
                  !uuid_equal(t->topic_id, c->source_key.topic_id))
-            copy__stop(c, "the source's topic was created again; delete the topic here to copy it anew");
+            copy__stop(c, "the source's topic was created again" MIRROR_ADVICE_ANEW);
     }
     for (int32_t i = 0; own && i < t->partitions_count; i++) {
         struct copy *c = mirror__find(s->service, topic_id(own), t->partitions[i].partition_index);

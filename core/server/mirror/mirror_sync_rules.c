@@ -38,9 +38,10 @@ enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, co
                                        : refuse(why, "the source has lost its copy; to write here again, "
                                                      "promote this mirror by force");
         if (t->source.partitions == 0)
-            return refuse(why, "the source does not list it; check the access rights, or delete it here too");
+            return refuse(why, "the source does not list it; check the access rights. If it was deleted "
+                               "there, this is its last copy");
         if (sync_topic_is_recreated(t))
-            return refuse(why, "it was created again at the source; delete it here to copy it anew");
+            return refuse(why, "it was created again at the source" MIRROR_ADVICE_ANEW);
         return t->local.waiting > 0 ? SYNC_HOLD : SYNC_FOLLOW;
     }
     if (!t->source.matches || t->source.partitions == 0)
@@ -50,9 +51,9 @@ enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, co
     if (t->local.read_only)
         return refuse(why, "another mirror copies it here; exclude it");
     if (!failback)
-        return refuse(why, "this cluster has its own topic of that name; delete that or exclude it");
+        return refuse(why, "this cluster has its own topic of that name; exclude it");
     if (!t->source.from_here)
-        return refuse(why, "no mirror at the source has copied it from here; delete it here or exclude it");
+        return refuse(why, "no mirror at the source has copied it from here; exclude it");
     return SYNC_ADOPT;
 }
 

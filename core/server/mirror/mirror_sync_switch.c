@@ -186,7 +186,7 @@ void sync__cut(struct sync_task *t)
         if (!topic->source.from_here)
             sync__note(t,
                        "topic " SLICE_FMT ": the source's mirror of it is deleted, so the cut is unknown; "
-                       "promote by force, or delete the topic to copy it anew",
+                       "promote by force, or save its records and delete the topic to copy it anew",
                        SLICE_ARG(topic->name));
         else if (!topic->source.mirrors && topic->source.partitions < topic->local.partitions)
             sync__note(t, "topic " SLICE_FMT ": add partitions at the source until it has %d",

@@ -80,6 +80,7 @@ static bool follows_locked(const struct repair_attempt *a)
 
 // ---- the end --------------------------------------------------------------------------------------------
 
+// It suggests no trimming, which would delete the intact records before the range too, on every replica.
 static void log_no_good_copy_locked(struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
@@ -91,8 +92,10 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
         return;
     plog_path(p->log, dir, sizeof dir);
     log_error(a->partition->env->log, "repair",
-              "cannot repair the log, retrying; the damaged offsets stay unreadable until a replica with a "
-              "good copy returns or you give them up with kraft-admin topics trim --before next_offset",
+              a->awaits_source ? "cannot repair the log, retrying; a replica that is away or behind may have "
+                                 "a good copy, so start it and delete nothing"
+                               : "cannot repair the log, retrying; the damaged offsets stay unreadable until "
+                                 "a replica has a good copy, but readers can go on at next_offset",
               "log=%s-%d file=%s/%020lld.log first_offset=%lld next_offset=%lld ranges=%u reason=%s",
               plog_topic(p->log), p->index, dir, (long long)d.segment, (long long)d.from, (long long)d.to,
               p->damage.ranges, a->why.text);

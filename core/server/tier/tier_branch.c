@@ -155,11 +155,11 @@ int tier__claim(struct tier_step *step)
         task->state = TIER_FINISHED;
         return 0;
     } else if (has_gap && task->head.id.sequence == 0) {
-        return err_set(
-            &step->msg, ERR_NOTFOUND,
-            "offsets %lld to %lld are neither on this disk nor in %s: check the store's settings, or "
-            "give them up with DeleteRecords",
-            (long long)v->log_start, (long long)v->local_start - 1, store_location(step->store));
+        return err_set(&step->msg, ERR_NOTFOUND,
+                       "offsets %lld to %lld are neither on this disk nor in %s: check the store's settings. "
+                       "Only if no store or replica has them, "
+                       "give them up with DeleteRecords",
+                       (long long)v->log_start, (long long)v->local_start - 1, store_location(step->store));
     } else {
         move_to_new_branch(step, &next, listing.highest);
         next.start = next.end = v->local_start > next.start ? v->local_start : next.start;
@@ -329,8 +329,8 @@ int tier__load_manifest(struct tier_step *step, struct remote_manifest *out)
                        missing.text);
     if (v->local_start > v->log_start)
         return err_set(&step->msg, ERR_NOTFOUND,
-                       "the store has lost the manifest. Put it back, or give up the offsets below %lld with "
-                       "'kraft-admin topics trim': %s",
+                       "the store has lost the manifest. Put it back. Only if no copy of it is left, give up "
+                       "the offsets below %lld with 'kraft-admin topics trim': %s",
                        (long long)v->local_start, missing.text);
     tier__log(step, LOG_LEVEL_WARN, "the store has lost the manifest; uploading all records again");
     tier__propose_off(step); // the next step begins a new tier

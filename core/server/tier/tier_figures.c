@@ -27,8 +27,8 @@ static void add_leader_figures(struct tier *t, const struct partition *p, struct
         if (!error && task->loss.segments > 0)
             (void)snprintf(
                 out->error, sizeof out->error,
-                "the store has lost %lld of the segments between offsets %lld and %lld. Put them back, "
-                "or give them up with 'kraft-admin topics trim'",
+                "the store has lost %lld of the segments between offsets %lld and %lld. Put them back. "
+                "Trimming the topic would delete the intact records before them too",
                 (long long)task->loss.segments, (long long)task->loss.base, (long long)task->loss.end - 1);
     }
     mutex_unlock(&t->lock);

@@ -207,6 +207,7 @@ def test_without_a_good_copy_the_rest_of_the_log_stays_usable(brokers):
     assert brokers.produce('bad', wire.batch()) == BATCHES
     assert replicated.partitions(brokers[11], 'bad')[0] == (11, ALL, ALL)
     assert len(logged(brokers[11], 'cannot repair the log', 'bad')) == 1
+    assert 'trim' not in logged(brokers[11], 'cannot repair the log', 'bad')[0]
     flip(brokers[13], 'bad', 5)  # a good copy returns
     kraft.wait_for('repair', lambda: replicated.log_bytes(brokers[11].data, 'bad').startswith(log), 40, 0.1)
 

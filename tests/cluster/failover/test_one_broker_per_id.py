@@ -34,7 +34,8 @@ def test_a_replaced_broker_stops_and_stays_stopped(cluster):
     new.stop()
     old.signal(signal.SIGCONT)
     assert f'Another process is broker 12, at {new.address}, and has replaced this one' in last_words(old)
-    assert '.kraft-replaced' in last_words(old.start(wait=False))
+    assert "Keep this machine's log directories" in last_words(old)
+    assert '.kraft-replaced says. Keep' in last_words(old.start(wait=False))
     new.start()
     assert brokers.produce('t', wire.batch()) == 1
 

@@ -199,7 +199,7 @@ static int run_reversal(struct admin *source)
     if (unmatched)
         return admin_refused(here,
                              "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. Include "
-                             "it with 'mirror alter', or delete it here",
+                             "it with 'kraft-admin mirror alter'",
                              SLICE_ARG(unmatched->name));
     if (!promoted && !exists && mirror_wait(here, r->name, r->limit_ms, until_close_behind, NULL) != ADMIN_OK)
         return admin_refused(here, "nothing was changed: %s", here->said.text);
