@@ -548,7 +548,7 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
     warn_if_set(c, w, "alter.config.policy.class.name", policy);
     warn_if_set(c, w, "client.quota.callback.class",
                 "names a Java plug-in, which Kraft cannot load: its quotas are NOT enforced. Set them with "
-                "kraft-admin quotas instead");
+                "'kraft-admin quotas set' instead");
     if (c->is_broker && !store_config_is_enabled(&c->values)) {
         static const char off[] =
             "and the other keys of the store have no effect without remote.log.storage.system.enable=true";

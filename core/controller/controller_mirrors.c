@@ -247,10 +247,8 @@ struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t
 
 struct refusal mirrors__check_writable(struct controller *c, const struct image_topic *t)
 {
-    struct mirrored_topic origin;
-    if (!t || !mirrored_topic_of(c->image, topic_id(t), &origin) || origin.promoted)
-        return NO_REFUSAL;
-    return controller__refuse(c, KE_POLICY_VIOLATION,
-                              "The topic is read-only until mirror '" SLICE_FMT "' is promoted.",
-                              SLICE_ARG(origin.mirror));
+    struct errmsg why;
+    return mirror_explain_read_only(c->image, t, 0, &why)
+               ? controller__refuse(c, KE_POLICY_VIOLATION, "%s", why.text)
+               : NO_REFUSAL;
 }

@@ -267,6 +267,27 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
     return p;
 }
 
+bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
+                              struct errmsg *why)
+{
+    struct mirrored_topic origin;
+    struct mirror m = {.state = MIRROR_MIRRORING};
+    if (!t || !mirrored_topic_of(image, topic_id(t), &origin) || origin.promoted)
+        return false;
+    (void)mirror_find(image, origin.mirror, &m);
+    struct mirrored_partition p = mirrored_partition_of(image, topic_id(t), &origin, index);
+    const char *step = "To write here, stop the source's producers and run 'kraft-admin mirror promote";
+    if (p.mode == MIRROR_MODE_WAITING || p.stop.len > 0)
+        step = "A plain 'mirror promote' is refused while it cannot catch up; see 'kraft-admin mirror status";
+    else if (m.state >= MIRROR_DRAINING)
+        step = "A 'mirror promote' is under way; see 'kraft-admin mirror status";
+    const char *option = origin.mirror.len > 0 && origin.mirror.data[0] == '-' ? "--mirror=" : "";
+    (void)err_set(why, ERR_STATE,
+                  "The topic is read-only until mirror '" SLICE_FMT "' is promoted. %s %s" SLICE_FMT "'.",
+                  SLICE_ARG(origin.mirror), step, option, SLICE_ARG(origin.mirror));
+    return true;
+}
+
 bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
 {
     *topic = UUID_ZERO;

@@ -89,6 +89,28 @@ bool release_needs_stock_mark(const struct image_feature_range *features, int32_
     return false;
 }
 
+const char *release_name(int16_t level)
+{
+    static const char *const names[RELEASE_CURRENT + 1] = {
+        [RELEASE_FIRST] = "0.1.0",  [RELEASE_REPLICATED] = "0.1.0", [RELEASE_TRANSACTIONS] = "0.1.0",
+        [RELEASE_REPAIR] = "0.2.0", [RELEASE_HAND_OVER] = "0.3.0",  [RELEASE_0_4] = "0.4.0"};
+    if (level == RELEASE_STOCK)
+        return "Apache Kafka";
+    if (level < RELEASE_FIRST)
+        return "unknown";
+    return level > RELEASE_CURRENT ? "newer" : names[level];
+}
+
+// A fenced broker's registration may be left over from before the node became only a controller.
+const char *release_name_of_node(const struct image *image, node_id id)
+{
+    const struct image_broker *b = image_broker(image, id);
+    const struct image_controller *c = image_controller(image, id);
+    if (b && !(b->fenced && c))
+        return release_name(release_of(b->features, b->features_count));
+    return c ? release_name(release_of(c->features, c->features_count)) : NULL;
+}
+
 bool release_can(int16_t level, enum capability what)
 {
     return level == RELEASE_STOCK ? capabilities[what].stock : level >= capabilities[what].since;

@@ -9,8 +9,8 @@
 // controller marks stock nodes when they register (release_needs_stock_mark). Kafka's controllers mark
 // nothing, but their records have the features unsorted, so replay adds the mark to those.
 //
-// To gate something new: add a release level, make it RELEASE_CURRENT, and add a capability with its row in
-// release.c.
+// Every version has a release level of its own, with its name in release.c. To gate something new, add a
+// capability with its row there.
 #ifndef KRAFT_METADATA_RELEASE_H
 #define KRAFT_METADATA_RELEASE_H
 
@@ -59,6 +59,11 @@ int16_t release_of(const struct image_feature_range *features, int32_t count);
 // that release_of would mistake for the first release. `client_id` is null for a record.
 bool release_needs_stock_mark(const struct image_feature_range *features, int32_t count,
                               struct slice client_id);
+
+// The version of a level, such as "0.3.0", or "Apache Kafka".
+const char *release_name(int16_t level);
+// The same for a broker or controller; NULL if it is not registered.
+const char *release_name_of_node(const struct image *image, node_id id);
 
 bool release_can(int16_t level, enum capability what);
 bool release_broker_can(const struct image_broker *broker, enum capability what);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that create, configure, empty and delete topics.
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/monitor/action.h"
 
@@ -80,6 +81,11 @@ void action_empty_topic(struct action *a)
     const struct image_topic *t = check_removable(a) ? action_find_topic(a, a->subject) : NULL;
     if (!t)
         return;
+    struct errmsg why;
+    if (mirror_explain_read_only(a->image, t, 0, &why)) {
+        action_refuse(a, 409, kafka_error_name(KE_POLICY_VIOLATION), "%s", why.text);
+        return;
+    }
     for (partition_id i = 0; i < topic_partition_count(t); i++)
         if (!action_check_leader(a, t, i))
             return;

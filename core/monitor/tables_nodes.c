@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The tables of brokers, quorum members and disks.
 #include "core/controller/drain.h"
+#include "core/metadata/release.h"
 #include "core/monitor/restart_check.h"
 #include "core/monitor/table.h"
 
@@ -59,17 +60,34 @@ static void fill_brokers(struct table *t)
             cell_text(restart_advice(v, b, restart.blocked)),
             cell_number(restart.partitions[RISK_SINGLE_REPLICA] + restart.partitions[RISK_OFFLINE]),
             cell_number(restart.partitions[RISK_NO_SPARE_REPLICA] + restart.partitions[RISK_UNDER_MIN_ISR]),
-            cell_number(size)};
+            cell_number(size),
+            cell_text(release_name_of_node(v->image, b->id))};
         if (table_wants_broker(t, b->id))
             TABLE_ADD(t, b->fenced || view_is_unreachable(v, b), row);
     }
 }
 
 const struct table_type table_brokers = {fill_brokers,
-                                         {"id", "state", "address", "rack", "leaders", "replicas", "bytes_in",
-                                          "bytes_out", "size", "free", "can_restart", "damaged_replicas",
-                                          "repairs", "scrub_percent", "scrub_completed", "restart",
-                                          "restart_offline", "restart_under_min_isr", "size_reported"},
+                                         {"id",
+                                          "state",
+                                          "address",
+                                          "rack",
+                                          "leaders",
+                                          "replicas",
+                                          "bytes_in",
+                                          "bytes_out",
+                                          "size",
+                                          "free",
+                                          "can_restart",
+                                          "damaged_replicas",
+                                          "repairs",
+                                          "scrub_percent",
+                                          "scrub_completed",
+                                          "restart",
+                                          "restart_offline",
+                                          "restart_under_min_isr",
+                                          "size_reported",
+                                          "release"},
                                          SOURCE_METADATA};
 
 static int64_t distance(int64_t from, int64_t to)
@@ -91,16 +109,23 @@ static void add_member(struct table *t, const quorum_replica *r, bool votes)
                          cell_number(distance(r->log_end_offset, q->state->high_watermark)),
                          cell_number(lag_ms),
                          cell_number(UNKNOWN),
-                         cell_text(NULL)};
+                         cell_text(NULL),
+                         cell_text(release_name_of_node(t->view->image, r->replica_id))};
     TABLE_ADD(t, votes, row);
 }
 
 // Without a leader, nobody knows how far behind a voter is.
 static void add_voter(struct table *t, const struct voter_state *v)
 {
-    struct cell row[] = {
-        cell_number(v->id),   cell_text("voter"),   cell_bool(false),      cell_number(v->log_end_offset),
-        cell_number(UNKNOWN), cell_number(UNKNOWN), cell_bool(v->answers), cell_text(v->error)};
+    struct cell row[] = {cell_number(v->id),
+                         cell_text("voter"),
+                         cell_bool(false),
+                         cell_number(v->log_end_offset),
+                         cell_number(UNKNOWN),
+                         cell_number(UNKNOWN),
+                         cell_bool(v->answers),
+                         cell_text(v->error),
+                         cell_text(release_name_of_node(t->view->image, v->id))};
     TABLE_ADD(t, 0, row);
 }
 
@@ -121,7 +146,7 @@ static void fill_quorum(struct table *t)
 
 const struct table_type table_quorum = {
     fill_quorum,
-    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error"},
+    {"id", "role", "caught_up", "log_end_offset", "lag", "lag_ms", "answers", "error", "release"},
     SOURCE_METADATA};
 
 static void fill_disks(struct table *t)

@@ -266,6 +266,33 @@ int64_t kp_tag_get_same_file_system(const struct kp_unknown_tags *tags)
     return value.len == SAME_FILE_SYSTEM_BYTES ? (int64_t)bytes_load_be32(value.data) : -1;
 }
 
+// KP_TAG_RELEASES, a list of:
+//   0  int32     node id
+//   4  16 bytes  the name of its release, padded with zeros
+#define RELEASE_NAME_BYTES 16
+#define NODE_RELEASE_BYTES (4 + RELEASE_NAME_BYTES)
+
+void kp_tag_add_releases(struct kp_unknown_tags *tags, const struct kp_node_release *nodes, size_t count,
+                         struct arena *arena)
+{
+    if (count == 0)
+        return;
+    uint8_t *entry = add_value(tags, KP_TAG_RELEASES, count * NODE_RELEASE_BYTES, arena);
+    memset(entry, 0, count * NODE_RELEASE_BYTES);
+    for (size_t i = 0; i < count; i++, entry += NODE_RELEASE_BYTES) {
+        bytes_store_be32(entry, (uint32_t)nodes[i].id);
+        memcpy(entry + 4, nodes[i].name, strnlen(nodes[i].name, RELEASE_NAME_BYTES));
+    }
+}
+
+struct slice kp_tag_find_release(struct slice value, node_id id)
+{
+    for (const uint8_t *entry; (entry = take_entry(&value, NODE_RELEASE_BYTES)) != NULL;)
+        if ((node_id)bytes_load_be32(entry) == id)
+            return slice_of(entry + 4, strnlen((const char *)entry + 4, RELEASE_NAME_BYTES));
+    return SLICE_NULL;
+}
+
 // KP_TAG_SEARCH_FROM_OFFSET. A value of another length counts as absent.
 //   0  int64  offset
 #define SEARCH_FROM_OFFSET_BYTES 8

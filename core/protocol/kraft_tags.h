@@ -27,6 +27,8 @@
 // AlterUserScramCredentials request without changes: another such request, to be judged but not carried out.
 // A server that does not know the tag therefore changes nothing either.
 #define KP_TAG_TRIAL 10001
+// DeleteRecords response, per partition: why it is refused, where the error code does not tell, as UTF-8.
+#define KP_TAG_REFUSAL 10000
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
 
@@ -156,6 +158,17 @@ uint32_t kp_tag_get_full_dirs(const struct kp_unknown_tags *tags, struct uuid *i
 #define KP_TAG_SAME_FILE_SYSTEM 10000
 void kp_tag_add_same_file_system(struct kp_unknown_tags *tags, uint32_t index, struct arena *arena);
 int64_t kp_tag_get_same_file_system(const struct kp_unknown_tags *tags);
+
+// DescribeCluster: a flag in the request, and in the response the release of each broker and controller. The
+// reader returns null for a node that is not listed in `value`.
+#define KP_TAG_RELEASES 10020
+struct kp_node_release {
+    node_id id;
+    const char *name;
+};
+void kp_tag_add_releases(struct kp_unknown_tags *tags, const struct kp_node_release *nodes, size_t count,
+                         struct arena *arena);
+struct slice kp_tag_find_release(struct slice value, node_id id);
 
 // ListOffsets request, per partition: a search by time ignores records below this offset; 0 if absent.
 #define KP_TAG_SEARCH_FROM_OFFSET 10000

@@ -89,8 +89,8 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
     if (o->standing != standing)
         log_info(s->log, "membership",
                  "this controller is not a voter, and follows the quorum as an observer",
-                 "leader=%d to_join=\"kraft-admin quorum %s --node %d\"", answer->leader_id,
-                 answer->id_in_use ? "replace" : "add", s->config->id);
+                 "leader=%d to_join=\"%s --node %d\"", answer->leader_id,
+                 answer->id_in_use ? "kraft-admin quorum replace" : "kraft-admin quorum add", s->config->id);
     o->standing = standing;
     controller_node_follow_leader(s->controller, answer->leader_id);
     if (s->broker_loop) {

@@ -92,12 +92,14 @@ const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id
 const UNLISTED_CLIENTS = 'Clients may be missing: a broker has not reported them, or has too many to list.';
 const recently = ms => ms < 2000 ? 'now' : `${duration(ms)} ago`;
 
+const RELEASE = ['Release', 'release', String, false];
+
 const TABLES = {
   brokers: {
     title: 'Brokers', empty: 'No broker is registered.', command: () => 'brokers list',
     columns: [['ID', 'id', brokerLink], STATE, ['Address', 'address', (address, {id}) => el('a', {href: hashOf({broker: id})}, text(address))], ['Rack', 'rack', String], ['Leaders', 'leaders', count],
       ['Replicas', 'replicas', count], ...TRAFFIC, SIZE, ['Free', 'free', bytes, false],
-      ['Restart', 'restart', restart],
+      ['Restart', 'restart', restart], RELEASE,
       ['Damaged', 'damaged_replicas', count, false], ['Repairs', 'repairs', count, false],
       ['Scrubbed', 'scrub_completed', ago, false], ['Scrubbing', 'scrub_percent', percent => `${percent}%`, false]],
   },
@@ -105,7 +107,7 @@ const TABLES = {
     title: 'Quorum', empty: 'No active controller answers.', command: () => 'quorum describe',
     note: ({quorum}) => quorum ? `epoch ${quorum.epoch}` : 'no leader',
     columns: [['ID', 'id', String], ['Role', 'role', voterRole],
-      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false]],
+      ['Log end', 'log_end_offset', count, false], ...LAG, ['Problem', 'error', text, false], RELEASE],
   },
   topics: {
     title: 'Topics', empty: 'There are no topics yet.', searchable: true, command: () => 'topics create --topic NAME --partitions 12',
@@ -201,7 +203,7 @@ const TABLES = {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',
     command: () => 'log-dirs',
     columns: [['Broker', 'broker', brokerLink], ['Directory', 'path', text], STATE, ['Logs', 'size', bytes], ['Free', 'free', bytes],
-      ['Used', 'capacity', (capacity, row) => bar(capacity - row.free, capacity, tone(row.state))]],
+      ['Used', 'capacity', (capacity, row) => bar(row.state === 'full' ? capacity : capacity - row.free, capacity, tone(row.state))]],
   },
 };
 

@@ -132,7 +132,8 @@ def test_tables_show_the_values_of_the_json_answer(shared_node):
         '  retention.ms=5',
         '  PARTITION  LEADER  EPOCH  REPLICAS  IN SYNC  STATE',
         '  0          1       0      1         1        ok']
-    assert admin(n, 'cluster').stdout.splitlines()[2].split() == ['1', '*', n.host, str(n.port), '-', 'running']
+    release = admin(n, '--version').stdout.split()[1]
+    assert admin(n, 'cluster').stdout.splitlines()[2].split() == ['1', '*', n.host, str(n.port), '-', 'running', release]
 
 
 def test_a_server_that_is_not_there_exits_3():

@@ -43,6 +43,20 @@ def test_topics_partitions_configs_and_groups_follow_and_the_copies_are_read_onl
     assert 'read-only' in west.admin('topics', 'alter', 'follow', '--partitions', '3', check=False).stderr
 
 
+@pytest.mark.parametrize(('name', 'operand'), [('named', 'named'), ('-dashed', '--mirror=-dashed')])
+def test_a_refused_change_of_a_copy_names_the_mirror_and_a_promotion_that_works(east, west, name, operand):
+    topic = name.strip('-')
+    east.create_topic(topic, [[1]])
+    east.write(topic, b'a')
+    west.admin('mirror', 'create', operand, '--source', east[1].address, '--topics', topic)
+    wait_equal(east, west, topic)
+    for command in ('produce', topic), ('topics', 'trim', topic, '-p', '0', '--before', '1'), ('topics', 'alter', topic, '--partitions', '2'):
+        refusal = west.admin(*command, input='b\n', check=False).stderr
+        assert f"mirror '{name}'" in refusal and f"run 'kraft-admin mirror promote {operand}'" in refusal
+    west.admin('mirror', 'promote', operand)
+    west.admin('produce', topic, input='b\n')
+
+
 def test_acls_follow_on_request_but_not_those_of_other_topics_or_the_fence(east, west):
     def principals():
         return {row['principal'] for row in json.loads(west.admin('acls', 'list', '-o', 'json').stdout)}

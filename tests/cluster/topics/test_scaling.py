@@ -249,7 +249,7 @@ def test_explain_names_the_cause_the_time_and_the_remedy(cluster):
     assert answer['state'] == 'under_min_isr'
     assert paused['cause'] in ('lagging', 'not_fetching') and paused['lag'] == 1 and 1500 <= paused['caught_up_age_ms'] < 60000
     assert dead['cause'] == 'broker_down' and 'no heartbeat' in dead['since']
-    assert 'brokers drain --broker 13' in run(brokers, explain).stdout
+    assert 'add or replace a broker first' in dead['remedy']
 
 
 def test_explain_tells_a_lost_log_from_a_broker_that_is_down(cluster):

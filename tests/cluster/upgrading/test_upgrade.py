@@ -430,6 +430,11 @@ def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
             assert_each_leads_one(west, topic)
         upgraded = all(node.program == new for node in nodes)
         sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > FOURTH_LEVEL) == upgraded)
+        current = kraft.admin(west.bootstrap, '--version').stdout.split()[1]
+        releases = [current if node.program == new else '0.3.0' for node in nodes]
+        for node in nodes:  # an older node does not tell, so the tool asks another
+            sites.until('the releases', lambda node=node: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == (
+                releases if current in releases else [None] * 3))
         for controller in {node.program: node for node in nodes}.values():
             change_under(controller)
         for node in nodes:

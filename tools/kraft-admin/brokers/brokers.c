@@ -7,26 +7,42 @@
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/metadata_request.h"
+#include "tools/kraft-admin/brokers/move_advice.h"
 #include "tools/kraft-admin/brokers/moves.h"
+#include "tools/kraft-admin/session/releases.h"
 
 #define DRAIN_BROKERS_MAX 64 // in one command
 
-// The command that an operator most likely wants next for this broker; NULL if none.
-static const char *hint_for(struct admin *a, const struct inventory_broker *b, bool cluster_has_partitions)
+// What the rows of all brokers need.
+struct listing {
+    struct inventory inv;
+    bool last_known; // there is no active controller, which every hint needs
+    struct kp_describe_cluster_response addresses;
+    struct releases releases;
+    struct broker_list fillable; // a rebalance would give them replicas
+};
+
+static bool is_empty(const struct inventory_broker *b)
+{
+    return b->replicas == 0 && b->info.accepts_replicas && !b->info.fenced;
+}
+
+// What an operator most likely wants to do next with this broker; NULL if nothing.
+static const char *hint_for(struct admin *a, const struct listing *l, const struct inventory_broker *b)
 {
     broker_id id = b->info.broker_id;
+    if (l->last_known)
+        return NULL;
     if (b->info.drained && b->replicas == 0)
         return arena_printf(
             &a->arena,
             "Broker %d is drained. To remove it, stop it and run: kraft-admin brokers unregister --broker %d",
             id, id);
     if (b->info.fenced && b->replicas > 0)
-        return arena_printf(
-            &a->arena,
-            "Broker %d is down. If it will not return: kraft-admin brokers drain --broker %d --wait", id, id);
-    if (b->replicas == 0 && b->info.accepts_replicas && !b->info.fenced && cluster_has_partitions)
-        return arena_printf(&a->arena,
-                            "Broker %d is empty. To fill it: kraft-admin rebalance --execute --wait", id);
+        return arena_printf(&a->arena, "Broker %d is down. If it will not return, %s", id,
+                            move_advice_drain(a, &l->inv, id));
+    if (is_empty(b) && broker_list_has(l->fillable, id))
+        return arena_printf(&a->arena, "Broker %d is empty. To fill it: " ADVICE_REBALANCE, id);
     return NULL;
 }
 
@@ -38,25 +54,38 @@ static struct kp_describe_cluster_response read_addresses(struct admin *a)
     return admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &r) == 0 ? r : (struct kp_describe_cluster_response){0};
 }
 
-static json_t *broker_json(struct admin *a, const struct inventory *inv, const struct inventory_broker *b,
-                           const struct kp_describe_cluster_response *addresses)
+static void complete_listing(struct admin *a, struct listing *l)
 {
+    inventory_measure(a, &l->inv);
+    l->addresses = read_addresses(a);
+    l->releases = releases_read(a);
+    bool any_empty = false;
+    for (int32_t i = 0; i < l->inv.brokers_count; i++)
+        any_empty = any_empty || is_empty(&l->inv.brokers[i]);
+    if (any_empty && l->inv.partitions_count > 0 && !l->last_known)
+        l->fillable = move_advice_rebalance(a, &l->inv);
+}
+
+static json_t *broker_json(struct admin *a, const struct listing *l, const struct inventory_broker *b)
+{
+    const struct kp_describe_cluster_response *addresses = &l->addresses;
     const char *address = NULL;
     for (int32_t i = 0; i < addresses->brokers_count; i++)
         if (addresses->brokers[i].broker_id == b->info.broker_id)
             address = arena_printf(&a->arena, SLICE_FMT ":%d", SLICE_ARG(addresses->brokers[i].host),
                                    addresses->brokers[i].port);
-    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?}", "broker",
+    return json_pack("{s:i, s:o, s:s, s:b, s:o, s:i, s:i, s:i, s:I, s:b, s:I, s:s?, s:o}", "broker",
                      b->info.broker_id, "address", admin_text(slice_str(address)), "state",
                      inventory_broker_state(b), "drained", b->info.drained, "rack", admin_text(b->info.rack),
                      "replicas", b->replicas, "in_sync", b->in_sync, "leaders", b->leaders, "bytes",
                      (json_int_t)b->bytes, "bytes_partial", b->bytes_partial, "free_bytes",
-                     (json_int_t)b->free_bytes, "hint", hint_for(a, b, inv->partitions_count > 0));
+                     (json_int_t)b->free_bytes, "hint", hint_for(a, l, b), "release",
+                     releases_json(l->releases, b->info.broker_id));
 }
 
-static void print_hint(struct admin *a, const struct inventory *inv, const struct inventory_broker *b)
+static void print_hint(const struct admin *a, const json_t *broker)
 {
-    const char *hint = hint_for(a, b, inv->partitions_count > 0);
+    const char *hint = json_string_value(json_object_get(broker, "hint"));
     if (hint && !a->json)
         puts(hint);
 }
@@ -72,33 +101,33 @@ static int list(struct admin *a)
                                                  {"IN SYNC", "{in_sync}"},
                                                  {"LEADERS", "{leaders}"},
                                                  {"SIZE", "{bytes_partial?at least :}{bytes/size}"},
-                                                 {"FREE", "{free_bytes/size}"}}};
-    struct inventory inv;
+                                                 {"FREE", "{free_bytes/size}"},
+                                                 {"RELEASE", "{release|-}"}}};
+    struct listing l = {0};
     a->impatient = true;
-    int status = inventory_read_overview(a, &inv);
-    bool last_known = status != ADMIN_OK && a->no_quorum && inventory_read_last_known(a, &inv) == ADMIN_OK;
-    if (status != ADMIN_OK && !last_known)
+    int status = inventory_read_overview(a, &l.inv);
+    l.last_known = status != ADMIN_OK && a->no_quorum && inventory_read_last_known(a, &l.inv) == ADMIN_OK;
+    if (status != ADMIN_OK && !l.last_known)
         return status;
-    if (last_known)
+    if (l.last_known)
         a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS; // nobody has fenced the brokers that are down
-    inventory_measure(a, &inv);
-    struct kp_describe_cluster_response addresses = read_addresses(a);
+    complete_listing(a, &l);
     json_t *rows = json_array();
-    for (const struct inventory_broker *b = inv.brokers; b < inv.brokers + inv.brokers_count; b++) {
-        json_t *row = broker_json(a, &inv, b, &addresses);
-        json_object_set_new(row, "last_known", json_boolean(last_known));
-        if (last_known) // no advice that needs a controller
-            json_object_set_new(row, "hint", json_null());
+    for (const struct inventory_broker *b = l.inv.brokers; b < l.inv.brokers + l.inv.brokers_count; b++) {
+        json_t *row = broker_json(a, &l, b);
+        json_object_set_new(row, "last_known", json_boolean(l.last_known));
         struct kclient_conn *conn;
-        if (last_known && !b->info.fenced && kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0)
+        if (l.last_known && !b->info.fenced &&
+            kclient_node(a->client, b->info.broker_id, &conn, &a->err) != 0)
             json_object_set_new(row, "state", json_string("unreachable"));
         json_array_append_new(rows, row);
     }
-    if (last_known && !a->json)
+    if (l.last_known && !a->json)
         puts("This is the last known state: there is no active controller.");
-    (void)admin_print(a, rows, &view);
-    for (int32_t i = 0; !last_known && i < inv.brokers_count; i++)
-        print_hint(a, &inv, &inv.brokers[i]);
+    (void)admin_print(a, json_incref(rows), &view);
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        print_hint(a, json_array_get(rows, i));
+    json_decref(rows);
     return status;
 }
 
@@ -141,7 +170,8 @@ static json_t *log_dirs_json(const struct inventory_broker *b)
 static int describe(struct admin *a)
 {
     static const struct view view = {
-        .line = "broker {broker}  {address|-}  {state}  rack {rack|-}\n{replicas} replica{replicas#}, "
+        .line = "broker {broker}  {address|-}  {state}  rack {rack|-}  release {release|-}\n"
+                "{replicas} replica{replicas#}, "
                 "{in_sync} in sync, {leaders} leader{leaders#}, {bytes_partial?at least :}{bytes/size} used, "
                 "{free_bytes/size} free",
         .pairs = "log_dirs",
@@ -152,21 +182,21 @@ static int describe(struct admin *a)
                     {"LEADERS", "{leaders}"},
                     {"SIZE", "{bytes_partial?at least :}{bytes/size}"}}};
     broker_id id;
-    struct inventory inv;
-    int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &inv) : ADMIN_USAGE;
+    struct listing l = {0};
+    int status = admin_need_id(a, "broker", &id) ? inventory_read_overview(a, &l.inv) : ADMIN_USAGE;
     if (status != ADMIN_OK)
         return status;
-    const struct inventory_broker *b = inventory_broker(&inv, id);
+    const struct inventory_broker *b = inventory_broker(&l.inv, id);
     if (!b)
         return admin_refused(a, "broker %d is not registered; 'kraft-admin brokers list' shows the brokers",
                              id);
-    inventory_measure(a, &inv);
-    struct kp_describe_cluster_response addresses = read_addresses(a);
-    json_t *answer = broker_json(a, &inv, b, &addresses);
+    complete_listing(a, &l);
+    json_t *answer = broker_json(a, &l, b);
     json_object_set_new(answer, "log_dirs", log_dirs_json(b));
-    json_object_set_new(answer, "topics", topics_json(&inv, id));
-    status = admin_print(a, answer, &view);
-    print_hint(a, &inv, b);
+    json_object_set_new(answer, "topics", topics_json(&l.inv, id));
+    status = admin_print(a, json_incref(answer), &view);
+    print_hint(a, answer);
+    json_decref(answer);
     return status;
 }
 
@@ -197,7 +227,9 @@ static int read_brokers(struct admin *a, struct broker_list *out)
 
 static int drain(struct admin *a)
 {
-    struct move_goal goal = {.scope = PLANNER_KEEP_BALANCE, .dry_run = args_flag(&a->args, "dry-run")};
+    struct move_goal goal = {.scope = PLANNER_KEEP_BALANCE,
+                             .allow_fewer_racks = args_flag(&a->args, "allow-fewer-racks"),
+                             .dry_run = args_flag(&a->args, "dry-run")};
     int status = read_brokers(a, &goal.drain);
     if (status != ADMIN_OK)
         return status;
@@ -209,8 +241,7 @@ static int drain(struct admin *a)
 static int undrain(struct admin *a)
 {
     static const struct view view = {.line =
-                                         "broker {brokers} {changed?takes replicas again:was not drained}. "
-                                         "To even out the brokers: kraft-admin rebalance --execute --wait"};
+                                         "broker {brokers} {changed?takes replicas again:was not drained}"};
     struct kp_alter_move_plan_request request;
     struct broker_list brokers;
     bool changed = false;
@@ -222,10 +253,13 @@ static int undrain(struct admin *a)
         status = moves_send(a, &request, &changed);
     if (status != ADMIN_OK)
         return status;
-    return admin_print(a,
-                       json_pack("{s:o, s:b}", "brokers", admin_numbers_json(brokers.ids, brokers.count),
-                                 "changed", changed),
-                       &view);
+    status = admin_print(a,
+                         json_pack("{s:o, s:b}", "brokers", admin_numbers_json(brokers.ids, brokers.count),
+                                   "changed", changed),
+                         &view);
+    if (!a->json && move_advice_rebalance(a, NULL).count > 0)
+        puts("To even out the brokers: " ADVICE_REBALANCE);
+    return status;
 }
 
 // Uses Metadata and stays silent on errors: unregistering works with any server, this warning or not.
@@ -240,10 +274,9 @@ int32_t brokers_warn_of_replicas(struct admin *a, broker_id id)
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++)
             held += broker_list_has(BROKER_LIST(&r.topics[i].partitions[k], replica_nodes), id);
     if (held > 0)
-        (void)admin_refused(a,
-                            "warning: broker %d still holds %d replica%s. To rebuild them on other brokers: "
-                            "kraft-admin brokers drain --broker %d --wait",
-                            id, held, held == 1 ? "" : "s", id);
+        (void)admin_refused(
+            a, "warning: broker %d still holds %d replica%s. To rebuild them on other brokers, %s", id, held,
+            held == 1 ? "" : "s", move_advice_drain(a, NULL, id));
     return held;
 }
 

@@ -36,7 +36,7 @@ int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request
     return r.error_code ? admin_refusal(a, SLICE_LIT("plan"), r.error_code, r.error_message) : ADMIN_OK;
 }
 
-static bool is_autopilots(const struct kp_describe_move_plan_response *plan)
+bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
 {
     return plan->goals_count == 1 && autopilot_is_own_goal(plan->goals[0]);
 }
@@ -46,7 +46,7 @@ static int find_goal(struct admin *a, const struct move_goal *goal, bool *runnin
 {
     struct kp_describe_move_plan_response plan;
     int status = moves_describe(a, &plan);
-    if (status != ADMIN_OK || !moves_active(&plan) || is_autopilots(&plan))
+    if (status != ADMIN_OK || !moves_active(&plan) || moves_are_autopilots(&plan))
         return status;
     for (int32_t i = 0; i < plan.goals_count; i++)
         *running = *running || slice_equal_str(plan.goals[i], goal->name);

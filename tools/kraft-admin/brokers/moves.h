@@ -27,6 +27,7 @@ struct move_goal {
     int32_t factor;            // its new replication factor
     partition_id partition;    // the one that moves, if there is a target
     struct broker_list target; // its new replicas; empty: the planner chooses
+    bool allow_fewer_racks;    // partitions may span fewer racks afterwards
     bool dry_run;              // only show the plan
     bool min_isr_ordered;      // the caller warns of paused writes, with min_isr_order.h
 };
@@ -35,11 +36,17 @@ struct move_goal {
 // feasible, it says why and sets `request->partial`.
 int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_move_plan_request *request,
                json_t *report);
+// Plans a drain or a rebalance on a measured inventory, and neither prints nor sends anything. The brokers
+// and partitions of the result are in the inventory's order. NULL: the command would be refused without a
+// plan.
+const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,
+                                      const struct move_goal *goal);
 void moves_print_plan(json_t *report, bool with_moves);
 
 // moves.c: fills a request with the action and with --throttle and --concurrency.
 int moves_request(struct admin *a, enum move_plan_action action, struct kp_alter_move_plan_request *out);
 int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request, bool *changed);
+bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan);
 // Plans, submits, waits if --wait is given, and prints the outcome.
 int moves_run(struct admin *a, const struct move_goal *goal);
 // The same for a replication factor.

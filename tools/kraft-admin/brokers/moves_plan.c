@@ -93,9 +93,8 @@ static int make_input(struct draft *d)
             return admin_refused(d->a, SLICE_FMT "-%d is being reassigned to no replicas; cancel that first",
                                  SLICE_ARG(p->topic->name), p->info->partition_index);
     }
-    d->input =
-        (struct planner_input){brokers, inv->brokers_count, partitions,
-                               count,   goal->scope,        args_flag(&d->a->args, "allow-fewer-racks")};
+    d->input = (struct planner_input){brokers, inv->brokers_count, partitions,
+                                      count,   goal->scope,        goal->allow_fewer_racks};
     return ADMIN_OK;
 }
 
@@ -133,15 +132,27 @@ static void report_obstacle(const struct draft *d, enum planner_obstacle obstacl
 static void report_obstacles(const struct draft *d, bool others_move)
 {
     const char *outcome = others_move ? "These stay where they are." : "Nothing was moved.";
+    struct broker_list draining = broker_list_create(&d->a->arena, d->input.brokers_count);
     int32_t open = 0;
-    for (int32_t i = 0; i < d->input.brokers_count; i++)
-        open += d->input.brokers[i].role == PLANNER_OPEN;
-    report_obstacle(d, PLANNER_TOO_FEW_BROKERS,
-                    arena_printf(&d->a->arena, "too few brokers (%d usable)", open), outcome,
-                    "Add a broker, or choose a lower factor with 'kraft-admin topics alter --topic NAME "
-                    "--replication-factor N'.");
-    report_obstacle(d, PLANNER_TOO_FEW_RACKS, "too few racks would remain", outcome,
-                    "Add a broker in the same rack, or use 'kraft-admin brokers drain --allow-fewer-racks'.");
+    for (const struct planner_broker *b = d->input.brokers; b < d->input.brokers + d->input.brokers_count;
+         b++) {
+        open += b->role == PLANNER_OPEN;
+        if (b->role == PLANNER_DRAINING)
+            draining.ids[draining.count++] = b->id;
+    }
+    report_obstacle(
+        d, PLANNER_TOO_FEW_BROKERS, arena_printf(&d->a->arena, "too few brokers (%d usable)", open), outcome,
+        open == 0 ? "Add a broker."
+                  : arena_printf(&d->a->arena,
+                                 "Add a broker, or choose a lower factor with 'kraft-admin topics "
+                                 "alter --topic NAME --replication-factor %d'.",
+                                 open));
+    report_obstacle(
+        d, PLANNER_TOO_FEW_RACKS, "too few racks would remain", outcome,
+        arena_printf(&d->a->arena,
+                     "Add a broker in the same rack, or use 'kraft-admin brokers drain --broker %s "
+                     "--allow-fewer-racks'.",
+                     admin_numbers(d->a, draining.ids, draining.count)));
     report_obstacle(d, PLANNER_NO_ROOM, "no disk has room", outcome,
                     "Free some space, or add a disk or a broker.");
 }
@@ -288,6 +299,20 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
     if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
     return report_brokers(&d, report);
+}
+
+const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,
+                                      const struct move_goal *goal)
+{
+    struct draft d = {.a = a, .goal = goal, .inventory = *inv};
+    bool muted = a->muted;
+    a->muted = true;
+    int status = make_input(&d);
+    a->muted = muted;
+    if (status != ADMIN_OK)
+        return NULL;
+    (void)planner_run(&d.input, &a->arena);
+    return arena_dup(&a->arena, &d.input, sizeof d.input);
 }
 
 void moves_print_plan(json_t *report, bool with_moves)

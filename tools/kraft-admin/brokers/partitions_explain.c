@@ -6,6 +6,7 @@
 #include "core/protocol/gen/describe_followers_response.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/brokers/move_advice.h"
 #include "tools/kraft-admin/brokers/verify.h"
 
 #define SILENT_MS 5000 // a healthy follower that is behind fetches far more often
@@ -19,19 +20,18 @@ struct finding {
 };
 
 // What the controller's view explains; no cause if it shows nothing wrong.
-static struct finding diagnose_broker(struct arena *arena, const partition_info *p,
+static struct finding diagnose_broker(struct admin *a, const partition_info *p,
                                       const struct inventory_broker *b)
 {
+    struct arena *arena = &a->arena;
     broker_id id = b->info.broker_id;
     if (b->info.fenced)
-        return (struct finding){b->registered ? "broker_down" : "broker_unregistered",
-                                b->registered ? "the broker is down or still starting"
-                                              : "the broker is not registered",
-                                p->leader < 0 ? "start the broker"
-                                              : arena_printf(arena,
-                                                             "start the broker, or replace its replicas with "
-                                                             "'kraft-admin brokers drain --broker %d'",
-                                                             id)};
+        return (struct finding){
+            b->registered ? "broker_down" : "broker_unregistered",
+            b->registered ? "the broker is down or still starting" : "the broker is not registered",
+            p->leader < 0 ? "start the broker"
+                          : arena_printf(arena, "start the broker. If it will not return, %s",
+                                         move_advice_drain(a, NULL, id))};
     if (b->info.stopping)
         return (struct finding){"broker_stopping", "the broker is shutting down", "start it again"};
     if (broker_list_has(BROKER_LIST(p, lost), id))
@@ -122,9 +122,10 @@ static void add_removal(json_t *replica, const partition_info *p, const struct i
     json_object_set_new(replica, "fence_reason", admin_text(fenced ? b->info.fence_reason : SLICE_NULL));
 }
 
-static json_t *explain_replica(struct arena *arena, const partition_info *p, const struct inventory_broker *b,
+static json_t *explain_replica(struct admin *a, const partition_info *p, const struct inventory_broker *b,
                                const struct kp_describe_followers_response *leader)
 {
+    struct arena *arena = &a->arena;
     broker_id id = b->info.broker_id;
     const follower_info *f = NULL;
     for (int32_t i = 0; i < leader->followers_count; i++)
@@ -132,7 +133,7 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
             f = &leader->followers[i];
     bool in_sync = p->leader >= 0 && broker_list_has(BROKER_LIST(p, isr), id);
     json_int_t lag = f && f->log_end_offset >= 0 ? leader->log_end_offset - f->log_end_offset : -1;
-    struct finding found = in_sync ? (struct finding){0} : diagnose_broker(arena, p, b);
+    struct finding found = in_sync ? (struct finding){0} : diagnose_broker(a, p, b);
     if (broker_list_has(BROKER_LIST(p, adding), id) && broker_list_has(BROKER_LIST(p, removing), id) &&
         !in_sync)
         found =
@@ -151,7 +152,19 @@ static json_t *explain_replica(struct arena *arena, const partition_info *p, con
     return replica;
 }
 
-static const char *offline_remedy(struct admin *a, const struct inventory_partition *partition)
+// An unclean election needs a replica on a running broker and a working disk.
+static bool has_candidate(const struct inventory *inv, const partition_info *p)
+{
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        const broker_info *b = &inventory_broker(inv, p->replicas[i])->info;
+        if (!b->fenced && !b->stopping && !broker_list_has(BROKER_LIST(p, offline), b->broker_id))
+            return true;
+    }
+    return false;
+}
+
+static const char *offline_remedy(struct admin *a, const struct inventory *inv,
+                                  const struct inventory_partition *partition)
 {
     const partition_info *p = partition->info;
     struct broker_list heirs = broker_list_minus(
@@ -162,6 +175,8 @@ static const char *offline_remedy(struct admin *a, const struct inventory_partit
                                            admin_numbers(a, heirs.ids, heirs.count));
     if (p->waits_for.len > 0)
         clean = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(p->waits_for));
+    if (!has_candidate(inv, p))
+        return clean;
     return arena_printf(
         &a->arena,
         "%s. To continue at the risk of losing records: kraft-admin topics elect --unclean --topic " SLICE_FMT
@@ -169,11 +184,12 @@ static const char *offline_remedy(struct admin *a, const struct inventory_partit
         clean, SLICE_ARG(partition->topic->name), p->partition_index);
 }
 
-static struct finding diagnose_partition(struct admin *a, const struct inventory_partition *partition)
+static struct finding diagnose_partition(struct admin *a, const struct inventory *inv,
+                                         const struct inventory_partition *partition)
 {
     const partition_info *p = partition->info;
     if (p->leader < 0)
-        return (struct finding){"offline", "offline", offline_remedy(a, partition)};
+        return (struct finding){"offline", "offline", offline_remedy(a, inv, partition)};
     if (p->isr_count < inventory_min_isr(partition))
         return (struct finding){"under_min_isr", "below min.insync.replicas and rejects acks=all", NULL};
     if (broker_list_missing(BROKER_LIST(p, isr), BROKER_LIST(p, adding)) <
@@ -253,9 +269,8 @@ static int explain(struct admin *a)
     json_t *replicas = json_array();
     for (int32_t i = 0; i < p->info->replicas_count; i++)
         json_array_append_new(
-            replicas,
-            explain_replica(&a->arena, p->info, inventory_broker(&inv, p->info->replicas[i]), &leader));
-    struct finding found = diagnose_partition(a, p);
+            replicas, explain_replica(a, p->info, inventory_broker(&inv, p->info->replicas[i]), &leader));
+    struct finding found = diagnose_partition(a, &inv, p);
     if (add_damage(a, p, replicas) && strcmp(found.cause, "healthy") == 0)
         found = (struct finding){
             "damaged", "damaged",

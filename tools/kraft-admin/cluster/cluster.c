@@ -4,7 +4,7 @@
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
-#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 
@@ -33,7 +33,8 @@ static int cluster(struct admin *a)
                                                  {"HOST", "{host}"},
                                                  {"PORT", "{port}"},
                                                  {"RACK", "{rack|-}"},
-                                                 {"STATE", "{fenced?fenced:running}"}}};
+                                                 {"STATE", "{fenced?fenced:running}"},
+                                                 {"RELEASE", "{release|-}"}}};
     kp_describe_cluster_request_init(&q);
     q.include_fenced_brokers = true;
     q.endpoint_type = args_flag(&a->args, "controllers") ? 2 : 1;
@@ -42,15 +43,17 @@ static int cluster(struct admin *a)
         return admin_failed(a, rc);
     if (r.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
+    struct releases releases = releases_read(a);
     if (q.endpoint_type == 1)
         r.controller_id = active_controller(a);
     json_t *nodes = json_array();
     for (int32_t i = 0; i < r.brokers_count; i++) {
         const struct kp_describe_cluster_response_describe_cluster_broker *b = &r.brokers[i];
-        json_array_append_new(nodes, json_pack("{s:i, s:o, s:i, s:o, s:b, s:b}", "node", b->broker_id, "host",
-                                               admin_text(b->host), "port", b->port, "rack",
-                                               admin_text(b->rack), "fenced", b->is_fenced, "controller",
-                                               b->broker_id == r.controller_id));
+        json_array_append_new(nodes,
+                              json_pack("{s:i, s:o, s:i, s:o, s:b, s:b, s:o}", "node", b->broker_id, "host",
+                                        admin_text(b->host), "port", b->port, "rack", admin_text(b->rack),
+                                        "fenced", b->is_fenced, "controller", b->broker_id == r.controller_id,
+                                        "release", releases_json(releases, b->broker_id)));
     }
     admin_sort(nodes, "node");
     return admin_print(a,

@@ -2,6 +2,7 @@
 // kraft-admin quorum describe: voters and observers as the leader sees them, or which voters answer without
 // one.
 #include "tools/kraft-admin/session/no_quorum.h"
+#include "tools/kraft-admin/session/releases.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -15,7 +16,8 @@ static const struct view view = {
                 {"DIRECTORY", "{directory|-}"},
                 {"ADDRESS", "{address|-}"},
                 {"STATE", "{state}"},
-                {"LAST CONTACT", "{last_contact|-}"}}};
+                {"LAST CONTACT", "{last_contact|-}"},
+                {"RELEASE", "{release|-}"}}};
 
 struct row {
     const replica_state *replica; // ids, offset and times
@@ -45,6 +47,13 @@ static json_t *row_json(struct admin *a, const struct row *row)
 
 static int print(struct admin *a, node_id leader, leader_epoch epoch, log_offset high_watermark, json_t *rows)
 {
+    struct releases releases = releases_read(a);
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        json_object_set_new(
+            row, "release",
+            releases_json(releases, (node_id)json_integer_value(json_object_get(row, "node"))));
+    }
     return admin_print(a,
                        json_pack("{s:i, s:i, s:I, s:o}", "leader", leader, "epoch", epoch, "high_watermark",
                                  (json_int_t)high_watermark, "replicas", rows),

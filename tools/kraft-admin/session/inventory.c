@@ -197,6 +197,7 @@ int inventory_read_overview(struct admin *a, struct inventory *out)
     if (r.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), r.error_code, r.error_message);
     fill(a, &r, out);
+    out->from_metadata = from_metadata;
     for (int32_t i = 0; from_metadata && i < out->brokers_count; i++)
         out->brokers[i].registered = true; // Metadata omits fenced brokers too
     return ADMIN_OK;

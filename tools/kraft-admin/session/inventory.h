@@ -39,6 +39,7 @@ struct inventory {
     int32_t brokers_count;                  // of them
     struct inventory_partition *partitions; // sorted by topic name and index
     int32_t partitions_count;               // of them
+    bool from_metadata;                     // the controllers are Apache Kafka's, and take no plans
 };
 
 // Reads all brokers, and the partitions of `topic` (NULL: all) that have a replica on `holder`. Returns

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "core/config/check.h"
+#include "tools/kraft-admin/brokers/move_advice.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -90,10 +91,8 @@ static int plan(struct admin *a, struct disks *d, const char *path, struct disk 
     if (only == *source)
         return admin_usage(a, "--to names the directory that is to be emptied");
     if (!emptiest(d, *source))
-        return admin_refused(a,
-                             "broker %d has no other usable log directory; to empty the broker, run "
-                             "'kraft-admin brokers drain %d'",
-                             d->broker, d->broker);
+        return admin_refused(a, "broker %d has no other usable log directory; to empty the broker, %s",
+                             d->broker, move_advice_drain(a, NULL, d->broker));
     struct disk_replica **order =
         arena_alloc(&a->arena, ((size_t)d->replicas_count + 1) * sizeof(struct disk_replica *));
     size_t count = 0;

@@ -3,6 +3,7 @@
 #include "core/config/check.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -15,6 +16,7 @@ struct trim {
     int64_t offset, time_ms;                                   // --before; time_ms is -1 for an offset
     bool dry_run;                                              // only shows the offsets
     struct partition_offset *rows; // for each partition: the offset to trim to, and then its new start
+    struct slice refusal;          // a broker's reason for POLICY_VIOLATION; empty if none has given one
 };
 
 static int read_before(struct trim *t)
@@ -105,6 +107,8 @@ static int trim_at(struct trim *t, node_id leader)
     }
     int rc = admin_call_node(a, leader, KP_API_DELETE_RECORDS, -1, &q, &r);
     for (int32_t i = 0; rc == 0 && r.topics_count == 1 && i < r.topics[0].partitions_count; i++) {
+        if (kp_tag_has(&r.topics[0].partitions[i].unknown_tags, KP_TAG_REFUSAL))
+            t->refusal = kp_tag_get(&r.topics[0].partitions[i].unknown_tags, KP_TAG_REFUSAL);
         for (struct partition_offset *row = t->rows; row < end; row++) {
             if (row->partition == r.topics[0].partitions[i].partition_index) {
                 row->error = r.topics[0].partitions[i].error_code;
@@ -136,7 +140,9 @@ static int report(struct trim *t, bool single)
 {
     const struct view view = {.line = t->dry_run ? "{topic}-{partition} would start at offset {start_offset}"
                                                  : "{topic}-{partition} starts at offset {start_offset} now"};
-    struct slice policy = SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete");
+    struct slice policy =
+        t->refusal.len > 0 ? t->refusal
+                           : SLICE_LIT("a topic can be trimmed only if its cleanup.policy includes delete");
     int status = ADMIN_OK;
     json_t *rows = json_array();
     for (const struct partition_offset *row = t->rows; row < t->rows + t->topic.partitions_count; row++) {

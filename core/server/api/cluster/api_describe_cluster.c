@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // DescribeCluster: the brokers, or on a controller listener the controllers (KIP-700, KIP-919).
+#include "core/metadata/release.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/kraft_tags.h"
@@ -80,6 +81,25 @@ static void name_broken_links(struct request *rq, struct kp_describe_cluster_res
         kp_tag_add(&out->unknown_tags, KP_TAG_BROKEN_LINKS, links, &rq->arena);
 }
 
+static void name_releases(struct request *rq, const struct kp_describe_cluster_request *in,
+                          struct kp_describe_cluster_response *out)
+{
+    if (!kp_tag_has(&in->unknown_tags, KP_TAG_RELEASES) ||
+        !authorize_quiet(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return;
+    const struct image *image = request_image(rq);
+    size_t room = (size_t)image_broker_count(image), count = 0;
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
+        room++;
+    struct kp_node_release *nodes = arena_alloc(&rq->arena, (room + 1) * sizeof *nodes);
+    for (const struct image_broker *b = NULL; (b = image_broker_next(image, b)) != NULL;)
+        nodes[count++] = (struct kp_node_release){b->id, release_name_of_node(image, b->id)};
+    for (const struct image_controller *c = NULL; (c = image_controller_next(image, c)) != NULL;)
+        if (image_broker(image, c->id) == NULL)
+            nodes[count++] = (struct kp_node_release){c->id, release_name_of_node(image, c->id)};
+    kp_tag_add_releases(&out->unknown_tags, nodes, count, &rq->arena);
+}
+
 void api_describe_cluster_on_broker(struct request *rq)
 {
     struct kp_describe_cluster_response out;
@@ -95,6 +115,7 @@ void api_describe_cluster_on_broker(struct request *rq)
         refuse_type(rq, in->endpoint_type);
     } else {
         describe_brokers(rq, in, request_image(rq), &out);
+        name_releases(rq, in, &out);
         name_broken_links(rq, &out);
         REQUEST_REPLY(rq, describe_cluster_response, &out);
     }
@@ -181,6 +202,7 @@ void api_describe_cluster(struct request *rq)
     describe_controllers(rq, request_image(rq), &out);
     show_own_endpoint(rq, &out);
     out.controller_id = rq->listener->controller_id != NULL ? rq->listener->controller_id(rq) : -1;
+    name_releases(rq, in, &out);
     if (controller_node_followed_leader(rq->listener->controller_node) >= 0)
         kp_tag_add_flag(&out.unknown_tags, KP_TAG_OBSERVER, &rq->arena);
     REQUEST_REPLY(rq, describe_cluster_response, &out);

@@ -46,7 +46,8 @@ static int16_t check_value(const struct request *rq, struct slice broker_name, s
     const struct image *image = request_image(rq);
     int64_t id = -1;
     if (image_metadata_version(image) < METADATA_VERSION_CORDONED) {
-        *message = SLICE_LIT(KEY " needs metadata.version 4.3-IV0; raise it with kraft-admin features.");
+        *message =
+            SLICE_LIT(KEY " needs metadata.version 4.3-IV0; raise it with 'kraft-admin features set'.");
         return KE_INVALID_CONFIG;
     }
     if (!b &&

@@ -7,9 +7,11 @@
 // answers, followers write theirs before they report the new start, and the ISR must have its minimum size,
 // because below that a replica outside the ISR may become the next leader.
 #include "core/base/hmap.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/audit.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
@@ -143,6 +145,11 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
         op->parts[op->parts_count++] = (struct delete_part){.partition = p, .target = target, .answer = a};
         return;
     }
+    const struct image *image = request_image(op->rq);
+    struct errmsg why;
+    if (a->error_code == KE_POLICY_VIOLATION &&
+        mirror_explain_read_only(image, image_topic_named(image, topic), a->partition_index, &why))
+        kp_tag_add(&a->unknown_tags, KP_TAG_REFUSAL, slice_str(why.text), &op->rq->arena);
     partition_unref(p);
 }
 

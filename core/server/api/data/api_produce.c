@@ -8,6 +8,7 @@
 // Where the topic asks for a flush the answer waits for the disk too. Failures: each partition has its own
 // error; acks=0 with any error closes the connection, as there is no answer to tell it by.
 #include "core/base/assert.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
@@ -99,6 +100,15 @@ static void count_errors(struct request *rq, const struct kp_produce_response *o
     }
 }
 
+__attribute__((cold)) static void name_mirror(struct request *rq, const struct produce_part *part)
+{
+    const struct image *image = request_image(rq);
+    const struct image_topic *t = image_topic(image, partition_topic_id(part->partition));
+    struct errmsg why;
+    if (mirror_explain_read_only(image, t, part->answer->index, &why))
+        part->answer->error_message = arena_dup_slice(&rq->arena, slice_str(why.text));
+}
+
 static void answer(struct produce_op *op)
 {
     struct request *rq = op->rq;
@@ -114,6 +124,9 @@ static void answer(struct produce_op *op)
                 a->base_offset = part->commit.entry.base_offset;
             }
             a->log_start_offset = part->commit.entry.log_start;
+            if (error == KE_POLICY_VIOLATION) {
+                name_mirror(rq, part);
+            }
             if (leader_hints_wanted(error) && rq->version >= HINTS_FROM) {
                 a->current_leader.leader_id = part->commit.entry.leader;
                 a->current_leader.leader_epoch = part->commit.entry.epoch;

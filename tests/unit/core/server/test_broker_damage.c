@@ -40,6 +40,7 @@ static struct repair_history history;
 static struct repair_attempt *attempt;
 static unsigned proposals;
 static unsigned waits, errors; // lines of the repairer
+static bool expects_copy;      // its last error says that another replica may have one
 
 static void configure(struct record_list *l, const char *name, const char *value)
 {
@@ -217,6 +218,8 @@ static void note_line(struct log_sink *sink, const struct log_line *line)
 {
     waits += strstr(line->message, "waiting for another replica") != NULL;
     errors += strstr(line->message, "cannot repair the log") != NULL;
+    if (strstr(line->message, "cannot repair the log") != NULL)
+        expects_copy = strstr(line->message, "delete nothing") != NULL;
 }
 
 // Appends a committed batch as the follower in epoch 1. Returns what an intact replica answers for it.
@@ -587,7 +590,7 @@ static void a_source_that_is_restarting_is_an_error_only_after_half_a_minute(voi
     world_run(f.world, 10000);
     (void)begin_attempt();
     (void)repair_attempt_step(attempt, NULL);
-    assert_true(waits == 1 && errors == 1);
+    assert_true(waits == 1 && errors == 1 && expects_copy);
 }
 
 static void a_source_without_a_good_copy_is_an_error_at_once(void **state)
@@ -606,7 +609,7 @@ static void a_source_without_a_good_copy_is_an_error_at_once(void **state)
         (void)begin_attempt();
         if (answer(lacking[i]).unverified)
             (void)answer(lacking[i]);
-        assert_true(waits == 0 && errors == i + 1);
+        assert_true(waits == 0 && errors == i + 1 && !expects_copy);
     }
 }
 

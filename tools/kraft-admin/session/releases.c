@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// Asks the cluster for the releases of its nodes.
+#include "tools/kraft-admin/session/releases.h"
+
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/kraft_tags.h"
+
+#define SEARCH_MS 1000 // no further broker is asked after this time
+
+enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
+
+static struct slice ask_others(struct admin *a, const struct kp_describe_cluster_request *q,
+                               const struct kp_describe_cluster_response *listing)
+{
+    struct slice told = SLICE_NULL;
+    int dial_ms = a->client->dial_ms;
+    int64_t until = kclient_now_ms() + SEARCH_MS;
+    a->client->dial_ms = ADMIN_OPTIONAL_DIAL_MS;
+    for (int32_t i = 0; i < listing->brokers_count && slice_is_null(told) && kclient_now_ms() < until; i++) {
+        struct kp_describe_cluster_response r;
+        if (admin_call_node(a, listing->brokers[i].broker_id, KP_API_DESCRIBE_CLUSTER, -1, q, &r) == 0)
+            told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
+    }
+    a->client->dial_ms = dial_ms;
+    return told;
+}
+
+struct releases releases_read(struct admin *a)
+{
+    struct releases found = {SLICE_NULL};
+    struct kclient_conn *conn;
+    struct errmsg unused;
+    if (kclient_any(a->client, &conn, &unused) != 0)
+        return found;
+    bool is_broker = kclient_version(conn, KP_API_METADATA, -1) >= 0;
+    bool is_kraft = kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0;
+    struct kp_describe_cluster_request q = {.endpoint_type =
+                                                is_broker ? ENDPOINT_BROKERS : ENDPOINT_CONTROLLERS};
+    struct kp_describe_cluster_response r;
+    kp_tag_add_flag(&q.unknown_tags, KP_TAG_RELEASES, &a->arena);
+    if (!is_kraft || kclient_call(conn, KP_API_DESCRIBE_CLUSTER, -1, &q, &r, &a->arena, &unused) != 0)
+        return found;
+    found.told = kp_tag_get(&r.unknown_tags, KP_TAG_RELEASES);
+    if (slice_is_null(found.told) && is_broker)
+        found.told = ask_others(a, &q, &r);
+    return found;
+}
+
+json_t *releases_json(struct releases releases, node_id id)
+{
+    return admin_text(kp_tag_find_release(releases.told, id));
+}
