@@ -29,7 +29,8 @@ struct log_sink; // core/base/logline.h
 #define QUORUM_HANDICAP_DISK (1u << 20) // outweighs any number of broken links
 #define QUORUM_SERVERS_MAX 32           // servers of a configuration
 
-#define QUORUM_BATCH_RECORDS_MAX 10000 // records of one proposal (Kafka's limit of a controller operation)
+// Records of one proposal: Kafka's limit of a controller operation, and room to finish the last partition.
+#define QUORUM_BATCH_RECORDS_MAX 10010
 #define QUORUM_BATCH_BYTES_MAX (8 * 1024 * 1024) // bytes of one batch
 
 struct quorum_endpoint {

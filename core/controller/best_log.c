@@ -6,6 +6,7 @@
 #include "core/controller/best_log.h"
 
 #include "core/base/broker_list.h"
+#include "core/controller/controller_losses.h"
 #include "core/controller/lost_logs.h"
 
 // What is known about the replicas at this moment.
@@ -221,11 +222,16 @@ static bool compares_logs(const struct partition_change *b)
     return b->election == ELECTION_UNCLEAN && running > 1;
 }
 
+// A leader that goes now raises the epoch.
+static leader_epoch survey_epoch(const struct partition_change *b)
+{
+    return b->p->epoch + (b->p->leader != LEADER_NONE);
+}
+
 static const struct log_survey *start_survey(const struct partition_change *b)
 {
-    // A leader that goes now raises the epoch.
-    leader_epoch epoch = b->p->epoch + (b->p->leader != LEADER_NONE);
-    return log_survey_start(&b->c->sessions->surveys, topic_id(b->topic), b->index, epoch, b->c->now);
+    return log_survey_start(&b->c->sessions->surveys, topic_id(b->topic), b->index, survey_epoch(b),
+                            b->c->now);
 }
 
 broker_id best_log_elect(const struct partition_change *b, broker_id usual)
@@ -245,6 +251,65 @@ bool best_log_ask(const struct partition_change *b)
     return compares_logs(b) && b->c->now < tally_of(b, start_survey(b)).running_until;
 }
 
+// ---- what an election costs -----------------------------------------------------------------------------
+static const struct log_answer *readable_answer(const struct tally *t, broker_id id)
+{
+    const struct log_answer *a = current_answer(t, id);
+    return a && !a->unreadable ? a : NULL;
+}
+
+// The offset that the committed records are known to have reached.
+static log_offset known_end(const struct tally *t)
+{
+    const struct log_answer *last = readable_answer(t, t->last_leader);
+    log_offset end = last && last->former_end < INT64_MAX ? last->former_end : 0;
+    for (int32_t i = 0; i < t->survey->answers_count; i++) {
+        const struct log_answer *a = &t->survey->answers[i];
+        if (!a->unreadable && a->high_watermark > end)
+            end = a->high_watermark;
+    }
+    return end;
+}
+
+// NULL if the leader is known to have every committed record.
+static const char *cause_of_loss(const struct tally *t, broker_id leader)
+{
+    const struct partition_change *b = t->b;
+    const struct log_answer *own = readable_answer(t, leader);
+    const struct log_answer *last = readable_answer(t, t->last_leader);
+    bool is_short = own && own->end < known_end(t);
+    if (logs_are_restored(b->c->image, b->topic, b->index))
+        return t->silent.count == 0 && !is_short ? NULL : LOSS_UNCLEAN_ELECTION;
+    if (has_heir(b) || t->last_leader == LEADER_NONE)
+        return LOSS_UNCLEAN_ELECTION;
+    if (is_lost(b, t->last_leader))
+        return own && last && last->exact_former_end && makes_up_for_loss(t) && !is_short ? NULL
+                                                                                          : LOSS_LOG_LOST;
+    if (leader != t->last_leader && !last)
+        return LOSS_UNCLEAN_ELECTION;
+    return LOSS_UNCLEAN_SHUTDOWN;
+}
+
+bool best_log_may_lose(const struct partition_change *b, broker_id leader, struct record_loss *out)
+{
+    static const struct log_survey unasked;
+    const struct log_survey *survey =
+        log_survey_find(&b->c->sessions->surveys, topic_id(b->topic), b->index, survey_epoch(b));
+    struct tally t = tally_of(b, survey ? survey : &unasked);
+    const char *cause = cause_of_loss(&t, leader);
+    if (!cause)
+        return false;
+    bool by_election = strcmp(cause, LOSS_UNCLEAN_ELECTION) == 0;
+    *out = controller__loss(b->topic, b->index, cause, by_election ? leader : t.last_leader);
+    const struct log_answer *own = readable_answer(&t, leader);
+    if (own) {
+        out->from = own->end;
+        out->to = known_end(&t) > own->end ? known_end(&t) : -1;
+    }
+    return true;
+}
+
+// ---- what an election waits for -------------------------------------------------------------------------
 static const char *name_brokers(struct arena *arena, struct broker_list list)
 {
     const char *text = list.count > 1 ? "brokers" : "broker";

@@ -293,6 +293,7 @@ static void retire_predecessor(struct controller *c, const struct kp_broker_regi
     if (!clean) { // also after an unregistration, which leaves a last ISR member in its place
         controller__staged(c, &stage, records);
         controller__mark_returned_logs(c, in, old ? old->epoch : -1, records);
+        controller__note_only_logs(c, in, old, records);
     }
     controller__stage_end(c, &stage);
 }

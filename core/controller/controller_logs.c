@@ -4,7 +4,9 @@
 
 #include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
+#include "core/controller/controller_losses.h"
 #include "core/controller/lost_logs.h"
+#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/protocol/gen/report_logs_response.h"
@@ -21,9 +23,11 @@ static enum kafka_error take_loss(struct controller *c, broker_id id,
         return KE_UNKNOWN_TOPIC_OR_PARTITION;
     if (loss->partition_epoch != p->partition_epoch)
         return KE_INVALID_UPDATE_VERSION;
-    if (p->replicas_count == 1)
-        return KE_NONE;
     const struct image_topic *t = image_topic(c->image, loss->topic_id);
+    if (p->replicas_count == 1) {
+        controller__note_loss(c, controller__loss(t, loss->partition_index, LOSS_LOG_LOST, id), records);
+        return KE_NONE;
+    }
     struct log_survey *survey =
         log_survey_find(&c->sessions->surveys, loss->topic_id, loss->partition_index, p->epoch);
     if (survey)
@@ -45,6 +49,21 @@ static enum kafka_error take_loss(struct controller *c, broker_id id,
         c->sessions->repair = true; // the mark may start a survey
     }
     return KE_NONE;
+}
+
+// The followers of a mirror truncate on purpose, when its leader goes back to where the source has forked.
+static void take_removal(struct controller *c, broker_id id, const struct kp_report_logs_request_removal *in,
+                         struct record_list *records)
+{
+    struct mirrored_topic origin;
+    if (!image_partition(c->image, in->topic_id, in->partition_index) ||
+        (in->truncated && mirrored_topic_of(c->image, in->topic_id, &origin)))
+        return;
+    struct record_loss loss = controller__loss(image_topic(c->image, in->topic_id), in->partition_index,
+                                               in->truncated ? LOSS_TRUNCATED : LOSS_LOG_LOST, id);
+    loss.from = in->from_offset >= 0 ? in->from_offset : -1;
+    loss.to = in->to_offset > loss.from ? in->to_offset : -1;
+    controller__note_loss(c, loss, records);
 }
 
 // ---- answers --------------------------------------------------------------------------------------------
@@ -81,6 +100,7 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .end = in->end_offset,
                                 .high_watermark = in->high_watermark,
                                 .former_end = in->former_end,
+                                .exact_former_end = in->exact_former_end,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
     log_survey_put(survey, &answer);
@@ -131,7 +151,8 @@ void controller_report_logs(struct controller *c, const struct kp_report_logs_re
 {
     kp_report_logs_response_init(out);
     out->error_code = (int16_t)controller__check_epoch(c, in->broker_id, in->broker_epoch);
-    if (in->losses_count > LOG_SURVEY_BATCH_MAX || in->logs_count > LOG_SURVEY_BATCH_MAX)
+    if (in->losses_count > LOG_SURVEY_BATCH_MAX || in->logs_count > LOG_SURVEY_BATCH_MAX ||
+        in->removals_count > LOG_SURVEY_BATCH_MAX)
         out->error_code = KE_INVALID_REQUEST;
     if (out->error_code != KE_NONE)
         return;
@@ -150,6 +171,8 @@ void controller_report_logs(struct controller *c, const struct kp_report_logs_re
         if (!is_repeated(c, &seen, in->logs[i].topic_id, in->logs[i].partition_index))
             take_answer(c, broker, &in->logs[i], records);
     hmap_fini(&seen);
+    for (int32_t i = 0; i < in->removals_count; i++)
+        take_removal(c, broker->id, &in->removals[i], records);
     list_wanted(c, broker, out);
 }
 
@@ -186,5 +209,49 @@ void controller__mark_returned_logs(struct controller *c, const struct kp_broker
             mark = LOG_MARK_LOST;
         if (mark > log_mark_of(c->image, w.topic, w.index, id))
             log_mark_set(records, w.topic, w.index, id, mark, p->epoch);
+    }
+}
+
+// Whether the directory is online, but not known to hold all that registration `previous` wrote. A replica
+// whose directory is not known is in doubt if all of them are.
+static bool is_in_doubt(struct slice marks, struct uuid dir, broker_epoch previous)
+{
+    struct uuid marked;
+    broker_epoch epoch;
+    bool online = false;
+    while (kp_tag_next_clean_mark(&marks, &marked, &epoch)) {
+        if (!uuid_is_reserved(dir) && !uuid_equal(marked, dir))
+            continue;
+        if (epoch >= 0 && epoch >= previous)
+            return false;
+        online = true;
+    }
+    return online;
+}
+
+static bool was_never_unfenced(const struct image_broker *b)
+{
+    return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
+}
+
+void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
+                                const struct image_broker *old, struct record_list *records)
+{
+    broker_epoch previous = old ? old->epoch : 0;
+    if (in->previous_broker_epoch >= previous || (old && was_never_unfenced(old)))
+        return;
+    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
+    struct image_walk w = {0};
+    while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
+           image_walk_next(c->image, IMAGE_SET_REPLICA, in->broker_id, &w)) {
+        struct uuid dir = partition_directory_of(w.partition, in->broker_id);
+        if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, previous))
+            continue;
+        bool is_copy = is_old_copy(marks, dir, previous);
+        struct record_loss loss = controller__loss(
+            w.topic, w.index, is_copy ? LOSS_LOG_LOST : LOSS_UNCLEAN_SHUTDOWN, in->broker_id);
+        struct record_loss noted; // by an earlier attempt, whose batch was full
+        if (!loss_find(c->image, loss.topic_id, loss.partition, loss.cause, &noted) || noted.id < previous)
+            controller__note_loss(c, loss, records);
     }
 }

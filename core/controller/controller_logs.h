@@ -17,5 +17,9 @@ bool controller_prepare_elections(struct controller *c, const struct kp_elect_le
 // partitions must have lost it as their leader in c->image.
 void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,
                                     broker_epoch previous, struct record_list *records);
+// Notes a loss for each partition whose only replica is in a directory that the broker's previous process did
+// not leave whole. `old` is that one's registration; NULL none.
+void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
+                                const struct image_broker *old, struct record_list *records);
 
 #endif

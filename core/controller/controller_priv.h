@@ -127,7 +127,7 @@ struct kp_partition_change_record *partition_change__add_record(struct controlle
                                                                 partition_id index,
                                                                 struct record_list *records);
 // Elects, completes a reassignment that is done, and appends the record if anything changes. True: a record
-// was added.
+// was added. It is the last one; that of a loss may precede it.
 bool partition_change__finish(struct partition_change *b, struct record_list *records);
 
 // Appends the record that fences a broker, which must have left its ISRs.

@@ -4,24 +4,13 @@
 #include "core/controller/lost_logs.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "core/controller/private_state.h"
 
 #define PREFIX "lost-log/"
-#define TOPIC_AT (sizeof PREFIX - 1)
-#define PARTITION_AT (TOPIC_AT + UUID_TEXT_BYTES) // the slash takes the place of the NUL
 #define NUMBER_BYTES 12
 #define VALUE_BYTES (NUMBER_BYTES + sizeof " unclean")
-#define SECTION_BYTES (PARTITION_AT + NUMBER_BYTES)
-
-static const char *section_of(const struct image_topic *t, partition_id index, char out[SECTION_BYTES])
-{
-    char id[UUID_TEXT_BYTES];
-    uuid_format(topic_id(t), id);
-    (void)snprintf(out, SECTION_BYTES, PREFIX "%s/%d", id, index);
-    return out;
-}
+#define RESTORED (-1) // in the place of a broker id
 
 static struct slice decimal(int32_t number, char out[NUMBER_BYTES])
 {
@@ -48,11 +37,12 @@ static enum log_mark mark_in(struct slice value, const struct image_partition *p
 enum log_mark log_mark_of(const struct image *img, const struct image_topic *t, partition_id index,
                           broker_id id)
 {
-    char section[SECTION_BYTES], key[NUMBER_BYTES];
+    char section[PARTITION_SECTION_BYTES], key[NUMBER_BYTES];
     const struct image_partition *p = topic_partition(t, index);
     if (p->leader != LEADER_NONE)
         return LOG_MARK_NONE;
-    return mark_in(private_state_get(img, section_of(t, index, section), decimal(id, key)), p);
+    return mark_in(
+        private_state_get(img, partition_section(PREFIX, topic_id(t), index, section), decimal(id, key)), p);
 }
 
 bool lost_log(const struct image *img, const struct image_topic *t, partition_id index, broker_id id)
@@ -81,28 +71,26 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
                   enum log_mark mark, leader_epoch epoch)
 {
-    char section[SECTION_BYTES], key[NUMBER_BYTES], value[VALUE_BYTES];
-    private_state_set(records, section_of(t, index, section), decimal(id, key), value_of(mark, epoch, value));
+    char section[PARTITION_SECTION_BYTES], key[NUMBER_BYTES], value[VALUE_BYTES];
+    private_state_set(records, partition_section(PREFIX, topic_id(t), index, section), decimal(id, key),
+                      value_of(mark, epoch, value));
 }
 
-static bool parse_section(struct slice name, char text[SECTION_BYTES], struct uuid *topic,
-                          partition_id *index)
+void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
+                       leader_epoch epoch)
 {
-    if (name.len <= PARTITION_AT || name.len >= SECTION_BYTES || memcmp(name.data, PREFIX, TOPIC_AT) != 0 ||
-        !uuid_parse(slice_of(name.data + TOPIC_AT, UUID_TEXT_BYTES - 1), topic))
-        return false;
-    memcpy(text, name.data, name.len);
-    text[name.len] = 0;
-    *index = (partition_id)strtol(text + PARTITION_AT, NULL, 10);
-    return true;
+    log_mark_set(records, t, index, RESTORED, LOG_MARK_LOST, epoch);
+}
+
+bool logs_are_restored(const struct image *img, const struct image_topic *t, partition_id index)
+{
+    return lost_log(img, t, index, RESTORED);
 }
 
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index)
 {
-    char section[SECTION_BYTES];
-    return r->resource_type == PRIVATE_STATE_RESOURCE &&
-           parse_section(r->resource_name, section, topic, index) &&
+    return partition_section_parse(PREFIX, r->resource_type, r->resource_name, topic, index) &&
            mark_in(r->value, image_partition(img, *topic, *index)) == LOG_MARK_LOST;
 }
 
@@ -117,13 +105,12 @@ static int sweep_section(const struct image_config *config, void *data)
     struct sweep *s = data;
     struct uuid topic;
     partition_id index;
-    char section[SECTION_BYTES];
-    if (config->type != PRIVATE_STATE_RESOURCE || !parse_section(config->name, section, &topic, &index))
+    if (!partition_section_parse(PREFIX, config->type, config->name, &topic, &index))
         return 0;
     const struct image_partition *p = image_partition(s->image, topic, index);
     for (int32_t i = 0; i < config->entries_count && s->records->count < s->records_max; i++)
         if (mark_in(config->entries[i].value, p) == LOG_MARK_NONE)
-            private_state_set(s->records, section, config->entries[i].key, SLICE_NULL);
+            config_record_add(s->records, config->type, config->name, config->entries[i].key, SLICE_NULL);
     return s->records->count >= s->records_max;
 }
 

@@ -25,6 +25,10 @@ bool log_marks_exist(const struct image *img, const struct image_topic *t, parti
 // `epoch` is the partition's leader epoch after `records`.
 void log_mark_set(struct record_list *records, const struct image_topic *t, partition_id index, broker_id id,
                   enum log_mark mark, leader_epoch epoch);
+// A restore of the metadata leaves a partition without an in-sync replica, although no log is in doubt.
+void log_mark_restored(struct record_list *records, const struct image_topic *t, partition_id index,
+                       leader_epoch epoch);
+bool logs_are_restored(const struct image *img, const struct image_topic *t, partition_id index);
 // Whether this record, which `img` has replayed, marks a log as lost, and of which partition.
 bool lost_log_is_marked_by(const struct image *img, const struct kp_config_record *r, struct uuid *topic,
                            partition_id *index);

@@ -8,12 +8,13 @@
 // whole ISR and has to recover. Without ELR the last member never leaves the ISR: the partition goes without
 // a leader and waits for exactly that broker. A replica that lost its log (lost_logs.h) comes last, and only
 // in an unclean election. Where no replica is known to hold every record, a comparison of the logs
-// (best_log.h) may overrule or delay all this.
+// (best_log.h) may overrule or delay all this, and the election is stored as a loss (losses.h).
 #include <limits.h>
 
 #include "core/base/broker_list.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/best_log.h"
+#include "core/controller/controller_losses.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
@@ -242,15 +243,27 @@ static broker_id elect(const struct partition_change *b, bool *unclean)
     return leader;
 }
 
-static void try_election(struct partition_change *b, struct kp_partition_change_record *r)
+// An only replica has no rival, so its losses are noted when it registers or reports them.
+static bool may_lose_records(const struct partition_change *b, broker_id leader, struct record_loss *loss)
+{
+    bool was_whole = (partition_in_isr(b->p, leader) || broker_list_has(PARTITION_LIST(b->p, elr), leader)) &&
+                     log_mark_of(b->c->image, b->topic, b->index, leader) == LOG_MARK_NONE;
+    return b->p->replicas_count > 1 && !was_whole && !valid_leader(b, leader) &&
+           best_log_may_lose(b, leader, loss);
+}
+
+// Returns the leader for the record, and appends the loss that it may cause.
+static broker_id try_election(struct partition_change *b, struct record_list *records)
 {
     bool unclean;
     broker_id leader = elect(b, &unclean);
     if (leader == b->p->leader)
-        return;
-    r->leader = leader;
+        return LEADER_NO_CHANGE;
     if (leader == LEADER_NONE)
-        return;
+        return LEADER_NONE;
+    struct record_loss loss;
+    if (may_lose_records(b, leader, &loss))
+        controller__note_loss(b->c, loss, records);
     if (unclean) {
         b->isr[0] = leader;
         b->isr_count = 1;
@@ -261,6 +274,7 @@ static void try_election(struct partition_change *b, struct kp_partition_change_
         b->isr_count = 1;
         b->elr_count = list_without(b->elr, b->elr_count, leader);
     }
+    return leader;
 }
 
 // ---- reassignment ---------------------------------------------------------------------------------------
@@ -414,8 +428,9 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     uint32_t before = records->count;
     complete_reassignment(b);
     populate_elr(b);
+    broker_id leader = try_election(b, records);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
-    try_election(b, r);
+    r->leader = leader;
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.
     if (r->leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))

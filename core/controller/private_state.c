@@ -2,6 +2,10 @@
 // Replicated controller state that Kafka has no record for.
 #include "core/controller/private_state.h"
 
+#include <stdio.h>
+
+#include "core/config/check.h"
+
 const struct image_config *private_state_section(const struct image *img, const char *section)
 {
     static const struct image_config empty;
@@ -24,6 +28,29 @@ void private_state_clear(struct record_list *records, const struct image *img, c
     const struct image_config *found = private_state_section(img, section);
     for (int32_t i = 0; i < found->entries_count; i++)
         private_state_set(records, section, found->entries[i].key, SLICE_NULL);
+}
+
+const char *partition_section(const char *prefix, struct uuid topic, partition_id index,
+                              char out[PARTITION_SECTION_BYTES])
+{
+    char id[UUID_TEXT_BYTES];
+    uuid_format(topic, id);
+    (void)snprintf(out, PARTITION_SECTION_BYTES, "%s%s/%d", prefix, id, index);
+    return out;
+}
+
+bool partition_section_parse(const char *prefix, int8_t type, struct slice name, struct uuid *topic,
+                             partition_id *index)
+{
+    size_t topic_at = strlen(prefix);
+    size_t index_at = topic_at + UUID_TEXT_BYTES; // the slash takes the place of the NUL
+    int64_t number = 0;
+    if (type != PRIVATE_STATE_RESOURCE || name.len <= index_at || memcmp(name.data, prefix, topic_at) != 0 ||
+        !uuid_parse(slice_of(name.data + topic_at, UUID_TEXT_BYTES - 1), topic) ||
+        !config_read_long(slice_of(name.data + index_at, name.len - index_at), &number))
+        return false;
+    *index = (partition_id)number;
+    return number >= 0 && number <= INT32_MAX;
 }
 
 void config_record_add(struct record_list *records, int8_t type, struct slice name, struct slice key,

@@ -21,6 +21,14 @@ void private_state_set(struct record_list *records, const char *section, struct 
 // Appends the records that delete every key of a section.
 void private_state_clear(struct record_list *records, const struct image *img, const char *section);
 
+// The section of one partition is "PREFIX/TOPIC-ID/PARTITION". `prefix` has the slash, and at most 16 bytes.
+#define PARTITION_SECTION_BYTES (16 + UUID_TEXT_BYTES + 12)
+const char *partition_section(const char *prefix, struct uuid topic, partition_id index,
+                              char out[PARTITION_SECTION_BYTES]);
+// Whether a config resource is such a section, and of which partition.
+bool partition_section_parse(const char *prefix, int8_t type, struct slice name, struct uuid *topic,
+                             partition_id *index);
+
 // Appends a ConfigRecord of any resource type. The texts are copied to the list's arena.
 void config_record_add(struct record_list *records, int8_t type, struct slice name, struct slice key,
                        struct slice value);

@@ -2,6 +2,7 @@
 // Starting, replacing and reverting the reassignment of one partition.
 #include "core/controller/reassignment.h"
 
+#include "core/controller/controller_losses.h"
 #include "core/controller/lost_logs.h"
 #include "core/metadata/release.h"
 
@@ -99,6 +100,8 @@ struct refusal reassignment__cancel(struct controller *c, const struct image_top
     }
     if (isr.count == 0)
         isr.ids[isr.count++] = replicas.ids[0];
+    if (!in_sync && !broker_list_has(PARTITION_LIST(p, elr), isr.ids[0]))
+        controller__note_loss(c, controller__loss(t, index, LOSS_UNCLEAN_ELECTION, isr.ids[0]), records);
     struct partition_change b;
     partition_change__init(&b, c, t, index, p);
     BROKER_LIST_STORE(&b, replicas, replicas);

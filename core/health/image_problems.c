@@ -4,6 +4,7 @@
 
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
+#include "core/controller/losses.h"
 #include "core/metadata/release.h"
 
 static int32_t min_isr_of(const struct image *image, enum config_resource_type type, struct slice name,
@@ -31,6 +32,23 @@ static void examine_topic(struct problems *list, const struct image_topic *t, in
             problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
         if (is_under_replicated(p))
             problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
+    }
+}
+
+// A partition counts once, with the cause of its first loss.
+static void examine_losses(struct problems *list, const struct image *image)
+{
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(image, list->arena, &count);
+    for (int32_t i = 0; i < count; i++) {
+        const struct record_loss *loss = &losses[i];
+        if (i > 0 && uuid_equal(loss[-1].topic_id, loss->topic_id) && loss[-1].partition == loss->partition)
+            continue;
+        struct problem_subject subject = {.node = -1,
+                                          .topic = topic_name(image_topic(image, loss->topic_id)),
+                                          .partition = loss->partition};
+        problems_add(list, PROBLEM_RECORDS_LOST, subject, SLICE_FMT "-%d (" SLICE_FMT ")",
+                     SLICE_ARG(subject.topic), loss->partition, SLICE_ARG(loss->cause));
     }
 }
 
@@ -71,6 +89,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
         examine_topic(list, t, min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
                       brokers_up > 1);
+    examine_losses(list, image);
     examine_releases(list, image);
     if (autopilot_paused(image))
         problems_add(list, PROBLEM_AUTOPILOT_PAUSED, OF_CLUSTER, NULL);

@@ -31,6 +31,10 @@ PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
     "{count} replicas are damaged and have no good copy",
     "start every replica of the partition; 'kraft-admin partitions explain {topic} {partition}' names the "
     "damaged offsets, and the troubleshooting guide says how to skip them if they are gone for good")
+PROBLEM(RECORDS_LOST, "records_lost", CRITICAL, "partitions",
+    "1 partition has, or may have, lost records", "{count} partitions have, or may have, lost records",
+    "'kraft-admin losses' says what is lost and how to replay what was set aside; then run "
+    "'kraft-admin losses confirm {topic}'")
 PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
     "a disk of broker {node} has failed", "{count} disks have failed",
     "repair or replace the disk, then run 'kraft-admin log-dirs retry --broker {node}'")

@@ -6,6 +6,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/hmap.h"
+#include "core/controller/losses.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/private_state.h"
 #include "core/controller/tier_store.h"
@@ -44,6 +45,7 @@ struct restore {
     size_t candidates_count;       // of them
     struct hmap by_name;           // the candidate that gets each name
     struct hmap listed;            // brokers that have listed their logs
+    struct hmap used_dirs;         // directories in which they have found one
     struct arena scratch;          // of `records`
     struct record_list records;    // not yet replayed
     struct errmsg *msg;            // of the caller
@@ -92,8 +94,10 @@ static void gather_logs(struct restore *r)
         if (!node->logs_listed)
             continue;
         (void)hmap_put_u64(&r->listed, (uint64_t)node->node_id, r);
-        for (int32_t k = 0; k < node->logs_count; k++)
+        for (int32_t k = 0; k < node->logs_count; k++) {
+            (void)hmap_put_uuid(&r->used_dirs, node->logs[k].directory_id, r);
             take_log(r, node, &node->logs[k]);
+        }
     }
     qsort(r->logs, r->logs_count, sizeof *r->logs, by_place);
 }
@@ -214,10 +218,34 @@ static void leave_leaderless(struct restore *r, struct kp_partition_record *p)
         p->eligible_leader_replicas = p->last_known_elr = p->replicas;
         p->eligible_leader_replicas_count = p->last_known_elr_count = 1;
     }
-    if (!elr && p->replicas_count > 1) {
-        const struct image_topic *t = image_topic(image_builder_peek(r->builder), p->topic_id);
+    if (p->replicas_count == 1)
+        return;
+    const struct image_topic *t = image_topic(image_builder_peek(r->builder), p->topic_id);
+    log_mark_restored(&r->records, t, p->partition_id, p->leader_epoch);
+    if (!elr)
         log_mark_set(&r->records, t, p->partition_id, p->replicas[0], LOG_MARK_LOST, p->leader_epoch);
+}
+
+// A partition without any log was never written to, or was deleted, unless all its disks are empty.
+static void note_empty_disks(struct restore *r, const struct image_partition *old,
+                             const struct kp_partition_record *p)
+{
+    for (uint32_t i = 0; i < old->replicas_count; i++) {
+        struct uuid dir = partition_directory(old, i);
+        if (!hmap_get_u64(&r->listed, (uint64_t)partition_replicas(old)[i]) ||
+            (uuid_is_reserved(dir) ? r->logs_count > 0 : hmap_get_uuid(&r->used_dirs, dir) != NULL))
+            return;
     }
+    struct record_loss loss = {.topic_id = p->topic_id,
+                               .partition = p->partition_id,
+                               .cause = SLICE_LIT(LOSS_LOG_LOST),
+                               .broker = partition_preferred(old),
+                               .from = -1,
+                               .to = -1};
+    for (size_t i = 0; i < r->f->count; i++)
+        if (r->f->copies[i]->header.time_ms > loss.time)
+            loss.time = r->f->copies[i]->header.time_ms;
+    loss_store(&r->records, r->backup, loss);
 }
 
 static int replay_records(struct restore *r)
@@ -275,6 +303,8 @@ static int restore_partition(struct restore *r, const struct candidate *c, parti
     leave_leaderless(r, &p);
     if (h.count == 0)
         borrow_tier(r, c, index);
+    if (h.count == 0 && old)
+        note_empty_disks(r, old, &p);
     record_list_add(&r->records, METADATA_PARTITION, version)->body.partition = p;
     return replay_records(r);
 }
@@ -386,6 +416,7 @@ int restore_topics(const struct founding *f, struct image_builder *b, struct err
     record_list_init(&r.records, &r.scratch);
     hmap_init(&r.by_name, HMAP_SLICE);
     hmap_init(&r.listed, HMAP_U64);
+    hmap_init(&r.used_dirs, HMAP_UUID);
     gather_logs(&r);
     gather_candidates(&r);
     int err = 0;
@@ -397,6 +428,7 @@ int restore_topics(const struct founding *f, struct image_builder *b, struct err
                           SLICE_FMT ": the logs of an older topic of this name will be kept as strays\n",
                           SLICE_ARG(c->name));
     }
+    hmap_fini(&r.used_dirs);
     hmap_fini(&r.listed);
     hmap_fini(&r.by_name);
     arena_fini(&r.scratch);

@@ -140,6 +140,13 @@ static void op_report_loss(struct broker *b, const struct uuid *topic_id, partit
     log_reports_add_loss(s->log_reports, *topic_id, partition);
 }
 
+static void op_report_removal(struct broker *b, const struct uuid *topic_id, partition_id partition,
+                              const struct removal *removal)
+{
+    struct server *s = b->ops_data;
+    log_reports_add_removal(s->log_reports, *topic_id, partition, removal);
+}
+
 static void op_propose_isr(struct broker *b, struct partition *p)
 {
     struct server *s = b->ops_data;
@@ -173,6 +180,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .log_dir_space_changed = op_space_changed,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_loss = op_report_loss,
+                                      .report_removal = op_report_removal,
                                       .propose_isr = op_propose_isr,
                                       .report_intact = op_report_intact,
                                       .follower_standing = server_failover_standing,

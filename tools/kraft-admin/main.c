@@ -16,7 +16,7 @@ extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[],
     partitions_move_verbs[], verify_verbs[], autopilot_verbs[];
 extern const struct admin_verb log_dirs_drain_verbs[], log_dirs_retry_verbs[], log_dirs_remove_verbs[],
     tier_status_verbs[], tier_check_verbs[], tier_restore_verbs[], tier_adopt_verbs[], cleanup_verbs[],
-    replay_verbs[];
+    replay_verbs[], losses_verbs[];
 extern const struct admin_verb mirror_status_verbs[], mirror_verbs[], mirror_promote_verbs[],
     mirror_reverse_verbs[];
 extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_verbs[], migrate_verbs[];
@@ -60,6 +60,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   produce_verbs,
                                                   consume_verbs,
                                                   replay_verbs,
+                                                  losses_verbs,
                                                   bench_verbs,
                                                   diagnostics_verbs,
                                                   profiles_verbs,
@@ -110,7 +111,7 @@ static const struct args_section sections[] = {
     {"Access", "users,tokens,acls,quotas"},
     {"Brokers and replicas",
      "brokers list,brokers describe,brokers,brokers unregister,rebalance,autopilot,partitions"},
-    {"Storage", "log-dirs,tier,cleanup,replay"},
+    {"Storage", "log-dirs,tier,cleanup,losses,replay"},
     {"Mirrors of other clusters", "mirror create,mirror status,mirror promote,mirror reverse,mirror"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
     {"Benchmarks", "bench"},

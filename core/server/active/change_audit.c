@@ -3,6 +3,7 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
+#include "core/controller/losses.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
@@ -51,6 +52,10 @@ static const char *config_resource_name(int8_t type)
 // The value of an unknown key is hidden too: it may be a password under a mistyped name.
 static struct audit_line config_line(struct controller_op *op, const struct kp_config_record *r)
 {
+    struct record_loss loss;
+    if (slice_is_null(r->value) && loss_of_record(r, &loss))
+        return LINE(op, "loss confirmed", "topic=%s partition=%d cause=%s",
+                    AUDIT_TEXT(name_of_topic(op, loss.topic_id)), loss.partition, AUDIT_TEXT(loss.cause));
     const char *resource = config_resource_name(r->resource_type);
     if (!resource)
         return NO_LINE;

@@ -2,6 +2,7 @@
 // Warnings about decisions that may lose records or need an operator.
 #include "core/base/broker_list.h"
 #include "core/base/strbuf.h"
+#include "core/controller/losses.h"
 #include "core/controller/lost_logs.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -70,13 +71,27 @@ static void log_mark(struct controller_node *cn, const struct image *after, cons
              SLICE_ARG(topic_name(image_topic(after, topic))), index, SLICE_ARG(r->name));
 }
 
+static void log_loss(struct controller_node *cn, const struct image *after, const struct kp_config_record *r,
+                     unsigned *count)
+{
+    struct record_loss loss;
+    if (slice_is_null(r->value) || !loss_of_record(r, &loss) || (*count)++ >= LINES_MAX)
+        return;
+    log_warn(cn->opts.log, "controller", "a partition may have lost records; see 'kraft-admin losses'",
+             "topic=" SLICE_FMT " partition=%d cause=" SLICE_FMT " broker=%d from=%lld to=%lld",
+             SLICE_ARG(topic_name(image_topic(after, loss.topic_id))), loss.partition, SLICE_ARG(loss.cause),
+             loss.broker, (long long)loss.from, (long long)loss.to);
+}
+
 void controller_node_log_elections(struct controller_node *cn, const struct image *after,
                                    const struct record_list *records)
 {
-    unsigned count = 0;
+    unsigned count = 0, losses = 0;
     for (uint32_t i = 0; i < records->count; i++) {
-        if (records->items[i].type == METADATA_CONFIG)
+        if (records->items[i].type == METADATA_CONFIG) {
             log_mark(cn, after, &records->items[i].body.config, &count);
+            log_loss(cn, after, &records->items[i].body.config, &losses);
+        }
         if (records->items[i].type != METADATA_PARTITION_CHANGE)
             continue;
         const struct kp_partition_change_record *r = &records->items[i].body.partition_change;
@@ -93,6 +108,7 @@ void controller_node_log_elections(struct controller_node *cn, const struct imag
             log_warn(cn->opts.log, "controller", warning, "topic=" SLICE_FMT " partition=%d leader=%d",
                      SLICE_ARG(topic_name(t)), r->partition_id, topic_partition(t, r->partition_id)->leader);
     }
+    count = losses > count ? losses : count;
     if (count > LINES_MAX)
         log_warn(cn->opts.log, "controller", "more partitions are affected", "partitions=%u",
                  count - LINES_MAX);

@@ -8,6 +8,7 @@
 //  - another controller becomes active: it wants the logs again;
 //  - a directory is slow or hangs: the job is abandoned, and rounds skip that directory until it returns;
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
+// A removal travels like a loss, but cannot be refused. A controller before release 0.4 ignores it.
 #include "core/server/controller_client/log_reports.h"
 
 #include "core/base/backoff.h"
@@ -44,6 +45,8 @@ struct loss {
     struct partition_key key;  // which replica
     enum loss_state state;     // what the next job does
     struct loss_report report; // as it was last read
+    bool is_removal;           // it has a `removal` instead of a `report`
+    struct removal removal;    // what is gone
     bool sent;                 // the request of this round has it
 };
 
@@ -115,6 +118,35 @@ static int published_version(struct broker *b)
 }
 
 // Like the other gather functions, returns false if the job was abandoned.
+static bool gather_removal(struct gathering *g, struct loss *l)
+{
+    struct log_reports *r = g->owner;
+    l->sent = l->state == LOSS_DUE;
+    if (l->sent) {
+        r->out.removals[r->out.removals_count++] =
+            (struct kp_report_logs_request_removal){.topic_id = l->key.topic_id,
+                                                    .partition_index = l->key.index,
+                                                    .truncated = l->removal.truncated,
+                                                    .from_offset = l->removal.from,
+                                                    .to_offset = l->removal.to};
+        return true;
+    }
+    struct log_dir *dir;
+    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
+    if (!p)
+        l->state = LOSS_ENDED;
+    if (!p || !begin_step(g, dir)) {
+        partition_unref(p);
+        return true;
+    }
+    partition_removal_reported(p);
+    partition_unref(p);
+    if (!stall_guard_leave(&g->guard))
+        return false;
+    l->state = LOSS_ENDED;
+    return true;
+}
+
 static bool gather_loss(struct gathering *g, struct loss *l)
 {
     struct log_reports *r = g->owner;
@@ -148,9 +180,11 @@ static bool gather_losses(struct gathering *g)
 {
     struct log_reports *r = g->owner;
     r->out.losses = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.losses);
+    r->out.removals = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.removals);
     LIST_FOR_EACH(node, &r->round)
     {
-        if (!gather_loss(g, LIST_ENTRY(node, struct loss, link)))
+        struct loss *l = LIST_ENTRY(node, struct loss, link);
+        if (!(l->is_removal ? gather_removal(g, l) : gather_loss(g, l)))
             return false;
     }
     struct replica_manager *m = r->broker->replicas;
@@ -238,7 +272,7 @@ static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_res
             continue;
         if (!in)
             l->state = LOSS_REFUSED;
-        else if (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE)
+        else if (l->is_removal || (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE))
             l->state = LOSS_TAKEN;
         progress = progress || l->state == LOSS_TAKEN;
     }
@@ -390,12 +424,25 @@ static void arrive(struct node_task *task)
     log_reports_wake(l->owner);
 }
 
-void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition_id index)
+static void add(struct log_reports *r, struct loss loss)
 {
     struct loss *l = mem_alloc(sizeof *l);
-    *l = (struct loss){.hop = {.run = arrive}, .owner = r, .key = {topic_id, index}};
+    *l = loss;
+    l->hop.run = arrive;
+    l->owner = r;
     (void)atomic_fetch_add(&r->losses_count, 1);
     node_loop_post(r->loop, &l->hop);
+}
+
+void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition_id index)
+{
+    add(r, (struct loss){.key = {topic_id, index}});
+}
+
+void log_reports_add_removal(struct log_reports *r, struct uuid topic_id, partition_id index,
+                             const struct removal *removal)
+{
+    add(r, (struct loss){.key = {topic_id, index}, .is_removal = true, .removal = *removal});
 }
 
 bool log_reports_has_losses(const struct log_reports *r)

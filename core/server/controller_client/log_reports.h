@@ -17,6 +17,10 @@ void log_reports_free(struct log_reports *r); // after the loops and pools have 
 
 // broker_ops.report_loss. Any thread.
 void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition_id index);
+// broker_ops.report_removal. Any thread.
+struct removal;
+void log_reports_add_removal(struct log_reports *r, struct uuid topic_id, partition_id index,
+                             const struct removal *removal);
 // Whether a loss has yet to reach the controller, or to be removed from the disk after that.
 bool log_reports_has_losses(const struct log_reports *r);
 // The partitions have changed: the controller may want to compare logs.

@@ -262,7 +262,11 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     if (r.end_offset < p->state.log_end) {
         log_offset lost_end = p->state.log_end;
         partition_state_truncated(&p->state, r.end_offset);
-        partition_report_loss_locked(p, lost_end);
+        if (p->state.replicas_count == 1) {
+            partition_report_only_loss_locked(p, lost_end);
+        } else {
+            partition_report_loss_locked(p, lost_end);
+        }
     }
     return 0;
 }
@@ -275,6 +279,9 @@ static void adopt_log_start(struct partition *p)
         log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
                  "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index,
                  (long long)p->state.log_start, (long long)start);
+    }
+    if (p->state.role == REPLICA_LEADER || p->state.replicas_count == 1) { // a follower copies them again
+        partition_report_missing_locked(p, p->state.log_start, start);
     }
     if (partition_state_log_start(&p->state, start)) {
         plog_set_high_watermark(p->log, p->state.high_watermark);

@@ -117,7 +117,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     return err;
 }
 
-static void log_truncation(const struct partition *p)
+static void report_truncation(const struct partition *p)
 {
     const struct partition_state *s = &p->state;
     log_offset end = plog_end_offset(p->log);
@@ -133,6 +133,8 @@ static void log_truncation(const struct partition *p)
               "log=%s-%d leader=%d epoch=%d old_end=%lld new_end=%lld high_watermark=%lld",
               plog_topic(p->log), p->index, s->leader, s->epoch, (long long)s->log_end, (long long)end,
               (long long)s->high_watermark);
+    if (committed)
+        partition_report_truncation_locked(p);
 }
 
 // Whether the records from `offset` on must be kept, and as what. The high watermark lags, so only membership
@@ -220,7 +222,7 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     if (!keep.restart)
         plog_drop_empty_epochs(p->log);
     if (a->start_over == NULL)
-        log_truncation(p);
+        report_truncation(p);
     log_offset copy_end = a->start_over != NULL ? 0 : plog_end_offset(p->log);
     if (p->move != NULL && copy_end < p->move->truncated_to)
         p->move->truncated_to = copy_end;

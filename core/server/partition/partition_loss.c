@@ -8,6 +8,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_witness.h"
 
 bool partition_has_successor_locked(const struct partition *p)
 {
@@ -178,6 +179,41 @@ enum loss_state partition_loss_advance(struct partition *p, enum loss_state stat
     return state;
 }
 
+static void report_removal(const struct partition *p, bool truncated, log_offset from, log_offset to)
+{
+    const struct broker_env *env = p->env;
+    struct removal removal = {.truncated = truncated, .from = from, .to = to};
+    if (env != NULL && env->ops != NULL && env->ops->report_removal != NULL)
+        env->ops->report_removal(env->broker, &p->topic_id, p->index, &removal);
+}
+
+void partition_report_only_loss_locked(struct partition *p, log_offset end)
+{
+    MUST_HOLD(&p->lock);
+    log_dir_note_loss(plog_dir(p->log), plog_topic(p->log), p->index, end);
+    report_removal(p, false, plog_end_offset(p->log), end == LOG_LOST_WHOLE ? -1 : end);
+}
+
+void partition_report_truncation_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    report_removal(p, true, plog_end_offset(p->log), p->state.high_watermark);
+}
+
+void partition_report_missing_locked(const struct partition *p, log_offset from, log_offset to)
+{
+    MUST_HOLD(&p->lock);
+    if (from < to)
+        report_removal(p, false, from, to);
+}
+
+void partition_removal_reported(struct partition *p)
+{
+    mutex_lock(&p->lock);
+    partition_loss_unstore_locked(p);
+    mutex_unlock(&p->lock);
+}
+
 // `out` has room for LOG_SURVEY_EPOCHS_MAX epochs.
 static void describe_locked(struct partition *p, struct kp_report_logs_request_log *out)
 {
@@ -185,6 +221,7 @@ static void describe_locked(struct partition *p, struct kp_report_logs_request_l
     out->end_offset = plog_end_offset(p->log);
     out->high_watermark = p->state.high_watermark;
     out->former_end = p->loss.former_end;
+    out->exact_former_end = out->former_end > 0 && log_witness_intact_epoch(plog_dir(p->log)) >= 0;
     out->damaged_offsets = partition_damaged_offsets_locked(p);
     for (log_offset end = out->end_offset;
          end > p->state.log_start && out->epochs_count < LOG_SURVEY_EPOCHS_MAX;) {

@@ -21,6 +21,24 @@ void partition_loss_rejoined_locked(struct partition *p);
 // The controller has made this replica the leader, possibly before it learned of a loss.
 void partition_loss_elected_locked(struct partition *p);
 
+// ---- records that no replica can give back ----------------------------------------------------------------
+// The replica goes on with what it has, and the controller lists the loss (core/controller/losses.h).
+struct removal {
+    bool truncated;  // to match the leader; otherwise the last copy of them is gone
+    log_offset from; // the first offset that is gone
+    log_offset to;   // the offset after the last committed one; -1 not known
+};
+
+// The only replica's log ended at `end`, or is gone (LOG_LOST_WHOLE). The log directory remembers that until
+// the controller knows.
+void partition_report_only_loss_locked(struct partition *p, log_offset end);
+// A follower has cut its log below its high watermark. Call it before the state follows the log.
+void partition_report_truncation_locked(const struct partition *p);
+// The segments with the offsets [from, to) have vanished, and the partition goes on without them.
+void partition_report_missing_locked(const struct partition *p, log_offset from, log_offset to);
+// Takes the lock. The controller has the removal, or cannot be told.
+void partition_removal_reported(struct partition *p);
+
 // ---- for whoever carries the reports (broker_ops.report_loss) -------------------------------------------
 struct loss_report {
     uint32_t count;          // partition_loss.count; a later loss needs a report of its own

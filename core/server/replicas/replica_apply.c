@@ -218,12 +218,12 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
-// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. The
-// controller notices a replaced directory by itself.
+// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. A
+// replaced directory does not count here. *cut_end becomes that of the stored log.
 static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
-                                struct uuid wanted)
+                                struct uuid wanted, log_offset *cut_end)
 {
-    if (m->seen_image || d->after->replicas_count == 1) {
+    if (m->seen_image) {
         return 0;
     }
     char key[300];
@@ -240,6 +240,7 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
             own = s;
         }
     }
+    *cut_end = own != NULL ? own->cut_end : 0;
     if (own != NULL && plog_end_offset(own->log) > 0) {
         return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
     }
@@ -263,6 +264,19 @@ static void report_loss(struct replica_manager *m, struct partition *p, log_offs
                  (long long)p->state.log_end, (long long)former_end);
     }
     partition_report_loss_locked(p, former_end);
+    mutex_unlock(&p->lock);
+}
+
+static void report_only_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
+{
+    mutex_lock(&p->lock);
+    if (p->log != NULL) {
+        log_error(m->env->log, "log",
+                  "the only replica has lost records, and will give out their offsets again",
+                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
+                  (long long)p->state.log_end, former_end == LOG_LOST_WHOLE ? -1 : (long long)former_end);
+        partition_report_only_loss_locked(p, former_end);
+    }
     mutex_unlock(&p->lock);
 }
 
@@ -308,7 +322,9 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct uuid wanted = partition_directory_of(d->after, m->env->settings->id);
     char *name = slice_dup_str(topic_name(d->topic));
     bool held = is_held(m, name, d->index);
-    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted);
+    bool alone = d->after->replicas_count == 1;
+    log_offset cut_end = 0;
+    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
     struct partition_log *log = claim_stored(m, d, name, wanted, rules);
     bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
     unsigned dir = log == NULL ? choose_dir(m, d, wanted, by_room) : find_dir(m, log_dir_id(plog_dir(log)));
@@ -326,6 +342,8 @@ static struct partition *create(struct applying *a, const struct delta_partition
                       "the replica's log directory is missing; it starts empty, and its records are lost "
                       "unless another replica has them",
                       "log=%s-%d directory.id=%s", name, d->index, text);
+            former_end =
+                alone ? LOG_LOST_WHOLE : 0; // of others, the directory assignment tells the controller
         }
     }
     mem_free(name);
@@ -344,13 +362,16 @@ static struct partition *create(struct applying *a, const struct delta_partition
     struct remote_head head;
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
+    p->loss.former_end = cut_end; // for an election that compares logs
     mutex_unlock(&p->lock);
     set_mirror(a->image, p);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
     mutex_unlock(&m->lock);
-    if (former_end > 0) {
+    if (alone && (former_end > 0 || cut_end > 0)) {
+        report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
+    } else if (former_end > 0) {
         report_loss(m, p, former_end);
     }
     return p;

@@ -18,6 +18,7 @@ struct found_log {
     struct uuid topic_id;      // zero unless the manifest has it
     struct log_extent extent;  // of what must be recovered
     struct partition_log *log; // NULL until it is open
+    log_offset cut_end;        // as in stored_log
     bool clean;                // it needs no scan
 };
 
@@ -117,6 +118,8 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
     log_config_unref(args.config);
     if (err == 0 || found.cut) // the next attempt finds no trace of a cut
         report(d, f->name, &found);
+    if (found.cut && found.batches_after > 0)
+        f->cut_end = found.end_offset + found.batches_after;
     if (err == 0) {
         disk_stats_recovered(d->m->env, d->index, f->extent);
     } else if (alone || (err != ERR_NOSPACE && err != ERR_BUSY)) { // other threads may have used them up
@@ -152,7 +155,7 @@ static void store(struct dir_recovery *d, struct found_log *f)
 {
     struct replica_manager *m = d->m;
     struct stored_log *s = mem_alloc(sizeof *s);
-    *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index};
+    *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index, .cut_end = f->cut_end};
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
         log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,

@@ -10,6 +10,7 @@ groups = [
   'forced_removal',
   'leader_fitness',
   'lockout',
+  'losses',
   'move_plan',
   'partition_invariant',
   'partitions',

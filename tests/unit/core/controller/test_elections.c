@@ -108,7 +108,7 @@ static void the_last_isr_member_does_not_lead_from_an_empty_disk(void **state)
     join(k, new_process(k, 2));
     assert_int_equal(leader(k), LEADER_NONE);
     k->opts.unclean_election = true;
-    assert_int_equal(elect_unclean(k), 1);
+    assert_int_equal(elect_unclean(k), 2); // the loss and the election
     assert_int_equal(leader(k), 2);
     assert_int_equal(elect_unclean(k), 1); // deletes the mark
     assert_int_equal(elect_unclean(k), 0);

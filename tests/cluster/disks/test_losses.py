@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lost records stay listed, and fail kraft-admin health, until an operator confirms them."""
+import json
+import os
+import re
+import shutil
+from pathlib import Path
+
+import guarded
+import kraft
+import pytest
+import replicated
+import wire
+
+SEGMENT = 't-0/00000000000000000000.log'
+
+
+def losses(node):
+    rows = json.loads(kraft.admin(node.address, 'losses', '--output', 'json').stdout)
+    return [(f'{r["topic"]}-{r["partition"]}', r['cause'], r['broker'], r['from_offset'], r['to_offset']) for r in rows]
+
+
+def wait_losses(node, *expected):
+    kraft.wait_for(f'losses {expected}', lambda: len(losses(node)) >= len(expected), step=0.05)
+    assert losses(node) == list(expected)
+
+
+def health(node):
+    return kraft.admin(node.address, 'health', check=False)
+
+
+def one_node(cluster):
+    """Its only replica of t-0 has three batches of one record."""
+    node = cluster.single(extra={'metadata.log.dir': os.path.join(cluster.root, 'metadata')})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    for _ in range(3):
+        brokers.produce('t', wire.batch())
+    return node, brokers
+
+
+def remove_the_partition(node):
+    node.stop()
+    shutil.rmtree(Path(node.data, 't-0'))
+
+
+def empty_the_directory(node):
+    node.stop()
+    for entry in Path(node.data).iterdir():
+        if entry.name != 'meta.properties':
+            shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
+
+
+def replace_the_directory(node):
+    empty_the_directory(node)
+    meta = Path(node.data, 'meta.properties')
+    meta.write_text(re.sub(r'directory\.id=.*', f'directory.id={kraft.random_uuid()}', meta.read_text()))
+
+
+def cut_the_log(node):
+    node.stop()
+    os.truncate(Path(node.data, SEGMENT), len(wire.batch()))
+
+
+def lose_power(node):
+    node.kill()
+    node.reboot()
+
+
+@pytest.mark.parametrize(('fault', 'next_offset', 'loss'), [
+    (remove_the_partition, 0, ('log_lost', 1, 0, None)),
+    (empty_the_directory, 0, ('log_lost', 1, 0, None)),
+    (replace_the_directory, 0, ('log_lost', 1, 0, None)),
+    (cut_the_log, 1, ('log_lost', 1, 1, 3)),
+    (lose_power, 3, ('unclean_shutdown', 1, None, None))])
+def test_an_only_replica_that_returns_with_less_is_listed_until_that_is_confirmed(cluster, fault, next_offset, loss):
+    node, brokers = one_node(cluster)
+    fault(node)
+    node.start()
+    assert brokers.produce('t', wire.batch()) == next_offset
+    kraft.wait_for('the loss', lambda: ('t-0', *loss) in losses(node), step=0.05)
+    node.stop()
+    node.start()
+    report = health(node)
+    assert report.returncode == 1 and 'critical: 1 partition has, or may have, lost records: t-0 (' in report.stdout
+    kraft.admin(node.address, 'losses', 'confirm', 't')
+    node.kill()
+    node.start()
+    brokers.produce('t', wire.batch())
+    assert losses(node) == [] and health(node).returncode == 0
+
+
+def test_missing_segments_of_an_only_replica_are_listed(cluster):
+    node = cluster.single()
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]], {'segment.bytes': 1 << 20})
+    for _ in range(3):
+        brokers.produce('t', wire.batch([bytes(600000)]))
+    node.stop()
+    for file in Path(node.data, 't-0').glob(f'{0:020}.*'):
+        file.unlink()
+    node.start()
+    brokers.produce('t', wire.batch())
+    wait_losses(node, ('t-0', 'log_lost', 1, 0, 1))
+
+
+def test_an_unclean_election_is_listed_and_so_is_the_later_truncation(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]])
+    brokers.produce('t', wire.batch())
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    brokers.produce('t', wire.batch([b'one', b'two']))
+    brokers[11].stop()
+    node = brokers[12].start()
+    kraft.admin(node.address, 'topics', 'elect', '--topic', 't', '--unclean')
+    assert [loss[:3] for loss in losses(node)] == [('t-0', 'unclean_election', 12)]
+    shown = kraft.admin(node.address, 'losses').stdout
+    assert 'kraft-admin replay' in shown
+    brokers.produce('t', wire.batch())
+    brokers[11].start()
+    kraft.wait_for('the truncation', lambda: len(losses(node)) == 2, step=0.05)
+    command, = re.findall(r'kraft-admin (losses confirm .*)', shown)
+    assert 'confirmed: 1, newer and still listed: 1' in kraft.admin(node.address, *command.split()).stdout
+    assert losses(node) == [('t-0', 'truncated', 11, 1, 3)]
+    kraft.admin(node.address, 'topics', 'delete', 't')
+    assert losses(node) == []
+
+
+@pytest.mark.slow
+def test_crashes_restarts_a_wiped_follower_and_a_move_list_nothing(cluster):
+    brokers = replicated.start(cluster, 3)
+    brokers.create_topic('t', [[11, 12, 13]])
+    brokers.create_topic('alone', [[11]])
+
+    def settle():
+        brokers.wait_isr('t', [11, 12, 13])
+        for topic in 't', 'alone':
+            brokers.produce(topic, wire.batch())
+        assert losses(brokers[11]) == []
+    settle()
+    everyone = [*brokers.controllers, *brokers.nodes]
+    for node in everyone:
+        node.kill()
+    kraft.start_all(everyone)
+    settle()
+    for node, end in (brokers[11], kraft.Node.kill), *((node, kraft.Node.stop) for node in brokers.nodes):
+        end(node)
+        node.start()
+        settle()
+    empty_the_directory(brokers[13])
+    brokers[13].start()
+    settle()
+    kraft.admin(brokers[11].address, 'partitions', 'move', '--topic', 'alone', '--partition', '0', '--to', '12', '--wait')
+    settle()
+
+
+def test_confirming_needs_alter_on_the_cluster_and_is_audited(cluster):
+    node = guarded.Node(cluster, ['reader', 'operator'])
+    node.allow('reader', 'describe', '--cluster')
+    node.allow('operator', 'alter', '--cluster')
+    node.create_topic('t')
+    lose_power(node.server)
+    node.server.start()
+    everything = {'topic': None, 'partitionIndex': -1}
+    with node.connect('reader') as reader, node.connect('operator') as operator:
+        loss, = reader.ask('DescribeLosses', 0, everything)['losses']
+        confirmation = {**everything, 'upToId': loss['id']}
+        assert reader.ask('ConfirmLosses', 0, confirmation)['errorCode'] in guarded.DENIALS
+        assert operator.ask('ConfirmLosses', 0, confirmation)['confirmed'] == 1
+    audited = re.compile(r'audit: loss confirmed .*User:operator.* topic=t partition=0 cause=unclean_shutdown')
+    kraft.wait_for('the audit line', lambda: audited.search(node.server.log_tail(200)))
+
+
+def test_a_confirmation_must_say_what_it_means(cluster):
+    node = cluster.single()
+    for arguments, status, message in (([], 2, 'either a topic or --all'), (['t', '--all'], 2, 'either a topic or --all'),
+                                       (['--all', '--partition', '0'], 2, 'needs a topic'), (['missing'], 1, 'no such topic')):
+        done = kraft.admin(node.address, 'losses', 'confirm', *arguments, check=False)
+        assert done.returncode == status and message in done.stderr
