@@ -5,6 +5,7 @@ import re
 
 import kraft
 import replicated
+import test_losses
 import verifying
 import wire
 from cases_nodes import add_broker, pair
@@ -63,6 +64,14 @@ def damage_in_the_only_copy(cluster, operator):
     assert operator.sees(node).endswith(': alone-0')
     last, = re.findall(r'damaged at offsets 0-(\d+)', operator.follows())
     kraft.admin(node.address, 'topics', 'trim', 'alone', '--partition', '0', '--before', str(int(last) + 1))
+
+
+@case('records_lost', slow=False)
+def vanished_only_copy(cluster, operator):
+    node, _ = test_losses.one_node(cluster)
+    test_losses.remove_the_partition(node)
+    assert operator.sees(node.start()).endswith(': t-0 (log_lost)')
+    assert 'kraft-admin replay' in operator.follows()
 
 
 @case('damaged_replicas')
