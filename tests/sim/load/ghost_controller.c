@@ -35,13 +35,25 @@ static unsigned some_controller(struct client *c)
 }
 
 // ---- dead incarnations of brokers -----------------------------------------------------------------------
+// Whether a later leader has committed metadata. That one may have resigned since.
+static bool has_had_a_successor(struct sim *s, struct sim_node *n)
+{
+    for (unsigned i = 0; i < s->plan->controllers + s->plan->observers; i++) {
+        const struct image *img = sim_node_image(sim_cluster_node(s->cluster, i));
+        if (img && image_epoch(img) > quorum_term(sim_node_quorum(n)))
+            return true;
+    }
+    return false;
+}
+
 // A controller that was deposed while it hung answers what has waited from what it knew then: no answer to a
 // heartbeat is confirmed by a majority, and nothing follows from it.
 static int heartbeat_error(const struct haunt *h, const void *answer)
 {
     struct sim_cluster *cluster = h->client->load->sim->cluster;
     struct sim_node *n = sim_cluster_node(cluster, h->node);
-    if (sim_cluster_active(cluster) != n || sim_node_quorum(n)->raft.state != RAFT_LEADER)
+    if (sim_cluster_active(cluster) != n || sim_node_quorum(n)->raft.state != RAFT_LEADER ||
+        has_had_a_successor(h->client->load->sim, n))
         return KE_NOT_CONTROLLER;
     return ((const struct kp_broker_heartbeat_response *)answer)->error_code;
 }
