@@ -472,3 +472,14 @@ def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
     verifying.verify(new)
     kraft.wait_for('repair', lambda: all(replicated.log_bytes(node.data, topic) == log
                                          for topic, log in logs.items() for node in (old, new)), 90)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_health_hears_the_controller_although_the_bootstrap_broker_is_older(cluster):
+    old = release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server'
+    brokers = replicated.start(cluster, brokers=2)
+    restart_as(brokers[11], old)
+    for node in brokers.nodes:
+        report = json.loads(kraft.admin(node.address, 'health', '--wait', '30', '-o', 'json').stdout)
+        assert 'mixed_releases' in [row['problem'] for row in report['warnings']], node.id  # only the controller finds it

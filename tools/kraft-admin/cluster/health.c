@@ -34,6 +34,7 @@ struct health {
     int64_t expected;      // --brokers
     json_t *report;        // of the last check; NULL if no server answered
     bool may_describe;     // the user may describe the cluster
+    broker_id relay;       // has answered DescribeProblems in this check; -1: none has
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
     int64_t asked_ms;      // when the active controller was last asked
@@ -115,6 +116,8 @@ static void ask_controller(struct health *h)
     struct kp_describe_problems_response r = {0};
     h->asked_ms = kclient_now_ms();
     int rc = admin_call(h->a, KP_API_DESCRIBE_PROBLEMS, &q, &r);
+    if (rc == ERR_UNSUPPORTED && h->relay >= 0) // an older broker cannot forward it
+        rc = admin_call_node(h->a, h->relay, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
     if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
         return;
     if (rc != 0 || r.error_code)
@@ -165,6 +168,7 @@ static int ask_broker(struct health *h, broker_id id, int16_t *error)
     int rc = admin_call_node(h->a, id, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
     if (rc != 0)
         return rc == ERR_UNSUPPORTED ? ask_older_broker(h, id, error) : rc;
+    h->relay = id;
     *error = r.error_code;
     problems_take_response(&h->found, &r);
     return 0;
@@ -280,6 +284,7 @@ static int survey(struct health *h)
     json_decref(h->report);
     h->report = NULL;
     h->is_in_doubt = false;
+    h->relay = -1;
     int status = admin_connect(a);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
         return status;
