@@ -102,7 +102,8 @@ def test_every_command_and_option_exists():
     wrong, seen = [], 0
     for page in MANUAL:
         text = page.read_text().replace('\\\n', ' ')
-        lines = [line for block in re.findall(r'```(?:sh|console)\n(.*?)```', text, re.S) for line in block.splitlines()]
+        lines = [line for kind, block in re.findall(r'```(sh|console)\n(.*?)```', text, re.S) for line in block.splitlines()
+                 if kind == 'sh' or not re.match(r'kraft-[a-z -]+: ', line)]  # that begins a program's message
         for line in lines + re.findall(r'`(kraft-[^`\n]*)`', text):
             for program, rest in re.findall(r'(?<!tools/)\b(kraft-(?:admin|format|server|dump)) ([^|#)]*)', re.sub(r"'[^']*'|\$\([^)]*\)", 'X', line)):
                 seen += 1
