@@ -19,6 +19,7 @@
 #define ROOM_US 100000                    // between two looks at the free space
 #define FREE_SHARE 10                     // a tenth of a disk is left to others,
 #define FREE_BYTES_MAX (4LL << 30)        // but no more than this
+#define FREE_BYTES_MIN (12 << 20)         // more than a directory needs in order not to count as full
 #define LOG_PERIOD_US 30000000
 #define LOG_LINES 5
 
@@ -140,6 +141,13 @@ static void fail_locally(struct copy *c, const char *reason)
 
 // ---- what holds a copy
 
+static int64_t bytes_left_free(uint64_t disk_bytes)
+{
+    if (disk_bytes / FREE_SHARE > FREE_BYTES_MAX)
+        return FREE_BYTES_MAX;
+    return disk_bytes / FREE_SHARE < FREE_BYTES_MIN ? FREE_BYTES_MIN : (int64_t)(disk_bytes / FREE_SHARE);
+}
+
 // NULL if the replica has no working directory.
 static struct disk_room *room_of(struct copy *c)
 {
@@ -154,8 +162,7 @@ static struct disk_room *room_of(struct copy *c)
         room->bytes = INT64_MAX;
         if (log_dir_space(dir, &free_bytes, &total) == 0)
             room->bytes =
-                (int64_t)(free_bytes & INT64_MAX) - (int64_t)s->waiting_bytes -
-                (total / FREE_SHARE < FREE_BYTES_MAX ? (int64_t)(total / FREE_SHARE) : FREE_BYTES_MAX);
+                (int64_t)(free_bytes & INT64_MAX) - (int64_t)s->waiting_bytes - bytes_left_free(total);
     }
     return room;
 }
