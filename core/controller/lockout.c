@@ -147,14 +147,16 @@ static bool takes_dead_letters(const struct image *img, struct slice topic)
 }
 
 // Brokers ask each other for the offsets of any topic, future ones too, and write dead letters.
+// A change is not refused for the offsets of a single topic, since any topic's first ACL may take those away.
 static bool lacks_topic_right(struct search *s)
 {
     if (lacks(s, ACL_DESCRIBE, ACL_TOPIC, SLICE_LIT("*")))
         return true;
     for (const struct image_topic *t = NULL; (t = image_topic_next(s->now, t)) != NULL;) {
-        if (lacks(s, ACL_DESCRIBE, ACL_TOPIC, topic_name(t)))
+        bool takes_letters = takes_dead_letters(s->now, topic_name(t));
+        if ((takes_letters || !s->before) && lacks(s, ACL_DESCRIBE, ACL_TOPIC, topic_name(t)))
             return true;
-        if (takes_dead_letters(s->now, topic_name(t)) && lacks(s, ACL_WRITE, ACL_TOPIC, topic_name(t)))
+        if (takes_letters && lacks(s, ACL_WRITE, ACL_TOPIC, topic_name(t)))
             return true;
     }
     return false;

@@ -203,6 +203,17 @@ static void a_broker_keeps_its_rights_on_each_topic(void **state)
     assert_int_equal(add_acl(k, "letters", ACL_DESCRIBE, ACL_DENY), KE_POLICY_VIOLATION);
 }
 
+static void the_first_acl_of_an_ordinary_topic_is_accepted(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_create_topics_response created;
+    controller_create_topics(cluster_op(k), cluster_topic(k, "orders", 1, 1), true, &created, &k->records);
+    cluster_commit(k);
+    login l = {.listener = TO_BROKERS, .user = USER, .host = SLICE_LIT(""), .guard = GUARD_ACLS_OR_NONE};
+    assert_int_equal(report(k, 1, l), KE_NONE);
+    assert_int_equal(add_acl(k, "orders", ACL_ALTER_CONFIGS, ACL_ALLOW), KE_NONE);
+}
+
 static void super_users_and_rights_that_are_lacking_already_refuse_nothing(void **state)
 {
     struct cluster *k = *state;
@@ -226,6 +237,7 @@ TEST_GROUP("lockout")
         TEST(a_malformed_report_stores_nothing),
         TEST(a_restarting_broker_keeps_its_rights_protected),
         TEST(a_broker_keeps_its_rights_on_each_topic),
+        TEST(the_first_acl_of_an_ordinary_topic_is_accepted),
         TEST(super_users_and_rights_that_are_lacking_already_refuse_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
