@@ -238,14 +238,16 @@ void controller__note_only_logs(struct controller *c, const struct kp_broker_reg
                                 const struct image_broker *old, struct record_list *records)
 {
     broker_epoch previous = old ? old->epoch : 0;
-    if (in->previous_broker_epoch >= previous || (old && was_never_unfenced(old)))
+    if (in->previous_broker_epoch >= previous)
         return;
+    // Such a process wrote nothing, but what the one before it had not flushed may have gone with it.
+    broker_epoch last_writer = old && was_never_unfenced(old) ? 0 : previous;
     struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
     struct image_walk w = {0};
     while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
            image_walk_next(c->image, IMAGE_SET_REPLICA, in->broker_id, &w)) {
         struct uuid dir = partition_directory_of(w.partition, in->broker_id);
-        if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, previous))
+        if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, last_writer))
             continue;
         bool is_copy = is_old_copy(marks, dir, previous);
         struct record_loss loss = controller__loss(

@@ -147,6 +147,21 @@ static void an_only_replica_may_lose_records_in_a_power_failure(void **state)
     assert_string_equal(listed(), "alone-0 unclean_shutdown 3 -1 -1;");
 }
 
+// A process that was never unfenced wrote nothing, but the one before it had unflushed records.
+static void so_it_may_in_a_power_failure_between_a_kill_and_its_return(void **state)
+{
+    cluster_create_on(k, "alone", (int32_t[]){3}, 1);
+    broker_epoch served = image_broker(k->img, 3)->epoch;
+    for (int kills = 0; kills < 2; kills++) {
+        cluster_gone(k, 3);
+        assert_int_equal(cluster_register(k, new_process(3, served)), KE_NONE);
+        assert_string_equal(listed(), "");
+    }
+    cluster_gone(k, 3);
+    restart(3, 3);
+    assert_string_equal(listed(), "alone-0 unclean_shutdown 3 -1 -1;");
+}
+
 static void an_only_replica_loses_records_with_an_old_copy_of_its_disk(void **state)
 {
     cluster_create_on(k, "alone", (int32_t[]){3}, 1);
@@ -243,6 +258,7 @@ TEST_GROUP("losses")
         BOTH(the_best_log_after_a_power_failure_may_be_short),
         BOTH(the_last_in_sync_replica_loses_what_no_other_has),
         BOTH(an_only_replica_may_lose_records_in_a_power_failure),
+        BOTH(so_it_may_in_a_power_failure_between_a_kill_and_its_return),
         BOTH(an_only_replica_loses_records_with_an_old_copy_of_its_disk),
         ONCE(a_loss_takes_in_an_earlier_one_and_survives_a_snapshot),
         ONCE(a_confirmation_leaves_other_partitions_and_newer_losses),
