@@ -2,10 +2,14 @@
 // Looks for problems in the brokers, partitions and settings of an image.
 #include "core/health/image_problems.h"
 
+#include <stdio.h>
+
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/losses.h"
 #include "core/metadata/release.h"
+
+#define TINY_THROTTLE_BYTES 1000 // per second; the autopilot accepts no less
 
 static int32_t min_isr_of(const struct image *image, enum config_resource_type type, struct slice name,
                           int32_t otherwise)
@@ -52,6 +56,18 @@ static void examine_losses(struct problems *list, const struct image *image)
     }
 }
 
+// At such a rate, a replica that has fallen behind never catches up, and a move never ends.
+static bool is_tiny_throttle(const struct image *image, broker_id id, const char *key)
+{
+    char name[16];
+    (void)snprintf(name, sizeof name, "%d", id);
+    struct slice text = image_config_value(image, CONFIG_RESOURCE_BROKER, slice_str(name), slice_str(key));
+    if (text.len == 0)
+        text = image_config_value(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), slice_str(key));
+    int64_t rate;
+    return text.len > 0 && config_read_long(text, &rate) && rate < TINY_THROTTLE_BYTES;
+}
+
 // Apache Kafka counts as older than any Kraft, since a cluster moves from it to Kraft.
 static int release_order(const struct image_feature_range *features, int32_t count)
 {
@@ -84,6 +100,9 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
             problems_add(list, PROBLEM_BROKER_DOWN, OF_NODE(b->id), NULL);
         else
             brokers_up++;
+        if (is_tiny_throttle(image, b->id, "leader.replication.throttled.rate") ||
+            is_tiny_throttle(image, b->id, "follower.replication.throttled.rate"))
+            problems_add(list, PROBLEM_TINY_THROTTLE, OF_NODE(b->id), NULL);
     }
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)

@@ -60,6 +60,26 @@ PROBLEM(REMOTE_SEGMENTS_MISSING, "remote_segments_missing", CRITICAL, "tiers",
     "the object store has lost segments of {count} partitions",
     "put the objects back, or give their records up as the guide to tiered storage says; "
     "'kraft-admin tier status {topic}' has the partitions")
+PROBLEM(REMOTE_READS_FAILING, "remote_reads_failing", CRITICAL, "tiers",
+    "readers of 1 partition get nothing from the object store",
+    "readers of {count} partitions get nothing from the object store",
+    "repair the store, or the object that the broker's log names; 'kraft-admin tier status {topic}' shows the "
+    "store's last error")
+PROBLEM(LEADER_NOT_SERVING, "leader_not_serving", CRITICAL, "partitions",
+    "the leader of 1 partition serves nobody", "the leaders of {count} partitions serve nobody",
+    "remove the cause that the broker's log names, or start another replica; "
+    "'kraft-admin partitions explain {topic} {partition}' lists them")
+PROBLEM(COORDINATOR_NOT_LOADING, "coordinator_not_loading", CRITICAL, "partitions",
+    "a coordinator on broker {node} cannot load its partition", "{count} coordinators cannot load their partitions",
+    "start every replica of the partition; 'kraft-admin partitions explain {topic} {partition}' names damaged "
+    "offsets, and the troubleshooting guide says how to skip them if they are gone for good")
+PROBLEM(INTERNAL_TOPIC_MISSING, "internal_topic_missing", CRITICAL, "brokers",
+    "{detail}", "{count} internal topics cannot be created",
+    "remove that cause, and the next client creates the topic; 'kraft-admin brokers list' has the brokers")
+PROBLEM(TRANSACTION_HANGING, "transaction_hanging", CRITICAL, "transactions",
+    "a transaction has outlived every timeout and blocks readers of 1 partition",
+    "transactions have outlived every timeout and block readers of {count} partitions",
+    "abort the producer that 'kraft-admin txn blockers --topic {topic}:{partition}' shows as Hanging")
 PROBLEM(DEAD_LETTERS_BLOCKED, "dead_letters_blocked", CRITICAL, "shares",
     "the dead letters of a share partition cannot be written",
     "the dead letters of {count} share partitions cannot be written",
@@ -149,6 +169,10 @@ PROBLEM(AUTOPILOT_PAUSED, "autopilot_paused", WARNING, "autopilot",
     "the autopilot is paused, so no lost replica is replaced",
     "the autopilot is paused, so no lost replica is replaced",
     "when the maintenance is over, run 'kraft-admin autopilot resume'")
+PROBLEM(TINY_THROTTLE, "tiny_throttle", WARNING, "brokers",
+    "broker {node} copies throttled replicas at under 1 kB/s", "{count} brokers copy throttled replicas at under 1 kB/s",
+    "raise or remove its replication throttle, which is in bytes per second; "
+    "'kraft-admin configs describe --broker {node}' shows where it is set")
 PROBLEM(TRANSACTION_BLOCKING, "transaction_blocking", WARNING, "transactions",
     "transaction {detail}", "{count} transactions have been open for long, and block readers",
     "have its producer end it, or wait for its timeout; 'kraft-admin txn blockers' has the partitions")

@@ -16,6 +16,7 @@
 #include "core/base/uuid.h"
 #include "core/config/thread_plan.h"
 #include "core/server/partition/broker_env.h"
+#include "core/server/partition/outage.h"
 #include "core/server/replicas/partition_cache.h"
 #include "core/server/request/request.h"
 
@@ -43,6 +44,15 @@ struct broker_loop {
     struct end_offsets *end_offsets;   // lookups of log ends under way
     struct node_task image_task;       // brings a newer image
     atomic_bool image_task_posted;     // it is under way
+};
+
+#define INTERNAL_TOPICS 3
+
+// Failures to create the internal topics, in the order of their table (internal_topics.c).
+struct creation_failures {
+    struct mutex lock;
+    struct outage outages[INTERNAL_TOPICS];
+    int16_t errors[INTERNAL_TOPICS]; // the last ones
 };
 
 struct broker {
@@ -86,6 +96,7 @@ struct broker {
     _Atomic broker_epoch epoch;    // of our registration; -1 before. Written by the lifecycle, read anywhere
     atomic_bool heartbeats_denied; // the last one lacked the right; the same
     _Atomic(const struct scram_login *) failing_login; // an own one that matches no credential; NULL: none
+    struct creation_failures creation_failures;
 
     struct object_store *store;            // of tiered storage; NULL: none is configured
     struct store_identity *store_identity; // guards `store`

@@ -9,19 +9,13 @@
 #include "core/server/replicas/replica_manager.h"
 #include "storage/repair/log_verify.h"
 
-#define LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
-#define READS_MAX 16     // to get past cold pages and transaction markers
+#define READS_MAX 16 // to get past cold pages and transaction markers
 
-static bool lock_soon(struct broker *b, struct partition *p)
-{
-    return mutex_try_lock(&p->lock) || mutex_lock_until(&p->lock, node_wall(b->node) + LOCK_WAIT_MS);
-}
-
-static void measure(struct broker *b, struct partition *p, struct replica_sample *out)
+static void measure(struct partition *p, struct replica_sample *out)
 {
     const struct log_dir *dir = p->dir;
     out->dir = dir && !log_dir_is_offline(dir) ? dir : NULL;
-    if (!out->dir || !lock_soon(b, p))
+    if (!out->dir || !partition_lock_soon(p))
         return;
     if (p->log) {
         out->measured = true;
@@ -44,7 +38,7 @@ static void measure(struct broker *b, struct partition *p, struct replica_sample
 struct replica_sample replica_sample_one(struct broker *b, struct partition *p)
 {
     struct replica_sample sample = {0};
-    measure(b, p, &sample);
+    measure(p, &sample);
     return sample;
 }
 
@@ -60,7 +54,7 @@ static void sample_topic(struct broker *b, struct topic_sample *t)
         if (t->count == 0)
             t->traffic = traffic_of_topic(p->hot.traffic);
         t->replicas[t->count].index = i;
-        measure(b, p, &t->replicas[t->count++]);
+        measure(p, &t->replicas[t->count++]);
         partition_unref(p);
     }
 }
@@ -91,10 +85,10 @@ int64_t replica_sample_dir_bytes(struct broker_sample sample, const struct log_d
 
 // Sets *end, finds the batch at `offset` and prepares to verify it. ERR_AGAIN: `range`, an index or the whole
 // log must be read from disk first.
-static int locate(struct broker *b, struct partition *p, log_offset offset, bool wait, log_offset *end,
+static int locate(struct partition *p, log_offset offset, bool wait, log_offset *end,
                   struct plog_range *range, struct plog_lack *lack, struct plog_verify **verify)
 {
-    if (!lock_soon(b, p))
+    if (!partition_lock_soon(p))
         return ERR_BUSY;
     int err = ERR_NOTLEADER;
     if (partition_check_locked(p, -1, true) == KE_NONE) {
@@ -136,7 +130,7 @@ log_offset replica_sample_backlog(struct broker *b, struct partition *p, log_off
         struct plog_range range = {0};
         struct plog_verify *verify = NULL;
         struct plog_lack lack = {0};
-        int err = locate(b, p, offset, read_ahead, &end, &range, &lack, &verify);
+        int err = locate(p, offset, read_ahead, &end, &range, &lack, &verify);
         read_ahead = err == ERR_AGAIN && range.file;
         again = false;
         if (lack.kind != PLOG_LACKS_NOTHING) {

@@ -6,6 +6,7 @@
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/errors.h"
+#include "core/server/broker/broker.h"
 
 #define CONFIGS_MAX 6
 #define FACTOR_GROWING (-1) // the controller uses the brokers there are and adds replicas as more join
@@ -19,7 +20,7 @@ static const struct internal_topic {
         const char *value;      // a constant, or
         const char *broker_key; // where the value comes from
     } configs[CONFIGS_MAX];
-} topics[] = {
+} topics[INTERNAL_TOPICS] = {
     {
         .name = TOPIC_CONSUMER_OFFSETS,
         .feature = "consumer groups",
@@ -122,4 +123,26 @@ const char *internal_topic_explain(const char *name, int16_t error, struct arena
     if (t && error == KE_POLICY_VIOLATION)
         why = arena_printf(arena, "a node runs a release without %s; finish the upgrade", t->feature);
     return arena_printf(arena, "%s cannot be created: %s.", name, why);
+}
+
+void internal_topic_note_failure(struct broker *b, const char *name, int16_t error)
+{
+    struct creation_failures *f = &b->creation_failures;
+    ptrdiff_t i = find(slice_str(name)) - topics;
+    mutex_lock(&f->lock);
+    outage_note(&f->outages[i], node_clock(b->node));
+    f->errors[i] = error;
+    mutex_unlock(&f->lock);
+}
+
+const char *internal_topic_outage(struct broker *b, const struct image *image, int index, struct arena *arena)
+{
+    struct creation_failures *f = &b->creation_failures;
+    mutex_lock(&f->lock);
+    bool lasts = outage_length(&f->outages[index], node_clock(b->node)) >= OUTAGE_GRACE_US;
+    int16_t error = f->errors[index];
+    mutex_unlock(&f->lock);
+    if (!lasts || image_topic_named(image, slice_str(topics[index].name)))
+        return NULL;
+    return internal_topic_explain(topics[index].name, error, arena);
 }

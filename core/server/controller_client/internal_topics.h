@@ -16,4 +16,11 @@ void internal_topic_configure(struct kp_create_topics_request_creatable_topic *t
 // Tells an operator why the controller has refused the internal topic `name` with `error`.
 const char *internal_topic_explain(const char *name, int16_t error, struct arena *arena);
 
+struct broker;
+// A client needs this internal topic, and its creation has failed. Any thread.
+void internal_topic_note_failure(struct broker *b, const char *name, int16_t error);
+// Why the creation of a topic keeps failing; NULL: it does not. `index` is below INTERNAL_TOPICS. Any thread.
+const char *internal_topic_outage(struct broker *b, const struct image *image, int index,
+                                  struct arena *arena);
+
 #endif

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/server/coordinator/host.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_outages.h"
 #include "core/server/partition/partition_query.h"
 
 #define READ_BYTES (256U << 10)
@@ -92,6 +93,8 @@ static void load_work(struct node_job *job)
     struct load *l = LIST_ENTRY(job, struct load, job);
     l->shard = l->type->create();
     l->err = replay_log(l);
+    if (l->err != ERR_NOTLEADER)
+        partition_note_coordinator_load(l->partition, l->err);
     if (l->err == ERR_CORRUPT)
         partition_suspect(l->partition, l->next, INT64_MAX);
 }

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looks for problems in a broker's replicas, certificates and clock.
+// Looks for problems in a broker's replicas, leaders, coordinators, certificates and clock.
 #include "core/server/health/node_problems.h"
 
+#include "core/config/resolve.h"
 #include "core/server/broker/replica_sample.h"
+#include "core/server/controller_client/internal_topics.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_outages.h"
+#include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 
 static void examine_damage(struct problems *list, struct broker *b, const struct image *image)
@@ -31,6 +35,46 @@ static void examine_access(struct problems *list, struct broker *b, const struct
                      "the controller denies its heartbeats, and logs the principal");
 }
 
+static void add_outages(struct problems *list, struct problem_subject s, struct leader_outages o)
+{
+    if (o.refusal)
+        problems_add(list, PROBLEM_LEADER_NOT_SERVING, s, SLICE_FMT "-%d (%s)", SLICE_ARG(s.topic),
+                     s.partition, o.refusal);
+    if (o.coordinator_err != 0)
+        problems_add(list, PROBLEM_COORDINATOR_NOT_LOADING, s, SLICE_FMT "-%d (%s)", SLICE_ARG(s.topic),
+                     s.partition, err_text(o.coordinator_err));
+    if (o.remote >= 0)
+        problems_add(list, PROBLEM_REMOTE_READS_FAILING, s, SLICE_FMT "-%d at offset %lld",
+                     SLICE_ARG(s.topic), s.partition, (long long)o.remote);
+    if (o.transaction >= 0)
+        problems_add(list, PROBLEM_TRANSACTION_HANGING, s, SLICE_FMT "-%d at offset %lld", SLICE_ARG(s.topic),
+                     s.partition, (long long)o.transaction);
+}
+
+static void examine_leaders(struct problems *list, struct broker *b, const struct image *image)
+{
+    int64_t transaction_ms_max = config_resolve_long(&(struct config_chain){.file = b->settings.config},
+                                                     CONFIG_KIND_BROKER, "transaction.max.timeout.ms");
+    for (struct image_walk w = {0}; image_walk_next(image, IMAGE_SET_LEADER, b->settings.id, &w);) {
+        struct uuid id = topic_id(w.topic);
+        struct partition *p = replica_manager_find(b->replicas, &id, w.index);
+        struct problem_subject subject = {
+            .node = b->settings.id, .topic = topic_name(w.topic), .partition = w.index};
+        if (p)
+            add_outages(list, subject, partition_review_outages(p, transaction_ms_max));
+        partition_unref(p);
+    }
+}
+
+static void examine_internal_topics(struct problems *list, struct broker *b, const struct image *image)
+{
+    for (int i = 0; i < INTERNAL_TOPICS; i++) {
+        const char *why = internal_topic_outage(b, image, i, list->arena);
+        if (why)
+            problems_add(list, PROBLEM_INTERNAL_TOPIC_MISSING, OF_CLUSTER, "%s", why);
+    }
+}
+
 void problems_of_broker(struct problems *list, struct broker *b, const struct image *image)
 {
     examine_damage(list, b, image);
@@ -39,4 +83,6 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;
     if (lead_seconds > 0)
         problems_add(list, PROBLEM_CLOCK_AHEAD, OF_NODE(b->settings.id), "by %lld s", lead_seconds);
+    examine_leaders(list, b, image);
+    examine_internal_topics(list, b, image);
 }

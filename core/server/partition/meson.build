@@ -10,6 +10,7 @@ server_sources += files(
   'partition_isr.c',
   'partition_loss.c',
   'partition_mirror.c',
+  'partition_outages.c',
   'partition_query.c',
   'partition_read.c',
   'partition_read_ahead.c',

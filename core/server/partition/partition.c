@@ -422,6 +422,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     if (change == PARTITION_CHANGE_FOLLOWER || (change == PARTITION_CHANGE_LEADER && !leads_on)) {
         p->resigned = false;
+        p->outages = (struct partition_outages){0};
         if (p->mirror != NULL) {
             partition_mirror_resign_locked(p);
         }

@@ -6,6 +6,7 @@
 #define KRAFT_SERVER_PARTITION_PRIV_H
 
 #include "core/server/partition/broker_env.h"
+#include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
 #include "storage/log/log_dir.h"
 
@@ -33,6 +34,14 @@ struct partition_meter {
     _Atomic int64_t read;      // the same to consumers
     int64_t rate_in, rate_out; // bytes per second
     _Atomic mono_us moved;     // when the partition was last seen moving; 0 never
+};
+
+// Of the present leadership (partition_outages.h).
+struct partition_outages {
+    struct outage refusal, coordinator, remote, transaction;
+    int coordinator_err;           // of the last load
+    log_offset remote_offset;      // of the last read that failed
+    log_offset transaction_offset; // where the oldest open one began at the last review
 };
 
 struct partition {
@@ -73,10 +82,20 @@ struct partition {
     int64_t follower_lag;             // offsets below the leader's high watermark after the last fetch
     struct partition_meter meter;     // its traffic
     struct damage_state damage;       // see partition_damage.h
+    struct partition_outages outages; // as leader
     struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
     struct partition_mirror *mirror;  // see partition_mirror.h; NULL unless it is or was mirrored
 };
 #define PARTITION_MAGIC 0x50415254u
+
+#define PARTITION_LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
+
+// For those who only look at it. False: not locked.
+static inline bool partition_lock_soon(struct partition *p)
+{
+    return mutex_try_lock(&p->lock) ||
+           mutex_lock_until(&p->lock, node_wall(p->env->node) + PARTITION_LOCK_WAIT_MS);
+}
 
 // One reference, the caller's. Takes over `log` (may be NULL); takes a reference of `rules`.
 struct partition *partition_new(struct broker_env *env, struct uuid topic_id, partition_id index,

@@ -2,6 +2,7 @@
 // Serves a consumer from cached chunks, and prefetches the chunks that it will need next.
 #include "core/server/partition/remote_read.h"
 
+#include "core/server/partition/partition_outages.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/remote/remote_cache.h"
@@ -73,10 +74,9 @@ static void serve(struct remote_cache *cache, struct remote_query q, const struc
         prefetch(cache, q, run_bytes, rest);
 }
 
-bool remote_read_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
+static bool read_chunks(struct partition *p, const struct partition_read_args *args, time_ms now,
                         struct partition_read *out)
 {
-    MUST_HOLD(&p->lock);
     struct remote_cache *cache = p->env->remote;
     if (!cache) { // the store has been taken out of this broker's configuration
         tell_waiting(out, 0, KE_KAFKA_STORAGE_ERROR);
@@ -112,4 +112,14 @@ bool remote_read_locked(struct partition *p, const struct partition_read_args *a
     if (q.offset < q.bound)
         tell_waiting(out, HEAD_RETRY_MS, KE_NONE);
     return q.offset < q.bound;
+}
+
+bool remote_read_locked(struct partition *p, const struct partition_read_args *args, time_ms now,
+                        struct partition_read *out)
+{
+    MUST_HOLD(&p->lock);
+    bool answered = read_chunks(p, args, now, out);
+    if (!out->downloading || out->error != KE_NONE)
+        partition_note_remote_read_locked(p, args->offset, out->downloading);
+    return answered;
 }

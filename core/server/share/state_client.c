@@ -237,6 +237,8 @@ static void topic_created(void *data, int16_t error)
     bool exists = error == KE_NONE || error == KE_TOPIC_ALREADY_EXISTS;
     c->create_not_before = node_now(loop_of(c)) + CREATE_PAUSE_US;
     c->create_error = (int16_t)(exists ? KE_NONE : error);
+    if (!exists)
+        internal_topic_note_failure(b, TOPIC_SHARE_GROUP_STATE, error);
     if (exists || c->stopped ||
         !log_limit_allow(&c->warnings, node_now(loop_of(c)), WARNING_PERIOD_US, 1, NULL))
         return;

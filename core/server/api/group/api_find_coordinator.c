@@ -136,6 +136,7 @@ static void created(struct request *rq, const int16_t *errors, unsigned count)
     struct lookup *l = rq->state;
     struct broker *b = request_broker(rq);
     if (errors[0] != KE_NONE && errors[0] != KE_TOPIC_ALREADY_EXISTS) {
+        internal_topic_note_failure(b, l->kind->topic, errors[0]);
         l->problem = internal_topic_explain(l->kind->topic, errors[0], &rq->arena);
         if (log_limit_allow(&b->internal_topic_warnings, node_clock(b->node), WARNING_PERIOD_US, 1, NULL))
             log_warn(b->log, l->kind->component, l->kind->warning, "reason=%s", l->problem);

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+// Takes the time of a leader's refusals, failed loads, failed remote reads and oldest open transaction.
+#include "core/server/partition/partition_outages.h"
+
+#include "core/server/partition/partition_mirror.h"
+#include "core/server/partition/partition_priv.h"
+#include "storage/format/producer_state.h"
+
+void partition_note_coordinator_load(struct partition *p, int err)
+{
+    mutex_lock(&p->lock);
+    p->outages.coordinator_err = err;
+    if (err == 0)
+        p->outages.coordinator = (struct outage){0};
+    mutex_unlock(&p->lock);
+}
+
+// Other readers may be served from other objects meanwhile, so only the offset that failed ends the outage.
+void partition_note_remote_read_locked(struct partition *p, log_offset offset, bool failed)
+{
+    MUST_HOLD(&p->lock);
+    if (failed) {
+        p->outages.remote_offset = offset;
+        outage_note(&p->outages.remote, node_clock(p->env->node));
+    } else if (offset == p->outages.remote_offset) {
+        p->outages.remote = (struct outage){0};
+    }
+}
+
+static const char *refusal_of(const struct partition *p)
+{
+    if (p->resigned)
+        return "its log is damaged, and no other replica has taken over";
+    if (p->realigning)
+        return "it waits for the object store";
+    if (p->load_error != KE_NONE && !plog_is_loaded(p->log))
+        return "its log cannot be loaded";
+    return NULL;
+}
+
+// In a copy that a mirror still writes, only the source can end a transaction.
+static log_offset first_open_offset(struct partition *p)
+{
+    if (!plog_is_loaded(p->log) || (p->mirror && partition_mirror_admit_locked(p, true) != MIRROR_ADMIT))
+        return -1;
+    return producer_states_first_open(plog_producers(p->log));
+}
+
+// Returns for how long the condition has held at every review.
+static mono_us follow(struct outage *o, bool holds, mono_us now)
+{
+    if (holds)
+        outage_note(o, now);
+    else
+        *o = (struct outage){0};
+    return outage_length(o, now);
+}
+
+static void review_locked(struct partition *p, int64_t transaction_ms_max, struct leader_outages *out)
+{
+    MUST_HOLD(&p->lock);
+    struct partition_outages *o = &p->outages;
+    mono_us now = node_clock(p->env->node);
+    if (follow(&o->refusal, refusal_of(p) != NULL, now) >= OUTAGE_GRACE_US)
+        out->refusal = refusal_of(p);
+    if (follow(&o->coordinator, o->coordinator_err != 0, now) >= OUTAGE_GRACE_US)
+        out->coordinator_err = o->coordinator_err;
+    if (outage_length(&o->remote, now) >= OUTAGE_GRACE_US && o->remote_offset >= p->state.log_start)
+        out->remote = o->remote_offset;
+    // A record's timestamp is the producer's choice, so it does not tell how old its transaction is.
+    log_offset open = first_open_offset(p);
+    if (open != o->transaction_offset)
+        o->transaction = (struct outage){0};
+    o->transaction_offset = open;
+    if (follow(&o->transaction, open >= 0, now) >= ((mono_us)transaction_ms_max * 1000) + OUTAGE_GRACE_US)
+        out->transaction = open;
+}
+
+struct leader_outages partition_review_outages(struct partition *p, int64_t transaction_ms_max)
+{
+    struct leader_outages out = {.remote = -1, .transaction = -1};
+    if (!partition_lock_soon(p))
+        return out;
+    if (!p->deleted && p->log && !log_dir_is_offline(plog_dir(p->log)) && p->state.role == REPLICA_LEADER)
+        review_locked(p, transaction_ms_max, &out);
+    mutex_unlock(&p->lock);
+    return out;
+}
