@@ -25,6 +25,7 @@ sim_modes=(
     'sim-tiered      30 --tiered'
     'sim-autopilot   15 --autopilot --faults-ms 15000'
     'sim-mirror      20 --mirror --faults-ms 15000'
+    'sim-mistakes    20 --mistakes --faults-ms 30000'
     'sim-recover     20 --fault recover,crash,cut'
 )
 

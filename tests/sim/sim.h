@@ -89,6 +89,7 @@ enum sim_note_kind {
     NOTE_OUTCOME, // client, node: a request of a client has its outcome: `request`; only when all is calm
     NOTE_TOLD,    // client, node: a broker answered what it knows of the cluster: `told`
     NOTE_ASKED,   // client: it sends a request, which is the `answer` of `told`
+    NOTE_WAITING, // client: it has tried in vain since `asked_us` to do `text`, with topic and partition
     NOTE_IDLE,    // nobody has asked for anything for SIM_IDLE_MS, and there was no fault
     NOTE_REST,    // node: it serves, and no client is left: what it holds is `held`
     NOTE_LOG,     // node wrote a log line: level in error, `text`
@@ -123,6 +124,8 @@ enum sim_admin_kind {
     ADMIN_PLAN_CANCEL,
     ADMIN_LOG_DIR,
     ADMIN_MIRROR,
+    ADMIN_AUTOPILOT,
+    ADMIN_CONFIRM_LOSSES,
 };
 struct sim_admin {
     enum sim_admin_kind kind;
@@ -140,7 +143,7 @@ struct sim_admin {
     char key[64], value[64]; // config; value "" with `remove`
     bool remove;             // config: deleted
     struct uuid dir;         // voters: directory of the metadata that the node is known by
-    int8_t action;           // mirror: enum mirror_action; its name is in `topic`
+    int8_t action;           // enum autopilot_action, or enum mirror_action of the mirror in `topic`
     bool failback;           // mirror: created with that setting
 };
 // What an answer to DescribeQuorum says.

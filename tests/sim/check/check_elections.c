@@ -21,7 +21,7 @@
 struct elections {
     struct sim *sim;
     size_t seen;                            // committed batches that were looked at
-    bool unclean_asked;                     // by the operator, after the faults
+    bool unclean_asked;                     // by the operator, after the faults or by mistake
     broker_epoch diskless[REPLICA_SET_IDS]; // the registration whose disk was replaced; 0: none
 };
 
@@ -86,7 +86,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
         if (b && b->epoch == e->diskless[b->id])
             replica_set_damage(&p->replicas, img, b->id, DAMAGE_OLD_DISK);
     }
-    bool unclean_allowed = e->unclean_asked && replica_set_lost_a_disk(&p->replicas);
+    bool unclean_allowed =
+        e->unclean_asked && (e->sim->plan->mistakes || replica_set_lost_a_disk(&p->replicas));
     bool was_led = p->replicas.leader >= 0;
     if (was_led)
         p->replicas.leaderless_at = world_now(e->sim->world);

@@ -33,7 +33,8 @@ static void note(void *state, const struct sim_note *n)
 static int check_throttles(const struct image_config *c, void *sim)
 {
     for (int32_t i = 0; i < c->entries_count; i++)
-        if (memmem(c->entries[i].key.data, c->entries[i].key.len, "throttled", strlen("throttled")))
+        if (memmem(c->entries[i].key.data, c->entries[i].key.len, "throttled", strlen("throttled")) &&
+            !slice_equal_str(c->entries[i].value, "*")) // only the operator writes that
             sim_fail(sim, NAME, SLICE_FMT " of '" SLICE_FMT "' outlives its plan",
                      SLICE_ARG(c->entries[i].key), SLICE_ARG(c->name));
     return 0;

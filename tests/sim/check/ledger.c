@@ -170,6 +170,7 @@ bool sim_ledger_may_be_lost(const struct ledger_partition *p, const struct ledge
 void sim_ledger_check_told(struct sim_ledger *l, const struct ledger_partition *p,
                            const struct ledger_slot *slot)
 {
+    sim_ledger_find(l, p->topic_id, p->partition)->lost = true;
     struct ledger_partition without = *p;
     without.disk_ms = 0;
     if (p->told_ms >= p->disk_ms || sim_ledger_may_be_lost(&without, slot))
@@ -424,6 +425,7 @@ void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader
         return;
     p->loss_epoch = epoch;
     p->machine_ms = now_ms(l);
+    p->untraceable |= loss == DAMAGE_OLD_DISK;
     if (loss >= DAMAGE_OLD_DISK)
         p->disk_ms = p->told_ms = now_ms(l);
     older_disk(p); // as in Kafka, a power loss may also undo a truncation that was not flushed
@@ -473,6 +475,7 @@ static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
             // which directory the log is, an empty disk does not tell that one was there.
             bool unassigned =
                 n->cause == CAUSE_WIPED && ip && uuid_is_reserved(partition_directory_of(ip, n->node->id));
+            p->untraceable |= n->cause == CAUSE_RESTORED || unassigned;
             if (n->cause == CAUSE_RESTORED || unassigned || known)
                 p->told_ms = now_ms(l);
         }

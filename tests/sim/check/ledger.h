@@ -52,6 +52,9 @@ struct ledger_partition {
     uint64_t told_ms;    // when a warning or an error told of it, or of a directory, last; 0: never
     uint64_t disk_ms;    // when a disk that holds it was changed last; 0: never
     uint64_t rotted_ms;  // when it first gave wrong bytes; 0: never
+    bool lost;           // a record that was acknowledged or read is gone
+    bool untraceable;    // a disk was exchanged in a way that no node can tell
+    bool listed;         // the cluster has said that it may have lost records
     bool rotted;         // that disk gives wrong bytes: offset and epoch of a batch have no checksum
     struct sim_node *disk_node;        // whose
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing

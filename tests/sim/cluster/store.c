@@ -233,12 +233,21 @@ static const struct store_ops link_ops = {.name = "directory",
                                           .list = list,
                                           .close = close_link};
 
+static struct world *clock_world; // a store's clock takes no argument
+
+static mono_us world_clock(void)
+{
+    return world_now(clock_world);
+}
+
 struct object_store *sim_store_open(struct sim_node *n)
 {
     if (!n->sim->store || !(n->roles & SIM_BROKER))
         return NULL;
     struct store_link *link = mem_zalloc(sizeof *link);
     object_store_init(&link->base, &link_ops, SIM_STORE_ROOT);
+    clock_world = n->sim->world;
+    link->base.clock = world_clock;
     link->node = n;
     link->inner = directory_store_open(world_host_fs(n->sim->store->host), SIM_STORE_ROOT, n->id, n->life);
     return &link->base;

@@ -68,6 +68,8 @@ static uint64_t tick(struct client *c)
 {
     if (c->load->sim->plan->tiered && !c->load->sim->calm)
         rewind_some(c);
+    for (struct position *p = consumer_of(c)->reading.first; p; p = p->next)
+        client_tries(c, &p->effort, "read", p->topic, p->partition);
     reading_step(&consumer_of(c)->reading);
     return client_pause(c);
 }

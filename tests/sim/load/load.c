@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include "tests/sim/load/load_priv.h"
 
+#define EFFORT_PAUSE_US 2000000 // longer than any client waits between two ticks
+
 // ---- random ---------------------------------------------------------------------------------------------
 uint64_t client_random(struct client *c)
 {
@@ -40,6 +42,25 @@ void client_note(struct client *c, struct sim_note *n)
 {
     n->client = c->number;
     sim_note(c->load->sim, n);
+}
+
+void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition)
+{
+    mono_us now = world_now(c->load->sim->world);
+    if (e->since_us == 0 || now - e->last_us > EFFORT_PAUSE_US)
+        e->since_us = now;
+    e->last_us = now;
+    if (now - e->since_us > EFFORT_PAUSE_US)
+        client_note(c, &(struct sim_note){.kind = NOTE_WAITING,
+                                          .text = what,
+                                          .topic = topic,
+                                          .partition = partition,
+                                          .asked_us = e->since_us});
+}
+
+struct world_host *sim_load_operator_host(const struct sim_load *l)
+{
+    return l->operator_client->host;
 }
 
 bool topic_is_flushed(const struct sim_load *l, const char *name)

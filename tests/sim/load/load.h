@@ -26,10 +26,17 @@ void sim_load_start(struct sim_load *l); // clients begin
 void sim_load_stop(struct sim_load *l);  // producers and operator end; requests under way get their answers
 void sim_load_operate(struct sim_load *l, const struct plan_event *e); // an operator's event
 void sim_load_elect_unclean(struct sim_load *l, const char *topic, int32_t partition);
+// Each of these does nothing while the same is under way.
+// Without a topic it is a config of that broker, or of all (-1). Without a value it is removed.
+void sim_load_configure(struct sim_load *l, const char *topic, int32_t broker, const char *key,
+                        const char *value);
+void sim_load_alter_autopilot(struct sim_load *l, int action);
+void sim_load_confirm_losses(struct sim_load *l, const char *topic, log_offset up_to_id);
 // Sends an AlterMirror for the site's newest mirror, unless one is under way.
 void sim_load_alter_mirror(struct sim_load *l, int action, bool failback);
 bool sim_load_removes_voter(
     const struct sim_load *l); // a request to remove one has left, and it may still be carried out
+struct world_host *sim_load_operator_host(const struct sim_load *l);
 bool sim_load_is_idle(const struct sim_load *l); // after stop: nothing is under way
 // At the end of a run, when all is well: reads every partition of every topic that the image has from its
 // start to its end with fresh consumers (NOTE_READ with client -1, then done) and asks who the voters are

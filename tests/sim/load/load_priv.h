@@ -59,6 +59,13 @@ struct sim_load {
 extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, member_type,
     reader_type, txn_producer_type, txn_consumer_type, share_dispatcher_type, share_worker_type;
 
+// Something that a client tries to get done. Zero it whenever the client makes progress with it.
+struct effort {
+    mono_us since_us, last_us; // of the tries without progress
+};
+// The client is still at it; after a pause the effort begins anew. `topic` may be NULL.
+void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition);
+
 uint64_t client_random(struct client *c);
 uint64_t client_between(struct client *c, uint64_t min, uint64_t max); // inclusive
 bool client_chance(struct client *c, uint32_t percent);

@@ -49,6 +49,8 @@ void member_revoke(struct member *m)
 
 bool member_succeeded(struct member *m, int error)
 {
+    if (error == KE_NONE && m->joined)
+        m->effort = (struct effort){0};
     if (error == KE_NONE)
         return true;
     sim_trace(sim_of(m), m->client->wire.client_id, "group error %d from n%d", error, m->coordinator);
@@ -200,6 +202,8 @@ static uint64_t tick(struct client *c)
 {
     struct member *m = c->state;
     uint64_t now = client_now_ms(c);
+    if (now >= m->stalled_ms && !sim_of(m)->quiet)
+        client_tries(c, &m->effort, "take part in its group", NULL, -1);
     if (m->answered || now < m->stalled_ms || sim_of(m)->quiet)
         return client_pause(c);
     if (m->coordinator < 0)

@@ -23,6 +23,7 @@ struct member_protocol {
 extern const struct member_protocol classic_protocol, consumer_protocol, streams_protocol;
 
 struct member {
+    struct effort effort;                    // to be a member whose requests succeed
     struct client *client;                   // whose
     const struct member_protocol *protocol;  // that it speaks
     int coordinator;                         // index of the node; -1: to be found

@@ -495,6 +495,8 @@ void operation_send(struct operation *op)
         [ADMIN_PLAN_CANCEL] = operation_send_plan_end,
         [ADMIN_LOG_DIR] = operation_send_log_dir,
         [ADMIN_MIRROR] = operation_send_mirror,
+        [ADMIN_AUTOPILOT] = operation_send_autopilot,
+        [ADMIN_CONFIRM_LOSSES] = operation_send_confirm_losses,
     };
     senders[op->admin.kind](op);
 }

@@ -60,6 +60,7 @@ struct lane {
     unsigned sent_count;        // batches with an attempt under way
     uint64_t retry_ms;          // not before this
     struct batch *first, *last; // without an outcome
+    struct effort writing;
 };
 struct producer {
     bool idempotent;    // kind
@@ -68,6 +69,7 @@ struct producer {
     bool asking;        // InitProducerId is under way
     unsigned under_way; // batches without an outcome
     struct lane *lanes; // in order of making
+    struct effort getting_id;
 };
 
 static struct producer *producer_of(const struct client *c)
@@ -146,6 +148,9 @@ static void outcome_of(struct batch *b, int error, log_offset offset)
     n.offset = offset;
     n.node = b->node;
     n.asked_us = b->asked_us;
+    // A mirror's copy is meant to refuse writes.
+    if (error == KE_NONE || n.acks == 0 || (error == KE_POLICY_VIOLATION && c->load->sim->mirror))
+        b->lane->writing = (struct effort){0};
     take_off(b);
     producer_of(c)->under_way--;
     client_note(c, &n);
@@ -485,6 +490,7 @@ static void produce(struct client *c, struct lane *l)
         l->first = b;
     l->last = b;
     p->under_way++;
+    client_tries(c, &l->writing, "write", l->topic, l->partition);
     if (p->idempotent)
         pump(l);
     else
@@ -544,9 +550,13 @@ static uint64_t tick(struct client *c)
     for (struct lane *l = p->lanes; l && p->idempotent; l = l->next)
         if (l->first)
             pump(l);
+    for (struct lane *l = p->lanes; l; l = l->next)
+        if (l->first && topics_of_id(&c->topics, l->topic_id))
+            client_tries(c, &l->writing, "write", l->topic, l->partition);
     if (c->stopped || client_rests(c))
         return 50;
     if (p->idempotent && p->id < 0) {
+        client_tries(c, &p->getting_id, "get a producer id", NULL, -1);
         if (!p->asking)
             ask_producer_id(c);
         return pause;

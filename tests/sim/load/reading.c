@@ -184,6 +184,7 @@ static void read_batch(struct position *p, const uint8_t *batch, size_t size, lo
                          .bytes = slice_of(batch, size)};
     p->reading->batches++;
     p->corrupt = 0;
+    p->effort = (struct effort){0};
     if (batch_next_offset(batch) > p->offset && !p->rewound)
         p->offset = batch_next_offset(batch);
     client_note(p->reading->client, &n);
@@ -285,6 +286,10 @@ static void on_fetched(void *data, enum wire_outcome outcome, const void *answer
                 fetched(p, d);
         }
     }
+    for (struct position *p = r->first; p; p = p->next)
+        if (p->sent_node == s->node && p->offset >= 0 && p->offset >= p->high_watermark &&
+            p->retry_ms * 1000 <= s->asked_us)
+            p->effort = (struct effort){0};
     reading_step(r);
 }
 

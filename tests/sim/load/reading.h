@@ -28,6 +28,7 @@ struct position {
     bool rewound;              // `offset` was set back since it was last sent
     bool given_up;             // the last reader's: it has rotted, or its topic is gone
     unsigned corrupt;          // answers in a row whose records were damaged
+    struct effort effort;      // a batch is progress, and so is an answer at the end of the log
     // what the session of a broker knows of it
     int session_node;        // index of the broker's node; -1: in no session
     unsigned sent_node;      // that it was last fetched from

@@ -51,6 +51,7 @@ struct worker {
     uint64_t stalled_ms;      // it does nothing until then
     struct session sessions[WIRE_NODES_MAX];
     struct holding held[PARTITIONS];
+    struct effort joining, fetching[PARTITIONS];
     // The request under way.
     int node;
     uint64_t node_life;
@@ -83,6 +84,7 @@ static void on_heartbeat(void *state, const void *answer)
         w->epoch = 0; // an answer with an assignment may be lost
         return;
     }
+    w->joining = (struct effort){0};
     w->epoch = a->member_epoch;
     w->heartbeat_ms = client_now_ms(w->link.client) + SIM_GROUP_HEARTBEAT_MS;
     w->assigned = a->assignment ? 0 : w->assigned;
@@ -367,6 +369,7 @@ static void on_fetched(void *state, const void *answer)
         lose_session(w, a ? a->error_code : KE_NETWORK_EXCEPTION);
         return;
     }
+    uint32_t served = w->sessions[w->node].partitions;
     for (int32_t i = 0; a->responses_count > 0 && i < a->responses[0].partitions_count; i++) {
         const struct kp_share_fetch_response_partition_data *p = &a->responses[0].partitions[i];
         MUST(p->partition_index >= 0 && p->partition_index < PARTITIONS);
@@ -374,7 +377,12 @@ static void on_fetched(void *state, const void *answer)
         check_error(w, p->partition_index, p->error_code);
         take_ack_result(w, p->partition_index, p->acknowledge_error_code);
         take_records(w, p);
+        if (p->error_code != KE_NONE)
+            served &= ~(1u << p->partition_index);
     }
+    for (int p = 0; p < PARTITIONS; p++)
+        if (served & 1u << p)
+            w->fetching[p] = (struct effort){0};
     end_exchange(w);
 }
 
@@ -476,7 +484,13 @@ static uint64_t tick(struct client *c)
         die(w);
     else if (misbehaves)
         w->stalled_ms = now + client_between(c, SIM_SHARE_LOCK_MS / 2, 2ull * SIM_SHARE_LOCK_MS);
-    if (w->link.answered || now < w->stalled_ms || sim_of(w)->quiet)
+    if (now < w->stalled_ms || sim_of(w)->quiet)
+        return client_pause(c);
+    client_tries(c, &w->joining, "take part in its share group", NULL, -1);
+    for (int32_t p = 0; p < PARTITIONS; p++)
+        if (w->assigned & 1u << p)
+            client_tries(c, &w->fetching[p], "acquire records of", PLAN_TXN_TOPIC_NAME, p);
+    if (w->link.answered)
         return client_pause(c);
     if (now >= w->heartbeat_ms)
         heartbeat(w);

@@ -15,11 +15,13 @@
 #define ALL_PARTITIONS ((1u << PLAN_TXN_PARTITIONS) - 1)
 
 struct txn_consumer {
-    struct txn_client link;                   // to the cluster
-    log_offset position[PLAN_TXN_PARTITIONS]; // of the next fetch
-    bool last_pass;                           // it has begun
-    uint32_t finished;                        // partitions that it has read, as bits
-    bool done;                                // it is over
+    struct txn_client link;                     // to the cluster
+    log_offset position[PLAN_TXN_PARTITIONS];   // of the next fetch
+    bool last_pass;                             // it has begun
+    uint32_t finished;                          // partitions that it has read, as bits
+    bool done;                                  // it is over
+    log_offset stable[PLAN_TXN_PARTITIONS];     // as told last
+    struct effort passing[PLAN_TXN_PARTITIONS]; // that offset
 };
 
 static void read_batch(struct txn_consumer *x, const struct kp_fetch_response_partition_data *d, bool *ended,
@@ -64,6 +66,11 @@ static void on_fetched(void *state, const void *answer)
                                                .partition = p,
                                                .offset = d->last_stable_offset,
                                                .limit = d->high_watermark});
+    // In a mirror's copy, a transaction waits for the source.
+    if (d->last_stable_offset != x->stable[p] || d->last_stable_offset == d->high_watermark ||
+        sim_is_copying(x->link.client->load->sim))
+        x->passing[p] = (struct effort){0};
+    x->stable[p] = d->last_stable_offset;
     bool *ended =
         calloc(d->aborted_transactions_count > 0 ? (size_t)d->aborted_transactions_count : 1, sizeof *ended);
     MUST(ended != NULL);
@@ -145,7 +152,11 @@ static bool idle(const struct client *c)
 static uint64_t tick(struct client *c)
 {
     struct txn_consumer *x = c->state;
-    if (idle(c) || x->link.answered || !txn_client_topic(&x->link))
+    if (idle(c) || !txn_client_topic(&x->link))
+        return client_pause(c);
+    for (int32_t p = 0; p < PLAN_TXN_PARTITIONS && x->finished != ALL_PARTITIONS; p++)
+        client_tries(c, &x->passing[p], "read committed records of", PLAN_TXN_TOPIC_NAME, p);
+    if (x->link.answered)
         return client_pause(c);
     if (c->stopped && !x->last_pass && txn_producers_are_done(c->load)) {
         x->last_pass = true;

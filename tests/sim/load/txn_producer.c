@@ -38,6 +38,7 @@ struct txn_producer {
     bool commit;                           // how it ends
     bool abandon;                          // it is the last one and stays open
     uint64_t stalled_ms;                   // nothing is sent until then
+    struct effort ending;
 };
 
 static int32_t offset_partition(const struct txn_producer *p)
@@ -252,6 +253,7 @@ static void on_ended(void *state, const void *answer)
     const struct kp_end_txn_response *a = answer;
     if (!succeeded(p, a->error_code))
         return;
+    p->ending = (struct effort){0};
     note(p, p->commit ? TXN_COMMITTED : TXN_ABORTED, -1, -1);
     if (p->v2)
         take_epoch(p, a->producer_id, a->producer_epoch);
@@ -293,7 +295,11 @@ static uint64_t tick(struct client *c)
         topics_refresh_soon(&c->topics);
         return client_pause(c);
     }
-    if (idle(c) || client_rests(c) || p->link.answered || client_now_ms(c) < p->stalled_ms)
+    if (idle(c) || client_rests(c) || client_now_ms(c) < p->stalled_ms)
+        return client_pause(c);
+    if (!sim_is_copying(c->load->sim))
+        client_tries(c, &p->ending, "end a transaction", NULL, -1);
+    if (p->link.answered)
         return client_pause(c);
     if (c->load->sim->calm || !client_chance(c, 1))
         steps[p->step](p);

@@ -85,6 +85,8 @@ enum plan_mode {
     /* the quorum; only when --fault names it */                                                             \
     X(RECOVER, "recover",                                                                                    \
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
+    /* only with --mistakes */                                                                               \
+    X(MISTAKE, "mistake", "the operator ignores health for for_ms; a: enum plan_mistake, b: topic number")   \
     /* between the two clusters of a mirror plan */                                                          \
     X(SITE_LINK, "site-link", "node (-1: all) and the other cluster; a: enum plan_link, b: us of a delay")   \
     X(MIRROR, "mirror", "the operator's next step, once the last one is through; a: enum plan_mirror_step")  \
@@ -120,6 +122,13 @@ enum plan_mirror_step {
     PLAN_MIRROR_FORCE,    // they do not rest
     PLAN_MIRROR_SWITCH,   // a failback first, which fences them, and then a planned promotion
     PLAN_MIRROR_FAILBACK, // the old source copies the promoted site
+};
+enum plan_mistake {
+    PLAN_MISTAKE_OTHER, // the events that follow are the mistake
+    PLAN_MISTAKE_PAUSE_AUTOPILOT,
+    PLAN_MISTAKE_PAUSE_CLEANUP,
+    PLAN_MISTAKE_MIN_ISR,  // as high as the replication factor
+    PLAN_MISTAKE_THROTTLE, // of node, as follower of the topic
 };
 enum plan_damage {
     PLAN_DAMAGE_FLIP,
@@ -197,6 +206,7 @@ struct plan {
     uint32_t autopilot_ms;   // kraft.autopilot.interval.ms; 0: default
     uint32_t dead_after_ms;  // kraft.autopilot.dead.after.ms; 0: default
     bool balances;           // the autopilot's mode is balance, else heal
+    bool mistakes;           // the operator makes some, and repairs only what health tells it to
     bool elr;                // eligible leader replicas (KIP-966)
     bool tiered;             // every topic of the clients is
     uint32_t local_ms;       // their local.retention.ms
@@ -229,6 +239,7 @@ struct plan_filter {
     bool tiered;                  // every plan is, instead of none
     bool autopilot;               // its times are short enough for it to act; implies `replicated`
     bool mirror;                  // two clusters and a mirror; implies `replicated`
+    bool mistakes;                // see the plan; implies `replicated`
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

@@ -273,8 +273,18 @@ static void add_kind(struct plan_maker *m, enum plan_kind kind)
 }
 
 // ---- the subset -----------------------------------------------------------------------------------------
+// Whether repair.c has to follow it up, with knowledge that no operator has.
+static bool needs_repair(enum plan_kind k)
+{
+    return k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_VOTER_DAMAGE || k == PLAN_DAMAGE ||
+           k == PLAN_CLONE || k == PLAN_RECOVER || k == PLAN_UNREGISTER || k == PLAN_VOTER_ADD ||
+           k == PLAN_VOTER_REMOVE;
+}
+
 static bool makes_sense(const struct plan *p, enum plan_kind k)
 {
+    if (p->mistakes && (needs_repair(k) || k == PLAN_STOP)) // plan_mistakes.c adds its own
+        return false;
     switch (k) {
     case PLAN_VOTER_ADD:
     case PLAN_VOTER_REMOVE:
@@ -283,7 +293,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->brokers > 0 && !p->tiered && !p->mirror;
     case PLAN_RECOVER:
         return !p->mirror;
-    case PLAN_SITE_LINK: // plan_mirror.c draws these
+    case PLAN_MISTAKE:
+    case PLAN_SITE_LINK: // plan_mistakes.c and plan_mirror.c draw these
     case PLAN_MIRROR:
         return false;
     case PLAN_LEADER_MOVE:
@@ -318,6 +329,8 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
     static const uint8_t shares[] = {15, 30, 50, 75};
     uint32_t share = shares[plan_between(&m->random, 0, 3)];
     uint32_t operations = shares[plan_between(&m->random, 0, 3)];
+    if (m->p->mistakes) // among many faults, some problem is always listed
+        share = shares[0];
     bool operator_named = false;
     for (int k = 0; k < PLAN_KINDS_COUNT; k++)
         operator_named |= f->only && f->kinds[k] && !plan_kind_is_fault((enum plan_kind)k);
@@ -392,7 +405,10 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
             add_kind(&m, (enum plan_kind)k);
     }
     m.random = plan_random_make(p->seed, "combined");
-    plan_make_combined(&m);
+    if (p->mistakes)
+        plan_make_mistakes(&m);
+    else
+        plan_make_combined(&m);
     if (plan_has_transactions(p))
         move_transactional_topic(&m);
     plan_put_in_order(p);

@@ -253,8 +253,14 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     draw_clients(p, &r);
     r = plan_random_make(seed, "loops");
     p->data_loops = plan_chance(&r, 35) ? (uint32_t)plan_between(&r, 2, 3) : 1;
+    if (f->mistakes && p->mode == PLAN_SURVIVE && !f->mirror) {
+        p->mistakes = true;
+        p->controllers = 3;
+        p->observers = 0;
+    }
     r = plan_random_make(seed, "replication");
-    if ((plan_chance(&r, 50) || f->replicated || f->autopilot || f->mirror) && p->mode == PLAN_SURVIVE)
+    if ((plan_chance(&r, 50) || f->replicated || f->autopilot || f->mirror || f->mistakes) &&
+        p->mode == PLAN_SURVIVE)
         draw_replication(p, &r);
     r = plan_random_make(seed, "group");
     if (plan_is_replicated(p) && plan_chance(&r, 50))

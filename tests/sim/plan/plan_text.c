@@ -49,6 +49,7 @@ static const struct setting settings[] = {
     NUMBER("autopilot-ms", autopilot_ms, 0, 600000),
     NUMBER("dead-after-ms", dead_after_ms, 0, 3600000),
     FLAG("balances", balances),
+    FLAG("mistakes", mistakes),
     FLAG("elr", elr),
     FLAG("tiered", tiered),
     NUMBER("local-ms", local_ms, 0, 3600000),

@@ -201,6 +201,7 @@ static void stop(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
     x->down_to_end = e->for_ms == 0;
+    x->forgotten = x->down_to_end && r->sim.plan->mistakes && n->running;
     x->stop_down_ms = length_of(r, e);
     sim_node_stop(n);
 }
@@ -596,6 +597,9 @@ static void run_fault(struct run *r, const struct plan_event *e)
     done(r, e, n);
     switch (e->kind) {
     case PLAN_CLONE:
+        break;
+    case PLAN_MISTAKE:
+        run_mistake(r, e, n);
         break;
     case PLAN_CRASH:
     case PLAN_POWER:

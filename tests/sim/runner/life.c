@@ -10,7 +10,7 @@ static void on_restart(struct run *r, void *data, uint64_t number)
 {
     struct sim_node *n = data;
     struct run_node *x = run_node_of(r, n);
-    if (x->restart != number || n->booted || !n->wanted || x->replace || x->held ||
+    if (x->restart != number || n->booted || !n->wanted || x->replace || x->held || x->forgotten ||
         (x->down_to_end && !r->faults_over))
         return;
     run_damage_before_start(r, n);
@@ -138,6 +138,7 @@ static void on_down(struct run *r, const struct sim_note *note)
         run_restart_after(r, n, plan_between(&r->random, 300, 3000));
         break;
     case CAUSE_ORDERLY:
+        r->stopped_early |= !x->served;
         run_restart_after(r, n, x->stop_down_ms);
         break;
     default:

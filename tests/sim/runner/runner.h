@@ -3,6 +3,7 @@
 #ifndef KRAFT_SIM_RUNNER_H
 #define KRAFT_SIM_RUNNER_H
 
+#include "core/health/problems.h"
 #include "tests/sim/check/check.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/load/load.h"
@@ -35,9 +36,22 @@ struct run_report {
     const struct run_report *same_as;
 };
 
+// The last examination by a broker's problem watch.
+struct run_examination {
+    uint64_t life;      // of the node
+    mono_us begun_us;   // 0: there was none
+    bool under_way;     // `found` is still that of the one before
+    struct arena arena; // of `found`
+    struct problems found;
+    void *watch; // with its callback
+    void (*examined)(void *watch, struct problems *list);
+};
+
 // A node as the executor sees it.
 struct run_node {
+    struct run_examination examination;
     bool down_to_end;         // it shall stay down until the end of the faults
+    bool forgotten;           // it stays down until health tells the operator to start it
     bool held;                // it stays down for a recovery of the quorum
     uint64_t restart;         // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;    // how long it stays down when it dies at a call
@@ -102,9 +116,13 @@ struct run {
     int64_t wrong_clock_ms;      // by how much
     uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
     bool over;                   // callbacks that are still due do nothing
+    bool stopped_early;          // a node was stopped in order before it served
     bool faults_over;            // everything was healed
     uint64_t last_us, same_time; // hang: events at one time
     uint64_t leaderless_ms;      // since when the operator waits before unclean elections
+    uint64_t distracted_ms;      // until then the operator does not look at health
+    mono_us health_us;           // when health was last asked on behalf of a waiting client
+    mono_us cause_us;            // and when it last named a cause
     struct run_voters voters;    // PLAN_BREAK
     bool promises_lost;          // PLAN_BREAK: no majority of the voters has all that was promised
     unsigned reports;            // PLAN_BREAK: by members that were hit, since all were whole
@@ -139,9 +157,28 @@ void run_start_all(struct run *r); // everything that is down and wanted
 // repair.c: disks that are lost, by turns, and the operator's work after it.
 bool run_voters_whole(struct run *r, const struct sim_node *but, const char **why_not);
 void run_disk_lost(struct run *r, struct sim_node *n); // was a voter: it has to become one again
-void run_repair_tick(struct run *r);                   // now and then
-void run_copies_go(struct run *r);                     // nodes with a copy of another one's disk end for good
-const char *run_repair_open(struct run *r);            // what is still to be done; NULL: nothing
+// For what repair.c and advice.c both do. Call them at every tick for which the reason holds.
+void run_rejoin(struct run *r, struct sim_node *n);            // makes a controller a voter
+void run_retry_offline_dir(struct run *r, struct sim_node *n); // restarts the broker after a while
+void run_elect_where_disks_are_lost(struct run *r);            // once all nodes are well
+void run_repair_tick(struct run *r);                           // now and then
+void run_copies_go(struct run *r);          // nodes with a copy of another one's disk end for good
+const char *run_repair_open(struct run *r); // what is still to be done; NULL: nothing
+// health.c: what `kraft-admin health` would print. Asking changes nothing in the world.
+void run_health(struct run *r, struct problems *list);
+void run_health_hurry(struct run *r);                   // the brokers examine themselves now
+bool run_health_is_newer(struct run *r, mono_us since); // all of them have done so since then
+void run_health_free(struct run *r);
+// truth.c: holds that to what happens.
+void run_truth_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
+const char *run_truth_remains(struct run *r); // a problem that a well cluster must not have; NULL: none
+void run_truth_see_losses(struct run *r);     // before any is confirmed
+void run_truth_check_losses(struct run *r);   // after the last read
+// mistakes.c: PLAN_MISTAKE, and what of it is not undone yet; NULL: nothing.
+void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
+const char *run_mistake_open(struct run *r);
+// advice.c: the operator runs health and follows each next step.
+void run_follow_advice(struct run *r);
 // damage.c: single files that are damaged.
 void run_damage_prepare(struct run *r, const struct plan_event *e); // before the run
 void run_damage(struct run *r, const struct plan_event *e,

@@ -24,6 +24,7 @@
 #define IDLE_RUNS 4           // one of so many
 #define REST_MS 300           // until connections are closed and what was under way is over
 #define STORE_LOOK_MS 1000    // between two listings of the store
+#define HEALTHY_MS 130000     // beyond OUTAGE_MEMORY_US and STORE_FAILING_MS
 #define TICK_MS 250           // between two looks at what the operator has to repair
 
 // ---- later ----------------------------------------------------------------------------------------------
@@ -267,6 +268,22 @@ static bool store_is_settled(struct run *r, const char **why_not)
     return *why_not == NULL;
 }
 
+// What was found while the faults lasted has its time to go.
+static void become_healthy(struct run *r)
+{
+    uint64_t until = run_now_ms(r) + HEALTHY_MS;
+    mono_us since = world_now(r->sim.world);
+    const char *problem = "a broker does not examine itself";
+    run_truth_check_losses(r);
+    run_health_hurry(r);
+    while (!run_health_is_newer(r, since) || (problem = run_truth_remains(r))) {
+        if (run_now_ms(r) >= until)
+            sim_fail(&r->sim, "health-clears", "%d ms after all was well: %s", HEALTHY_MS, problem);
+        run_follow_advice(r);
+        run_to(r, run_now_ms(r) + 20);
+    }
+}
+
 static void become_well(struct run *r)
 {
     struct sim_note note = {.kind = NOTE_WELL, .client = -1};
@@ -316,6 +333,9 @@ static void end(struct run *r)
     become_well(r);
     for (struct run *x = r; x; x = x->standby)
         sim_checks_at_end(x->sim.checks);
+    for (struct run *x = r; x; x = x->standby)
+        become_healthy(x);
+    settle(r, s->plan->settle_ms, load_is_idle);
 }
 
 // ---- rest -----------------------------------------------------------------------------------------------
@@ -388,6 +408,7 @@ static void free_site(struct run *r)
     sim_cluster_free(s->cluster);
     sim_checks_free(s->checks);
     s->checks = NULL;
+    run_health_free(r);
     run_damage_free(r);
     run_recovery_free(r);
     while (r->laters) {

@@ -138,6 +138,8 @@ static const char *const admin_words[] = {
     [ADMIN_PLAN_CANCEL] = "plan-cancel",
     [ADMIN_LOG_DIR] = "log-dir",
     [ADMIN_MIRROR] = "mirror",
+    [ADMIN_AUTOPILOT] = "autopilot",
+    [ADMIN_CONFIRM_LOSSES] = "confirm-losses",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)
@@ -186,7 +188,7 @@ static void add_admin(struct line *b, const struct sim_admin *a)
         add(b, "-%d to %" PRId64, a->partition, a->offset);
     if (a->kind == ADMIN_CONFIG)
         add(b, " %s=%s", a->key, a->remove ? "(removed)" : a->value);
-    if (a->kind == ADMIN_MIRROR)
+    if (a->kind == ADMIN_MIRROR || a->kind == ADMIN_AUTOPILOT)
         add(b, " action %d", a->action);
     if (a->broker >= 0 && a->kind >= ADMIN_CONFIG)
         add(b, " node %d", a->broker);
@@ -284,6 +286,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_OUTCOME:
     case NOTE_TOLD:
     case NOTE_ASKED:
+    case NOTE_WAITING:
         break;
     }
     bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;
@@ -293,6 +296,10 @@ void run_trace_note(struct run *r, const struct sim_note *n)
 void sim_note(struct sim *s, const struct sim_note *n)
 {
     struct run *r = run_of(s);
+    if (n->kind == NOTE_WAITING) {
+        run_truth_waiting(r, n);
+        return;
+    }
     if (n->kind != NOTE_OUTCOME && n->kind != NOTE_TOLD && n->kind != NOTE_ASKED) // the trace has the frames
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))

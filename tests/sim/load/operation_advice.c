@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// The operations of mistakes, and of the next steps that undo them.
+#include "core/protocol/gen/alter_autopilot_request.h"
+#include "core/protocol/gen/alter_autopilot_response.h"
+#include "core/protocol/gen/confirm_losses_request.h"
+#include "core/protocol/gen/confirm_losses_response.h"
+#include "tests/sim/load/operator.h"
+
+// NULL if such an operation is under way.
+static struct operation *add_once(struct sim_load *l, enum sim_admin_kind kind, const char *topic,
+                                  const char *key)
+{
+    const struct admin_state *state = l->operator_client->state;
+    for (const struct operation *op = state->first; op; op = op->next)
+        if (op->admin.kind == kind && strcmp(op->admin.topic, topic ? topic : "") == 0 &&
+            strcmp(op->admin.key, key) == 0)
+            return NULL;
+    struct operation *op = operation_add(l->operator_client, kind, topic);
+    (void)snprintf(op->admin.key, sizeof op->admin.key, "%s", key);
+    return op;
+}
+
+void sim_load_configure(struct sim_load *l, const char *topic, int32_t broker, const char *key,
+                        const char *value)
+{
+    struct operation *op = add_once(l, ADMIN_CONFIG, topic, key);
+    if (!op)
+        return;
+    op->admin.broker = broker;
+    op->admin.remove = !value;
+    (void)snprintf(op->admin.value, sizeof op->admin.value, "%s", value ? value : "");
+}
+
+void sim_load_alter_autopilot(struct sim_load *l, int action)
+{
+    struct operation *op = add_once(l, ADMIN_AUTOPILOT, NULL, "");
+    if (op)
+        op->admin.action = (int8_t)action;
+}
+
+static int altered(struct operation *op, const void *answer)
+{
+    return ((const struct kp_alter_autopilot_response *)answer)->error_code;
+}
+
+void operation_send_autopilot(struct operation *op)
+{
+    struct kp_alter_autopilot_request m = {.action = op->admin.action};
+    operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ALTER_AUTOPILOT, 0, &m, altered);
+}
+
+void sim_load_confirm_losses(struct sim_load *l, const char *topic, log_offset up_to_id)
+{
+    struct operation *op = add_once(l, ADMIN_CONFIRM_LOSSES, topic, "");
+    if (op)
+        op->admin.offset = up_to_id;
+}
+
+static int confirmed(struct operation *op, const void *answer)
+{
+    return ((const struct kp_confirm_losses_response *)answer)->error_code;
+}
+
+void operation_send_confirm_losses(struct operation *op)
+{
+    struct kp_confirm_losses_request m = {
+        .topic = slice_str(op->admin.topic), .partition_index = -1, .up_to_id = op->admin.offset};
+    operation_ask(op, topics_any_broker(&op->client->topics), KP_API_CONFIRM_LOSSES, 0, &m, confirmed);
+}

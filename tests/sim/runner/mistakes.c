@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// The settings that an operator changes by mistake or forgets to change back.
+#include "core/config/tier_config.h"
+#include "core/controller/autopilot_state.h"
+#include "tests/sim/runner/runner.h"
+
+#define THROTTLE_KEY "follower.replication.throttled.rate"
+
+void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    struct sim_load *load = r->sim.load;
+    char topic[24], replicas[16];
+    (void)snprintf(topic, sizeof topic, "t%lld", (long long)e->b);
+    (void)snprintf(replicas, sizeof replicas, "%u", r->sim.plan->replicas);
+    r->distracted_ms = run_now_ms(r) + e->for_ms;
+    switch (e->a) {
+    case PLAN_MISTAKE_PAUSE_AUTOPILOT:
+        sim_load_alter_autopilot(load, AUTOPILOT_PAUSE);
+        break;
+    case PLAN_MISTAKE_PAUSE_CLEANUP:
+        sim_load_configure(load, NULL, -1, CLEANUP_PAUSED_KEY, "true");
+        break;
+    case PLAN_MISTAKE_MIN_ISR:
+        sim_load_configure(load, topic, -1, "min.insync.replicas", replicas);
+        break;
+    case PLAN_MISTAKE_THROTTLE: // megabytes were meant
+        sim_load_configure(load, topic, -1, "follower.replication.throttled.replicas", "*");
+        sim_load_configure(load, NULL, n->id, THROTTLE_KEY, "50");
+        break;
+    default:
+        break;
+    }
+}
+
+static bool has_config(const struct image *image, const char *broker, const char *key)
+{
+    return image_config_value(image, CONFIG_RESOURCE_BROKER, slice_str(broker), slice_str(key)).len > 0;
+}
+
+// The other mistakes keep the cluster from being well.
+const char *run_mistake_open(struct run *r)
+{
+    struct sim_node *active = sim_cluster_active(r->sim.cluster);
+    if (!r->sim.plan->mistakes || !active)
+        return NULL;
+    const struct image *image = sim_node_image(active);
+    if (autopilot_paused(image))
+        return "the autopilot is still paused";
+    if (has_config(image, "", CLEANUP_PAUSED_KEY))
+        return "the cleanup is still paused";
+    for (unsigned id = 1; id <= plan_nodes(r->sim.plan); id++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "%u", id);
+        if (has_config(image, name, THROTTLE_KEY))
+            return "a broker is still throttled";
+    }
+    for (node_id id = 1; r->sim.plan->dynamic && id <= (node_id)r->sim.plan->controllers; id++)
+        if (!sim_cluster_member_dir(r->sim.cluster, id, &(struct uuid){0}))
+            return "a voter is still removed";
+    return NULL;
+}

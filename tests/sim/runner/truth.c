@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holds `health` to the truth.
+//
+//     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops clients is listed
+//     loss-is-listed         a record that is gone, however excusably, is listed, and nothing is without a
+//     fault health-clears          once all is well, only what is still true is listed
+#include "core/controller/losses.h"
+#include "tests/sim/check/ledger.h"
+#include "tests/sim/cluster/replica.h"
+#include "tests/sim/mirror.h"
+#include "tests/sim/runner/runner.h"
+#include "tests/sim/world/world_priv.h"
+
+#define STUCK_US 20000000 // a client's timeout, the grace time of an outage, and one period of a watch
+#define ASK_US 250000     // between two looks at health while a client waits
+#define LIST_BYTES 1024
+
+// A broker that is down or a replica that lags stops nobody by itself.
+static bool is_cause(struct run *r, const struct finding *f)
+{
+    enum problem problem = (enum problem)(f->type - problem_types);
+    return (f->type->severity == SEVERITY_CRITICAL && problem != PROBLEM_RECORDS_LOST) ||
+           problem == PROBLEM_BROKER_UNREACHABLE || problem == PROBLEM_BROKEN_LINK;
+}
+
+// Writes the findings that `counts` selects, or all. Returns whether there is one.
+static bool listed(struct run *r, bool (*counts)(struct run *r, const struct finding *f),
+                   char out[LIST_BYTES])
+{
+    struct node *was = world_enter_none(r->sim.world);
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    run_health(r, &list);
+    size_t len = 0;
+    out[0] = '\0';
+    for (const struct finding *f = list.first; f && len < LIST_BYTES; f = f->next)
+        if (!counts || counts(r, f))
+            len += (size_t)snprintf(out + len, LIST_BYTES - len, "%s%s (%s)", len ? "; " : "", f->type->code,
+                                    finding_message(f, &arena));
+    arena_fini(&arena);
+    world_leave(r->sim.world, was);
+    return len > 0;
+}
+
+void run_truth_waiting(struct run *r, const struct sim_note *n)
+{
+    mono_us now = world_now(r->sim.world);
+    char text[LIST_BYTES];
+    if (now >= r->health_us + ASK_US) {
+        r->health_us = now;
+        if (listed(r, is_cause, text))
+            r->cause_us = now;
+    }
+    if (now < n->asked_us + STUCK_US || now < r->cause_us + STUCK_US)
+        return;
+    char partition[48] = "";
+    if (n->topic)
+        (void)snprintf(partition, sizeof partition, " %s-%d", n->topic, n->partition);
+    sim_fail(&r->sim, "health-names-a-cause", "client %d has tried for %llu ms to %s%s, and health lists %s",
+             n->client, (unsigned long long)(now - n->asked_us) / 1000, n->text, partition,
+             listed(r, NULL, text) ? text : "nothing");
+}
+
+// A broker cannot prove that its logs are whole after a failed call on its disk, after a stop that came
+// before it had registered, or to a controller that has unregistered it.
+static bool may_have_lost_records(const struct run *r)
+{
+    const struct sim *s = &r->sim;
+    if (r->stopped_early)
+        return true;
+    static const enum plan_kind harmful[] = {
+        PLAN_POWER,       PLAN_CRASH_AT_CALL, PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,  PLAN_WIPE,
+        PLAN_RESTORE_OLD, PLAN_DAMAGE,        PLAN_DISK_FULL,   PLAN_FEW_FILES,  PLAN_UNREGISTER};
+    for (size_t i = 0; i < sizeof harmful / sizeof *harmful; i++)
+        if (s->counts[harmful[i]] > 0)
+            return true;
+    return plan_has_event(s->plan, PLAN_RECOVER) || (s->plan->mistakes && s->counts[PLAN_ELECT] > 0);
+}
+
+void run_truth_see_losses(struct run *r)
+{
+    const struct image *image = sim_node_image(sim_cluster_active(r->sim.cluster));
+    struct arena arena;
+    arena_init(&arena);
+    int32_t count = 0;
+    const struct record_loss *losses = losses_list(image, &arena, &count);
+    for (int32_t i = 0; i < count; i++) {
+        struct ledger_partition *p = sim_ledger_add(
+            sim_checks_ledger(r->sim.checks), image_topic(image, losses[i].topic_id), losses[i].partition);
+        p->listed = true;
+        if (!may_have_lost_records(r))
+            sim_fail(&r->sim, "loss-is-listed",
+                     "%s-%d is listed for " SLICE_FMT ", but no fault has cost a record", p->topic,
+                     p->partition, SLICE_ARG(losses[i].cause));
+    }
+    arena_fini(&arena);
+}
+
+void run_truth_check_losses(struct run *r)
+{
+    struct sim_ledger *ledger = sim_checks_ledger(r->sim.checks);
+    const struct image *image = sim_node_image(sim_cluster_active(r->sim.cluster));
+    run_truth_see_losses(r);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        const struct image_partition *now = image_partition(image, p->topic_id, p->partition);
+        // One without a leader is listed as offline, and its records may yet return.
+        if (p->lost && !p->listed && !p->untraceable && now && now->leader != LEADER_NONE)
+            sim_fail(&r->sim, "loss-is-listed", "%s-%d has lost records, and health has never listed that",
+                     p->topic, p->partition);
+    }
+}
+
+// Nothing repairs the only copy of a partition.
+static bool has_lost_its_only_disk(struct run *r, const struct problem_subject *s)
+{
+    const struct image_topic *t =
+        image_topic_named(sim_node_image(sim_cluster_active(r->sim.cluster)), s->topic);
+    const struct image_partition *p = t ? topic_partition(t, s->partition) : NULL;
+    if (!p || plan_is_replicated(r->sim.plan))
+        return false;
+    const struct run_node *x = run_node_of(r, sim_broker(&r->sim, partition_replicas(p)[0]));
+    return x->old || x->rotted || partition_replicas(p)[0] > (broker_id)plan_nodes(r->sim.plan);
+}
+
+static bool is_untrue(struct run *r, const struct finding *f)
+{
+    switch (f->type - problem_types) {
+    case PROBLEM_SINGLE_REPLICA:
+        return false;
+    case PROBLEM_AUTOPILOT_PAUSED: // by cancelling its plan
+        return !plan_has_event(r->sim.plan, PLAN_REBALANCE);
+    case PROBLEM_OFFLINE_PARTITIONS:
+    case PROBLEM_UNREADABLE_RECORDS:
+        return !has_lost_its_only_disk(r, &f->subject);
+    case PROBLEM_CLEANUP_PAUSED: // by the recovery
+        return !r->recovery;
+    case PROBLEM_CLOCK_AHEAD: // jumps are never undone
+        return r->sim.counts[PLAN_CLOCK_JUMP] == 0;
+    case PROBLEM_MIRROR_RETRYING: // its source lacks a topic that was deleted on either site
+    case PROBLEM_MIRROR_SYNC:
+        return !plan_has_event(r->sim.plan, PLAN_TOPIC_DELETE);
+    case PROBLEM_MIRROR_SOURCE_AHEAD: // the old source has stayed writable
+        return !r->sim.mirror->was_forced && !r->sim.mirror->was_unfenced;
+    case PROBLEM_TRANSACTION_HANGING:
+        return !r->sim.transactions_damaged;
+    default:
+        return true;
+    }
+}
+
+const char *run_truth_remains(struct run *r)
+{
+    static char text[LIST_BYTES];
+    return listed(r, is_untrue, text) ? text : NULL;
+}
