@@ -17,7 +17,7 @@
 #define ADMIN_UNREACHABLE 3 // no server answers
 
 #define ADMIN_OFFLINE 1u // in a command's flags: it runs without a connection, or calls admin_connect itself
-// In a command's flags: at a terminal, it runs with --dry-run first, and asks if that would destroy something.
+// In a command's flags: at a terminal, it runs with --dry-run first, and asks if that destroys something.
 #define ADMIN_DELETES 2u
 #define ADMIN_YES_OPTION                                                                                     \
     {                                                                                                        \
