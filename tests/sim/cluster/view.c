@@ -17,7 +17,7 @@ const struct image *sim_node_image(struct sim_node *n)
     if (!n->server || n->superseded)
         return NULL;
     if (n->roles & SIM_CONTROLLER)
-        return n->server->controller ? controller_node_image(n->server->controller) : NULL;
+        return sim_node_quorum(n) ? controller_node_image(n->server->controller) : NULL;
     return n->server->published;
 }
 
