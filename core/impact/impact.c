@@ -60,7 +60,9 @@ static double records_before(const struct impact_partition *p, log_offset offset
 {
     log_offset start = p->offsets[IMPACT_START];
     log_offset end = p->offsets[IMPACT_END];
-    return offset <= start ? 0 : (double)((offset < end ? offset : end) - start);
+    if (offset <= start)
+        return 0;
+    return (double)((offset < end ? offset : end) - start);
 }
 
 // Negative if it is unknown.

@@ -56,9 +56,11 @@ static void send_deletion(struct action *a)
 
 static void request_offsets(struct action *a, bool share)
 {
-    action_send_json(a, coordinator_found(a),
-                     share ? KP_API_DESCRIBE_SHARE_GROUP_OFFSETS : KP_API_OFFSET_FETCH, share ? 0 : 8,
-                     json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", a->subject, "topics"));
+    json_t *request = json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", a->subject, "topics");
+    if (share)
+        action_send_json(a, coordinator_found(a), KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, request);
+    else
+        action_send_json(a, coordinator_found(a), KP_API_OFFSET_FETCH, 8, request);
 }
 
 static void show_deletion(struct action *a)

@@ -14,7 +14,7 @@ INTRO = '''# Problems
 The programs print each next step with the names filled in.'''
 SECTIONS = {
     'CRITICAL': ('Critical', 'Reads or writes have stopped, records were lost, or one of these will follow from the next restart. `health` exits with 1.'),
-    'FAILING': ('Warnings that fail `health`', 'Clients are served, but restart nothing now. `health` exits with 1.'),
+    'FAILING': ('Warnings that fail `health`', 'Mend these before you restart another node. `health` exits with 1.'),
     'WARNING': ('Other warnings', '`health` lists them, and exits with 0.'),
 }
 NAMES = {'{count}': 'N', '{node}': 'ID', '{topic}': 'TOPIC', '{partition}': 'PARTITION', '{mirror}': 'MIRROR'}

@@ -343,7 +343,8 @@ static void print_report(struct admin *a, json_t *report)
         view_print(&problem, json_object_get(report, "warnings"), stdout);
     }
     if (!json_is_true(json_object_get(report, "complete")))
-        (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster");
+        (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster; "
+                               "lost and damaged records were not looked for either");
 }
 
 static int health(struct admin *a)
