@@ -143,6 +143,22 @@ void plog_set_config(struct partition_log *log, struct log_config *config); // t
 // The topic id becomes known or is confirmed; ERR_INVALID when another one is on disk.
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg);
 
+// ---- adoption ---------------------------------------------------------------------------------------------
+// A directory that the broker's notes were not written for is adopted: all that is known of the log then
+// comes from its files.
+enum plog_adoption_kind {
+    PLOG_NOT_ADOPTED,
+    PLOG_TAKEN_OVER, // with its whole log directory, which Apache Kafka or an older release used last
+    PLOG_COPIED_IN,  // into a log directory that Kraft had run, in place of other files or of none
+};
+struct plog_adoption {
+    enum plog_adoption_kind kind;
+    log_offset start, end;      // of the log at its adoption
+    leader_epoch highest_epoch; // of its batches then; -1 none
+};
+// Whether this process has adopted the log. An idle log is not adopted before it is loaded.
+struct plog_adoption plog_adoption(const struct partition_log *log);
+
 // ---- state ------------------------------------------------------------------------------------------------
 const char *plog_topic(const struct partition_log *log);
 partition_id plog_partition(const struct partition_log *log);

@@ -102,6 +102,7 @@ struct partition_log {
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct list_node link;            // in the directory's list
+    struct plog_adoption adoption;    // zero unless this process has adopted it
     leader_epoch last_epoch;          // while not loaded: of the manifest
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
     leader_epoch epoch_due;           // begun at the end while the log was not loaded; -1 none

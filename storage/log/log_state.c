@@ -48,6 +48,11 @@ uint64_t plog_size(const struct partition_log *log)
     return log->size;
 }
 
+struct plog_adoption plog_adoption(const struct partition_log *log)
+{
+    return log->adoption;
+}
+
 void plog_set_high_watermark(struct partition_log *log, log_offset hw)
 {
     if (atomic_exchange(&log->watermark, hw) != hw)
