@@ -15,8 +15,6 @@
 #include "core/base/types.h"
 #include "storage/file_trust.h"
 
-#define VFS_LABEL_BYTES 25
-
 enum vfs_open_flags {
     VFS_READ = 1,        // open for reading
     VFS_WRITE = 2,       // open for reading and writing
@@ -57,9 +55,6 @@ struct vfs_ops {
                    uint64_t pos); // all or an error (part may be written)
     int (*size)(struct vfs_file *f, uint64_t *out);
     int (*truncate)(struct vfs_file *f, uint64_t size);
-    // A file's label is an extended attribute. Setting it fails only if that leaves an older one in place.
-    int (*set_label)(struct vfs_file *f, const uint8_t *label);
-    bool (*get_label)(struct vfs_file *f, uint8_t *label); // false: there is none
     int (*allocate)(struct vfs_file *f, uint64_t pos,
                     uint64_t len);   // reserve space, size unchanged; ERR_UNSUPPORTED where it cannot
     int (*sync)(struct vfs_file *f); // fdatasync

@@ -144,6 +144,14 @@ static struct vfs_file *posix_file_new(struct vfs *fs, int fd)
     return &p->f;
 }
 
+// Release 0.3 notes a segment's first batch and last gap in an extended attribute. After a rollback it would
+// take a segment that has changed since for damaged.
+static void remove_old_label(int fd)
+{
+    if (fgetxattr(fd, LABEL_NAME, NULL, 0) >= 0)
+        (void)fremovexattr(fd, LABEL_NAME);
+}
+
 static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_file **out, struct errmsg *msg)
 {
     int oflags = O_CLOEXEC | ((flags & VFS_WRITE) ? O_RDWR : O_RDONLY);
@@ -159,6 +167,8 @@ static int posix_open(struct vfs *fs, const char *path, int flags, struct vfs_fi
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
         return posix_fail(msg, (flags & VFS_CREATE) ? "cannot create" : "cannot open", path);
+    if (flags & VFS_WRITE)
+        remove_old_label(fd);
     *out = posix_file_new(fs, fd);
     ((struct posix_file *)*out)->direct = (flags & VFS_DIRECT) && fcntl(fd, F_SETFL, O_DIRECT) == 0;
     ((struct posix_file *)*out)->background = flags & VFS_BACKGROUND;
@@ -228,18 +238,6 @@ static int posix_truncate(struct vfs_file *f, uint64_t size)
         rc = ftruncate(f->rope.fd, (off_t)size);
     while (rc != 0 && errno == EINTR);
     return rc == 0 ? 0 : err_from_errno(errno);
-}
-
-static bool posix_get_label(struct vfs_file *f, uint8_t *label)
-{
-    return fgetxattr(f->rope.fd, LABEL_NAME, label, VFS_LABEL_BYTES) == VFS_LABEL_BYTES;
-}
-
-static int posix_set_label(struct vfs_file *f, const uint8_t *label)
-{
-    uint8_t older[VFS_LABEL_BYTES];
-    int rc = fsetxattr(f->rope.fd, LABEL_NAME, label, VFS_LABEL_BYTES, 0) == 0 ? 0 : err_from_errno(errno);
-    return rc != 0 && posix_get_label(f, older) ? rc : 0;
 }
 
 static int posix_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
@@ -533,8 +531,6 @@ static const struct vfs_ops posix_ops = {
     .pwritev = posix_pwritev,
     .size = posix_size,
     .truncate = posix_truncate,
-    .set_label = posix_set_label,
-    .get_label = posix_get_label,
     .allocate = posix_allocate,
     .sync = posix_sync,
     .write_back = posix_write_back,

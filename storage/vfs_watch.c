@@ -177,18 +177,6 @@ static int watch_truncate(struct vfs_file *f, uint64_t size)
     return leave(s, inner_of(f)->fs->ops->truncate(inner_of(f), size));
 }
 
-static int watch_set_label(struct vfs_file *f, const uint8_t *label)
-{
-    struct slot *s = enter_file(f, VFS_WATCH_SMALL);
-    return leave(s, inner_of(f)->fs->ops->set_label(inner_of(f), label));
-}
-
-static bool watch_get_label(struct vfs_file *f, uint8_t *label)
-{
-    struct slot *s = enter_file(f, VFS_WATCH_SMALL);
-    return leave(s, inner_of(f)->fs->ops->get_label(inner_of(f), label)) != 0;
-}
-
 static int watch_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct slot *s = enter_file(f, VFS_WATCH_BULK);
@@ -322,7 +310,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 28 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 26 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -336,8 +324,6 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .pwritev = watch_pwritev,
                             .size = watch_size,
                             .truncate = watch_truncate,
-                            .set_label = watch_set_label,
-                            .get_label = watch_get_label,
                             .allocate = watch_allocate,
                             .sync = watch_sync,
                             .write_back = watch_write_back,

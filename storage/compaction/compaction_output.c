@@ -41,7 +41,7 @@ static int write_file(struct compaction *c, enum layout_kind kind, struct iovec 
     struct vfs_file *file = c->output.files[kind];
     int rc = log_dir__has_room(c->log_dir, bytes.iov_len) ? 0 : ERR_NOSPACE;
     if (rc == 0 && bytes.iov_len)
-        rc = (kind == LAYOUT_LOG ? segment_write : file->fs->ops->pwritev)(file, &bytes, 1, pos);
+        rc = file->fs->ops->pwritev(file, &bytes, 1, pos);
     if (rc == 0 && !sync)
         rc = vfs_pace_writes(file, pos, bytes.iov_len);
     if (rc == 0 && sync)

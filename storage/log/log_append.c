@@ -204,13 +204,9 @@ static int write_run(struct partition_log *log, struct segment *s, const struct 
     struct iovec stack[LOG_IOV_STACK];
     struct iovec *iov = obtain_iov(log->loaded, stack, count);
     uint64_t end = s->size;
-    uint32_t last_gap = 0;
-    for (unsigned i = 0; i < count; end += batches[i++].len)
-        if (end % SEGMENT_BLOCK_BYTES == 0 &&
-            batch_base_offset(batches[i].data) !=
-                (i ? batch_next_offset(batches[i - 1].data) : plog_end_offset(log)))
-            last_gap = (uint32_t)end;
-    rc = segment_append(f, iov, gather(iov, batches, count), s->size, last_gap);
+    for (unsigned i = 0; i < count; i++)
+        end += batches[i].len;
+    rc = f->fs->ops->pwritev(f, iov, gather(iov, batches, count), s->size);
     if (rc == 0) {
         file_trust_add(f, s->size, end, now);
     } else {

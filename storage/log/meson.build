@@ -49,7 +49,6 @@ storage_sources += files(
   'log_witness.c',
   'log_write_back.c',
   'segment.c',
-  'segment_label.c',
   'segment_list.c',
   'segment_reader.c',
   'segment_search.c',

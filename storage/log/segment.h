@@ -13,7 +13,8 @@
 #include "storage/format/checksums.h"
 #include "storage/format/sparse_index.h"
 #include "storage/vfs.h"
-#include "storage/log/segment_label.h"
+
+#define SEGMENT_BLOCK_BYTES 4096U // what a disk loses or misdirects at a time
 
 #define SEGMENT_TIME_UNKNOWN (-2) // not read from the disk yet
 

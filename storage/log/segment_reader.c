@@ -89,7 +89,6 @@ void segment_reader_use_history(struct segment_reader *r, const struct epoch_cac
 {
     epoch_cache_fini(&r->history);
     r->history_below = below;
-    r->label_due = true;
     r->history.count = r->history.cap = history->count;
     if (history->count)
         r->history.list = mem_dup(history->list, history->count * sizeof *history->list);
@@ -183,20 +182,8 @@ static bool epoch_fits(const struct segment_reader *r, const uint8_t *b, struct 
     return known >= 0 ? epoch == known : epoch >= before;
 }
 
-static bool is_in_foreign_block(struct segment_reader *r)
-{
-    if (r->scan.pos >= SEGMENT_BLOCK_BYTES)
-        return false;
-    if (r->label_due)
-        r->begins_foreign = segment_begins_foreign(r->scan.file, &r->history, r->history_below);
-    r->label_due = false;
-    return r->begins_foreign;
-}
-
 enum segment_flaw segment_reader__check_batch(struct segment_reader *r, uint64_t limit, struct verdict *v)
 {
-    if (is_in_foreign_block(r))
-        return FLAW_BYTES;
     const uint8_t *b;
     size_t size;
     int rc = batch_scan_header(&r->scan, &b, &size);

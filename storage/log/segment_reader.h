@@ -4,8 +4,7 @@
 // An extent is the bytes between two entries of the offset index. It is good if its batches pass their
 // checksums, fill it exactly, include the indexed offset, rise from the extent before to the one behind, and
 // have the leader epochs of the log's history. Otherwise, and if it cannot be read, all of it is damaged and
-// reading resumes at the next good extent. So a block of another file is rejected with the batches in it. A
-// reader that has the history also holds the first block to the segment's label (segment_label.h).
+// reading resumes at the next good extent. So a block of another file is rejected with the batches in it.
 //
 // Where no index can be trusted, each batch is an extent, and segment_search.c finds the end of damage.
 //
@@ -62,8 +61,6 @@ struct segment_reader {
     struct batch_hole *holes;
     struct epoch_cache history; // the epochs of the offsets below `history_below`
     log_offset history_below;
-    bool label_due;      // the label is still to be compared, which needs the history
-    bool begins_foreign; // the label says that the first block is another file's
 };
 
 // Begins at the start of the segment, with its index if that is in memory. Takes a reference to `file`.

@@ -164,17 +164,14 @@ static bool may_be_unwritten(struct segment_reader *r, uint64_t from, uint64_t t
 }
 
 // Whether a run that begins a block after a gap in the offsets may be another file's. Where the segment's
-// end offset is not known, ending with the file proves nothing. The label lists a true gap.
+// end offset is not known, ending with the file proves nothing.
 static bool follows_doubtful_gap(const struct segment_reader *r, const struct batch_run *run, uint64_t limit)
 {
     if (run->first <= r->next || run->end > run->pos + SEGMENT_BLOCK_BYTES)
         return false;
     if (run->pos == 0 || r->end >= 0)
         return !may_have_gaps(r) && !leaves_its_block(r, run, limit);
-    if (!may_have_gaps(r))
-        return true;
-    return r->closed ? run->next > r->vouched
-                     : run->first >= r->vouched && run->pos > segment_last_gap(r->scan.file);
+    return !may_have_gaps(r) || (r->closed && run->next > r->vouched);
 }
 
 // No checksum ties a block that begins with a batch to the one before. If its batches also end in damage
@@ -197,7 +194,7 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
         bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
         bool is_one_batch =
             rest.after_one_bit || (rest.end == 0 && first_candidate(r, run.end, run.next, limit) == limit);
-        if (!is_damage && rest.end > 0 && (pos > 0 || !segment_has_label(r->scan.file)))
+        if (!is_damage && rest.end > 0)
             is_damage = !may_be_unwritten(r, run.end, rest.pos);
         suspect = run.end > pos && is_damage && !is_one_batch;
         break;

@@ -7,16 +7,6 @@
 
 #define REMAINS_BYTES_MAX (4U << 20) // of a hole that a source sends
 
-void plog_patch__erase_foreign(uint8_t *bytes, size_t len)
-{
-    size_t end = 0;
-    struct batch_iter it =
-        batch_iter_of(slice_of(bytes, len < SEGMENT_BLOCK_BYTES ? len : SEGMENT_BLOCK_BYTES));
-    while (batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0)
-        end += it.size;
-    memset(bytes, 0, end);
-}
-
 // Whether the `room` bytes at `b` begin with a batch that can come next.
 static bool is_next(const struct plog_patch *p, const uint8_t *b, size_t room)
 {
@@ -157,6 +147,4 @@ void plog_remains_copy(const struct plog_range *remains, uint8_t *buf)
         memset(buf + done + got, 0, len - got);
         done += len;
     }
-    if (remains->pos == 0 && segment_begins_foreign(remains->file, NULL, 0))
-        plog_patch__erase_foreign(buf, remains->len);
 }

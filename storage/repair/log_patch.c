@@ -169,8 +169,6 @@ uint8_t *plog_patch__read_hole(const struct plog_patch *p, size_t *len)
     *len = hole_bytes(p) < HELD_BYTES_MAX ? (size_t)hole_bytes(p) : HELD_BYTES_MAX;
     uint8_t *bytes = mem_alloc(*len);
     (void)plog_patch__read_old(p, bytes, *len, p->hole->pos);
-    if (p->hole->pos == 0 && p->old && segment_begins_foreign(p->old, &p->history, INT64_MAX))
-        plog_patch__erase_foreign(bytes, *len);
     return bytes;
 }
 
@@ -355,7 +353,7 @@ static int write_in_place(struct plog_patch *p, struct errmsg *msg)
     bool current = plog_patch__segment(p) != NULL;
     mutex_unlock(p->owner.lock);
     struct iovec iov = {p->held, (size_t)(end - pos)};
-    int rc = current ? segment_write(p->old, &iov, 1, pos) : 0;
+    int rc = current ? p->old->fs->ops->pwritev(p->old, &iov, 1, pos) : 0;
     if (current && rc == 0 && (rc = plog__sync(p->old)) != 0)
         log_dir__note_failed_sync(p->log_dir);
     if (rc) {

@@ -51,7 +51,7 @@ void plog_patch_abort(struct plog_patch *patch); // frees it and removes its fil
 // The source's side of mending: the bytes of the damaged range that holds `offset`, unverified and only the
 // first few MiB. False: there are none. Under the owner's lock.
 bool plog_remains_find(struct partition_log *log, log_offset offset, struct plog_range *out);
-// Copies them, with zeros for what is unreadable or known to be another file's. Slow; no lock.
+// Copies them, with zeros for what is unreadable. Slow; no lock.
 void plog_remains_copy(const struct plog_range *remains, uint8_t *buf);
 
 #endif

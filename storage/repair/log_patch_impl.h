@@ -57,9 +57,6 @@ void plog_patch__free(struct plog_patch *p);
 bool plog_patch__read_old(const struct plog_patch *p, uint8_t *buf, size_t len, uint64_t pos);
 // The hole's bytes up to HELD_BYTES_MAX, by mem_alloc. It must have some.
 uint8_t *plog_patch__read_hole(const struct plog_patch *p, size_t *len);
-// Zeroes the batches that a misdirected first block begins with. The log may have appended its own behind
-// them.
-void plog_patch__erase_foreign(uint8_t *bytes, size_t len);
 // Records the old segment's damage, so that the next patch knows it. Returns ERR_CANCELED.
 int plog_patch__more_damage(const struct plog_patch *p, struct errmsg *msg);
 // Whether the batch can come next in the patch; the errors are those of plog_patch_add.

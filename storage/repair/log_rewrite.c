@@ -42,7 +42,8 @@ int plog_patch__write_new(struct plog_patch *p, const uint8_t *bytes, size_t len
                           struct errmsg *msg)
 {
     struct iovec iov = {(void *)(uintptr_t)bytes, len};
-    int rc = log_dir__has_room(p->log_dir, len) ? segment_write(p->file, &iov, 1, pos) : ERR_NOSPACE;
+    int rc =
+        log_dir__has_room(p->log_dir, len) ? p->file->fs->ops->pwritev(p->file, &iov, 1, pos) : ERR_NOSPACE;
     if (rc == 0)
         rc = vfs_pace_writes(p->file, pos, len);
     p->unsynced += len;
@@ -91,9 +92,7 @@ static int finish_file(struct plog_patch *p, struct errmsg *msg)
         rc = copy_range(p, p->hole->end, p->size, p->start + p->written, msg);
     if (rc)
         return rc;
-    rc = p->start > 0 ? segment_label_copy(p->old, p->file) : 0;
-    if (rc == 0)
-        rc = p->file->fs->ops->sync(p->file);
+    rc = p->file->fs->ops->sync(p->file);
     return rc ? err_set(msg, rc, "cannot write %s: %s", p->path, err_text(rc)) : 0;
 }
 

@@ -103,7 +103,6 @@ RAW_READS = {
         'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {
         'storage/format/batch_scan.c', 'storage/format/foreign.c', 'storage/log/log_foreign.c', 'storage/log/log_read.c',
-        'storage/log/segment_label.c',  # for the segment reader
         'storage/log/log_salvage.c', 'storage/repair/log_patch.c', 'storage/repair/log_mend.c',  # copy bytes without taking them for batches
         'storage/remote/segment_upload.c',  # compares what it reads with the checksums of a verified pass
         'storage/log/segment.c', 'storage/small_file.c', 'storage/format/mark.c', 'storage/vfs_watch.c',  # other files

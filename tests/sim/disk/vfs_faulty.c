@@ -348,27 +348,6 @@ static int faulty_truncate(struct vfs_file *f, uint64_t size)
     return leave(h->v, rc);
 }
 
-static int faulty_set_label(struct vfs_file *f, const uint8_t *label)
-{
-    struct faulty_file *h = (struct faulty_file *)f;
-    mutex_lock(&h->v->lock);
-    if (h->generation != h->v->generation)
-        return leave(h->v, ERR_IO);
-    h->node->now.label.is_set = true;
-    memcpy(h->node->now.label.bytes, label, VFS_LABEL_BYTES);
-    return leave(h->v, 0);
-}
-
-static bool faulty_get_label(struct vfs_file *f, uint8_t *label)
-{
-    struct faulty_file *h = (struct faulty_file *)f;
-    mutex_lock(&h->v->lock);
-    bool is_set = h->node->now.label.is_set;
-    memcpy(label, h->node->now.label.bytes, VFS_LABEL_BYTES);
-    mutex_unlock(&h->v->lock);
-    return is_set;
-}
-
 static int faulty_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct faulty_file *h;
@@ -586,8 +565,6 @@ static const struct vfs_ops faulty_ops = {
     .pwritev = faulty_pwritev,
     .size = faulty_size,
     .truncate = faulty_truncate,
-    .set_label = faulty_set_label,
-    .get_label = faulty_get_label,
     .allocate = faulty_allocate,
     .sync = faulty_sync,
     .write_back = faulty_write_back,

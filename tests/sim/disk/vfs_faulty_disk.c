@@ -41,7 +41,6 @@ static void bytes_write(struct fdisk_bytes *b, const void *data, size_t len, uin
 
 static void bytes_copy(struct fdisk_bytes *to, const struct fdisk_bytes *from)
 {
-    to->label = from->label;
     bytes_resize(to, from->size);
     if (from->size)
         memcpy(to->data, from->data, from->size);
@@ -274,7 +273,6 @@ void fdisk_move(struct fdisk *d, struct fdisk_node *from, const char *from_name,
 
 static void change_apply(struct fdisk_bytes *to, const struct fdisk_change *c)
 {
-    to->label = c->label;
     if (c->is_truncate)
         bytes_resize(to, (size_t)c->pos);
     else
@@ -303,7 +301,7 @@ static struct fdisk_change *change_add(struct fdisk_node *n, size_t len)
         n->changes = mem_realloc(n->changes, n->changes_cap * sizeof(*n->changes));
     }
     struct fdisk_change *c = &n->changes[n->changes_count++];
-    *c = (struct fdisk_change){.len = len, .label = n->now.label};
+    *c = (struct fdisk_change){.len = len};
     n->changes_bytes += len;
     return c;
 }
@@ -521,8 +519,6 @@ static void crash_pages(struct fdisk_node *n, unsigned sized, uint64_t *rng)
         size_t part = most - start < FDISK_PAGE_BYTES ? (size_t)(most - start) : FDISK_PAGE_BYTES;
         memcpy(out.data + start, page, part);
     }
-    if (sized > 0)
-        out.label = n->changes[sized - 1].label;
     mem_free(n->durable.data);
     n->durable = out;
     bytes_resize(&n->durable, (size_t)size);
@@ -541,8 +537,7 @@ static void crash_prefix(struct fdisk_node *n, uint64_t *rng)
     uint64_t end = (c->pos + part) / FDISK_SECTOR_BYTES * FDISK_SECTOR_BYTES;
     if (end > c->pos)
         change_apply(&n->durable,
-                     &(struct fdisk_change){
-                         .pos = c->pos, .len = (size_t)(end - c->pos), .data = c->data, .label = c->label});
+                     &(struct fdisk_change){.pos = c->pos, .len = (size_t)(end - c->pos), .data = c->data});
 }
 
 static void crash_file(struct fdisk_node *n, uint64_t *rng)
@@ -581,7 +576,6 @@ bool fdisk_sync_failed(struct fdisk_node *n, uint64_t *rng)
         struct fdisk_bytes was = n->now;
         bytes_copy(&n->now, &n->durable);
         bytes_resize(&n->now, was.size);
-        n->now.label = was.label;
     }
     if (n->durable.size != n->now.size) {
         struct fdisk_change *c = change_add(n, 0);

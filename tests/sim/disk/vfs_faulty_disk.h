@@ -12,14 +12,7 @@
 #define FDISK_PAGE_BYTES 4096u  // the kernel writes pages, each at a time of its own
 #define FDISK_LOST_MAX 8U       // unreadable pages of a file, and evicted ones
 
-// It reaches the disk with the size of a later change.
-struct fdisk_label {
-    bool is_set;
-    uint8_t bytes[VFS_LABEL_BYTES];
-};
-
 struct fdisk_bytes {
-    struct fdisk_label label;
     uint8_t *data; // mem_alloc
     size_t size;   // bytes in use
     size_t cap;    // room
@@ -27,11 +20,10 @@ struct fdisk_bytes {
 
 // A change of a file's bytes that is not durable yet.
 struct fdisk_change {
-    bool is_truncate;         // size becomes `pos`; else a write
-    uint64_t pos;             // first byte, or the new size
-    size_t len;               // bytes written
-    uint8_t *data;            // copy of them
-    struct fdisk_label label; // of the file at that time
+    bool is_truncate; // size becomes `pos`; else a write
+    uint64_t pos;     // first byte, or the new size
+    size_t len;       // bytes written
+    uint8_t *data;    // copy of them
 };
 
 struct fdisk_node;

@@ -7,6 +7,7 @@
 #include "core/base/assert.h"
 #include "core/base/broker_list.h"
 #include "core/base/hash.h"
+#include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/layout.h"
 #include "storage/log/log_impl.h"
@@ -283,6 +284,28 @@ static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_
     memcpy(block, file.data + from, file.len - from < BLOCK_BYTES ? file.len - from : BLOCK_BYTES);
 }
 
+// Whether the block at `pos` is one that docs/internals/storage.md lists as passing for valid data.
+static bool passes_for_own(struct run *r, const struct run_damage *d, struct slice file, size_t pos,
+                           const uint8_t block[BLOCK_BYTES])
+{
+    const uint8_t *own = NULL;
+    for (struct batch_iter it = batch_iter_of(file); own != file.data + pos && batch_iter_next(&it);)
+        own = it.batch;
+    if (own != file.data + pos)
+        return false;
+    size_t rest = file.len - pos, replaced = rest < BLOCK_BYTES ? rest : BLOCK_BYTES, intact = 0;
+    uint8_t *bytes = mem_dup(own, rest);
+    memcpy(bytes, block, replaced);
+    struct batch_iter it = batch_iter_of(slice_of(bytes, rest));
+    while (intact < replaced && batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0)
+        intact += it.size;
+    mem_free(bytes);
+    log_offset gap = intact > 0 ? batch_base_offset(block) - batch_base_offset(own) : -1;
+    if (gap < 0 || (gap > 0 && !sim_topic_is_compacted(&r->sim, d->partition->topic)))
+        return false;
+    return intact >= replaced || (d->unsynced && (rest <= BLOCK_BYTES || block[BLOCK_BYTES - 1] == 0));
+}
+
 static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
 {
     struct vfs_faulty *disk = world_host_disk(d->node->host);
@@ -291,6 +314,9 @@ static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
         block[i] = (uint8_t)plan_between(&r->random, 0, UINT8_MAX);
     if (d->event->a == PLAN_DAMAGE_FOREIGN)
         draw_foreign_block(r, d, block);
+    if (d->event->a == PLAN_DAMAGE_FOREIGN && d->first >= 0 &&
+        passes_for_own(r, d, vfs_faulty_peek(disk, d->path, false), pos, block))
+        memset(block, 0, sizeof block);
     if (d->event->a == PLAN_DAMAGE_UNREADABLE)
         (void)vfs_faulty_lose_block(disk, d->path, pos);
     else if (d->event->a == PLAN_DAMAGE_FOREIGN)

@@ -192,14 +192,6 @@ static int d_truncate(struct vfs_file *f, uint64_t size)
     discards(h, vfs_faulty_path(f), size);
     return end(h, fate, OUTSIDE(h, inner(f->fs)->ops->truncate(f, size)));
 }
-static int d_set_label(struct vfs_file *f, const uint8_t *label)
-{
-    return OUTSIDE(host_of(f->fs), inner(f->fs)->ops->set_label(f, label));
-}
-static bool d_get_label(struct vfs_file *f, uint8_t *label)
-{
-    return inner(f->fs)->ops->get_label(f, label);
-}
 static int d_allocate(struct vfs_file *f, uint64_t pos, uint64_t len)
 {
     struct world_host *h = host_of(f->fs);
@@ -377,8 +369,6 @@ static const struct vfs_ops disk_ops = {
     .pwritev = d_pwritev,
     .size = d_size,
     .truncate = d_truncate,
-    .set_label = d_set_label,
-    .get_label = d_get_label,
     .allocate = d_allocate,
     .sync = d_sync,
     .write_back = d_write_back,

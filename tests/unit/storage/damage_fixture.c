@@ -82,17 +82,6 @@ void flip(struct replica *r, int batch, size_t byte, uint8_t mask)
     assert_int_equal(vfs_faulty_corrupt(r->store.disk, segment_path(base, ".log"), pos, mask), 0);
 }
 
-void relabel(struct replica *r, log_offset base, const uint8_t *batch)
-{
-    struct vfs *fs = vfs_faulty_fs(r->store.disk);
-    struct vfs_file *file;
-    assert_int_equal(fs->ops->open(fs, segment_path(base, ".log"), VFS_WRITE, &file, NULL), 0);
-    uint8_t label[VFS_LABEL_BYTES] = {0};
-    memcpy(label, batch, BATCH_CRC_START);
-    assert_int_equal(fs->ops->set_label(file, label), 0);
-    vfs_file_unref(file);
-}
-
 void remove_segment(struct replica *r, log_offset base)
 {
     static const char *const suffixes[] = {".log", ".index", ".timeindex", ".txnindex", ".snapshot"};

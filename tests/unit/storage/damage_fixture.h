@@ -29,7 +29,6 @@ void go_down(struct replica *r, enum restart how);
 void come_up(struct replica *r, enum restart how);
 const char *segment_path(log_offset base, const char *suffix);
 void flip(struct replica *r, int batch, size_t byte, uint8_t mask);
-void relabel(struct replica *r, log_offset base, const uint8_t *batch);
 void remove_segment(struct replica *r, log_offset base);
 // Checks the whole log in steps of this size and returns the digest.
 uint64_t check_all(struct replica *r, uint64_t step_bytes);

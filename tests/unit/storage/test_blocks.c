@@ -11,7 +11,6 @@
 #include "core/record/batch.h"
 #include "storage/format/batch_scan.h"
 #include "storage/repair/log_verify.h"
-#include "storage/log/segment_label.h"
 #include "storage/small_file.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"
@@ -213,7 +212,6 @@ static void an_unsynced_block_with_later_offsets_is_cut_off(void **state)
     copy_foreign_block(block, SECOND, 0, VALUE_BYTES);
     assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, BLOCK)),
                      0);
-    relabel(&r, 0, block);
     come_up(&r, KILLED);
     assert_int_equal(plog_end_offset(r.locks.log), 0);
     replica_fini(&r);
@@ -238,7 +236,6 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
         if (shape >= 2 && shape < 6) // a flipped bit in its first or second batch
             block[(size_t)(shape / 4) * batch_size(block) + BATCH_HEADER_BYTES] ^= 1;
         vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), slice_of(block, size));
-        relabel(&r, 0, block); // as good as none
         start(&r, CLEAN);
         assert_int_equal(plog_end_offset(r.locks.log), 4);
         assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
@@ -265,7 +262,6 @@ static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void 
         copy_foreign_block(block, 0, 0, 100);
         assert_int_equal(
             vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, size)), 0);
-        relabel(&r, 0, block);
         if (closed)
             start(&r, AFTER_FLUSH);
         struct plog_read_args args = {.bound = 4, .max_bytes = 1, .min_one = true};
@@ -274,7 +270,6 @@ static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void 
     }
 }
 
-// Without the label, this log's own batches in front of an unfinished write would look the same.
 static void an_unsynced_first_block_with_the_expected_offsets_is_cut_off(void **state)
 {
     struct replica r;
@@ -341,6 +336,8 @@ static void an_unsynced_last_block_with_later_offsets_is_cut_off(void **state)
 {
     for (int shape = 0; shape < 8; shape++) {
         struct replica r, other;
+        if ((shape & 1) && !(shape & 4)) // in the last segment of a compacted log, this is a true gap
+            continue;
         init_two_blocks(&r, shape & 1, 1, VALUE_BYTES);
         init_two_blocks(&other, true, 100, shape & 2 ? VALUE_BYTES + 9 : VALUE_BYTES);
         size_t len = plog_size(r.locks.log) - BLOCK;
@@ -383,20 +380,6 @@ static void a_true_gap_at_the_last_block_stays(void **state)
     }
 }
 
-// As an older release leaves it.
-static void a_gap_at_the_last_block_stays_in_a_compacted_segment_without_a_label(void **state)
-{
-    struct replica r;
-    init_two_blocks(&r, true, 100, VALUE_BYTES);
-    go_down(&r, KILLED);
-    struct vfs *fs = vfs_faulty_fs(r.store.disk);
-    struct slice bytes = vfs_faulty_peek(r.store.disk, segment_path(0, ".log"), false);
-    assert_int_equal(small_file_replace(fs, segment_path(0, ".log"), bytes, true, NULL), 0);
-    come_up(&r, KILLED);
-    assert_int_equal(plog_end_offset(r.locks.log), 106);
-    replica_fini(&r);
-}
-
 // Gaps are valid there, but not one that passes the next segment's base.
 static void a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch(void **state)
 {
@@ -416,7 +399,7 @@ static void a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_ba
 // The kernel reads the whole page, whichever of its bytes are wanted.
 static void no_read_brings_an_evicted_page_back_behind_the_trust(void **state)
 {
-    for (int reader = 0; reader < 3; reader++) {
+    for (int reader = 0; reader < 2; reader++) {
         struct replica r;
         struct vfs_file *file;
         struct batch_scan scan;
@@ -428,60 +411,13 @@ static void no_read_brings_an_evicted_page_back_behind_the_trust(void **state)
         assert_true(file_trust_holds(file, 0, r.batch_bytes, 0));
         vfs_faulty_evict_block(r.store.disk, segment_path(0, ".log"), 0);
         batch_scan_init(&scan, file, r.batch_bytes, BLOCK, NULL, BATCH_SCAN_BYTES);
-        assert_true(reader == 0   ? batch_scan_bytes(&scan, sizeof header) != NULL
-                    : reader == 1 ? batch_scan_peek(&scan, header)
-                                  : !segment_begins_foreign(file, NULL, 0));
+        assert_true(reader == 0 ? batch_scan_bytes(&scan, sizeof header) != NULL
+                                : batch_scan_peek(&scan, header));
         assert_false(file_trust_holds(file, 0, r.batch_bytes, 0));
         batch_scan_fini(&scan);
         vfs_file_unref(file);
         replica_fini(&r);
     }
-}
-
-// A log of one block, which has the same size, offsets and positions as the other file.
-static void init_small(struct replica *r, leader_epoch epoch, uint8_t fill)
-{
-    store_init(&r->store, 1);
-    r->store.config.index_interval_bytes = 0;
-    owner_init(&r->locks, store_create(&r->store, "t"));
-    r->owner = (struct plog_owner){&r->locks.io_lock, &r->locks.lock, &r->locks.log};
-    append(r, r->locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = fill, .epoch = epoch});
-    r->source.data = store_read_all(r->locks.log, 0, &r->source.len);
-    r->batch_bytes = batch_size(r->source.data);
-}
-
-static void the_label_exposes_a_first_block_that_fits_in_every_respect(void **state)
-{
-    for (enum stop how = NONE; how <= CLEAN; how++) {
-        struct replica r, other;
-        init_small(&r, 0, 't');
-        init_small(&other, 0, 'u');
-        stop(&r, how);
-        assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, other.source), 0);
-        start(&r, how);
-        assert_int_equal(count_unreadable(&r, 1), 4);
-        (void)check_all(&r, 5000);
-        assert_int_equal(only_damage(&r).from, 0);
-        patch_all(&r);
-        assert_whole(&r);
-        replica_fini(&other);
-        replica_fini(&r);
-    }
-}
-
-static void the_label_of_batches_that_an_older_release_has_replaced_is_ignored(void **state)
-{
-    struct replica r, earlier;
-    init_small(&earlier, 1, 'u');
-    init_small(&r, 2, 't');
-    stop(&r, CLEAN);
-    relabel(&r, 0, earlier.source.data);
-    start(&r, CLEAN);
-    assert_int_equal(count_unreadable(&r, 1), 0);
-    (void)check_all(&r, 5000);
-    assert_false(plog_is_damaged(r.locks.log));
-    replica_fini(&earlier);
-    replica_fini(&r);
 }
 
 // Its cleaner indexes the last record that it kept of a chunk, which may lie inside a later batch.
@@ -657,11 +593,8 @@ TEST_GROUP("blocks")
         cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
         cmocka_unit_test(an_unsynced_last_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_true_gap_at_the_last_block_stays),
-        cmocka_unit_test(a_gap_at_the_last_block_stays_in_a_compacted_segment_without_a_label),
         cmocka_unit_test(a_raised_last_offset_of_a_closed_compacted_segment_costs_only_its_batch),
         cmocka_unit_test(no_read_brings_an_evicted_page_back_behind_the_trust),
-        cmocka_unit_test(the_label_exposes_a_first_block_that_fits_in_every_respect),
-        cmocka_unit_test(the_label_of_batches_that_an_older_release_has_replaced_is_ignored),
         cmocka_unit_test(an_index_of_kafka_3_that_names_an_offset_inside_a_batch_is_no_damage),
         cmocka_unit_test(a_bad_last_block_of_a_stopped_log_is_not_cut_off),
         cmocka_unit_test(recovery_replays_nothing_below_a_sync_point),

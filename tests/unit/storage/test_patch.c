@@ -157,7 +157,6 @@ static void a_batch_that_the_source_contradicts_is_not_kept_by_mending(void **st
     struct slice other =
         batch_make(&(struct batch_spec){.base = (log_offset)END, .count = 9, .epoch = 5, .fill = 'u'});
     assert_int_equal(vfs_faulty_overwrite(r.store.disk, segment_path((log_offset)END, ".log"), 0, other), 0);
-    relabel(&r, (log_offset)END, other.data); // as good as none
     assert_int_equal(
         vfs_faulty_corrupt(r.store.disk, segment_path((log_offset)END, ".log"), other.len + 70, 1), 0);
     (void)check_all(&r, UINT64_MAX);
