@@ -4,6 +4,7 @@
 
 #include "core/controller/drain.h"
 #include "core/controller/reassignment.h"
+#include "core/metadata/release.h"
 
 #define GROWTH_INTERVALS 6 // sizes are taken as they will be after this long at the present write rate
 
@@ -186,7 +187,10 @@ static void add_topic(struct model *m, const struct image_topic *t)
                 SKIP_COPYING);
         skip_if(part, pinned, SKIP_PINNED);
         skip_if(part, partition_reassigning(p), SKIP_SHRINKING);
-        skip_if(part, p->replicas_count < min_isr, SKIP_FEW_REPLICAS);
+        skip_if(part,
+                p->replicas_count < min_isr &&
+                    !release_cluster_can(m->d->image, CAPABILITY_STEADY_MIN_ISR, NULL),
+                SKIP_FEW_REPLICAS);
         m->plan_partitions[at] = (struct planner_partition){.topic = first};
         add_partition(m, part, &m->plan_partitions[at]);
     }

@@ -27,9 +27,10 @@ static const struct {
                      "a move would delete its cutoff files. It waits until they are gone; 'kraft-admin "
                      "log-dirs' lists them"},
     [SKIP_TRANSFER] = {"transfer", false, "it waits until its move between log directories has ended"},
-    [SKIP_FEW_REPLICAS] = {"min_insync_replicas", true,
-                           "it would refuse writes during the copy. It waits until the topic's "
-                           "min.insync.replicas is at most its replication factor"},
+    [SKIP_FEW_REPLICAS] =
+        {"min_insync_replicas", true,
+         "it would refuse writes during the copy. It waits until every node runs 0.4.0, or the topic's "
+         "min.insync.replicas is at most its replication factor"},
     [SKIP_RESTING] = {"resting", false, "it has moved lately, and rests"},
     [SKIP_TOO_FEW_BROKERS] = {"too_few_brokers", true,
                               "every usable broker has a replica already. Add a broker"},

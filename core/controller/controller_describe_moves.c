@@ -5,6 +5,8 @@
 #include "core/controller/drain.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/plan_runner.h"
+#include "core/metadata/min_isr.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "core/protocol/gen/describe_move_plan_response.h"
 #include "core/protocol/gen/describe_replicas_request.h"
@@ -26,6 +28,7 @@ static struct kp_describe_replicas_response_broker describe_broker(struct contro
         .stopping = b->in_controlled_shutdown,
         .drained = drain__marked(c->image, b->id),
         .accepts_replicas = !drain__why_closed(c->image, b->id),
+        .steady_min_isr = release_broker_can(b, CAPABILITY_STEADY_MIN_ISR),
         .heartbeat_age_ms = (int64_t)(c->now - session->heard) / 1000,
         .fence_reason = fence != FENCE_NONE ? slice_str(fence_reason_name(fence)) : SLICE_NULL,
         .removal_reason =
@@ -74,6 +77,7 @@ static void describe_partition(struct controller *c, const struct image_topic *t
     if (suspects > 0)
         describe_removals(c, t, p, out);
     out->leader = p->leader;
+    out->uncounted = min_isr_uncounted_of(c->image, p);
     out->traffic = broker_load_traffic(c, t, out->partition_index);
     BROKER_LIST_STORE(out, replicas, broker_list_copy(c->arena, PARTITION_LIST(p, replicas)));
     BROKER_LIST_STORE(out, isr, broker_list_copy(c->arena, PARTITION_LIST(p, isr)));

@@ -5,6 +5,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/lost_logs.h"
 #include "core/controller/silent_brokers.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/kraft_tags.h"
 
 #define COMMITTERS_MIN 2 // a leader that no follower reaches stalls until it is the whole ISR
@@ -57,7 +58,8 @@ static enum handicap handicap_of(const struct controller *c, const struct image_
         inbound += !misses(session, b->id);
         outbound += !misses(session_of(c, b), id);
     }
-    if (inbound < peers && (1 + inbound < COMMITTERS_MIN || 1 + inbound < controller__min_isr(c, t)))
+    if (inbound < peers && (1 + inbound < COMMITTERS_MIN ||
+                            1 + inbound < min_isr_effective_of(c->image, p, controller__min_isr(c, t))))
         return HANDICAP_CANNOT_COMMIT;
     return peers > 0 && outbound == 0 ? HANDICAP_CANNOT_DIAL : HANDICAP_NONE;
 }

@@ -18,6 +18,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/lost_logs.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 #include "core/metadata/unclean_epoch.h"
 
@@ -119,10 +120,14 @@ bool partition_change__acceptable(const struct partition_change *b, broker_id id
 
 // ---- ELR
 // -----------------------------------------------------------------------------------------------------
+// What the leader asks for if no replica is eligible. New replicas count from the change that ends their
+// move. Those that this change removes still count, as in Kafka; if all others are in sync, none can be
+// eligible.
 static int32_t effective_min_isr(const struct partition_change *b)
 {
-    int32_t min = controller__min_isr(b->c, b->topic);
-    return min < b->p->replicas_count ? min : b->p->replicas_count;
+    int32_t adding = b->adding_count > 0 ? b->p->adding_count : 0;
+    return min_isr_effective(controller__min_isr(b->c, b->topic), b->p->replicas_count,
+                             min_isr_uncounted(b->c->image, b->p->leader, adding, 0));
 }
 
 static void add_once(broker_id *ids, int32_t *count, broker_id id)

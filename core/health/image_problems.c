@@ -7,6 +7,7 @@
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/losses.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
 #define TINY_THROTTLE_BYTES 1000 // per second; the autopilot accepts no less
@@ -19,8 +20,8 @@ static int32_t min_isr_of(const struct image *image, enum config_resource_type t
     return text.len > 0 && config_read_long(text, &value) ? (int32_t)value : otherwise;
 }
 
-static void examine_topic(struct problems *list, const struct image_topic *t, int32_t min_isr,
-                          bool has_other_brokers)
+static void examine_topic(struct problems *list, const struct image *image, const struct image_topic *t,
+                          int32_t min_isr, bool has_other_brokers)
 {
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
         const struct image_partition *p = topic_partition(t, i);
@@ -32,7 +33,7 @@ static void examine_topic(struct problems *list, const struct image_topic *t, in
             problems_add_partition(list, PROBLEM_OFFLINE_PARTITIONS, -1, topic_name(t), i);
             continue;
         }
-        if (p->isr_count < required_isr(p, min_isr))
+        if (p->isr_count < min_isr_effective_of(image, p, min_isr))
             problems_add_partition(list, PROBLEM_UNDER_MIN_ISR, -1, topic_name(t), i);
         if (is_under_replicated(p))
             problems_add_partition(list, PROBLEM_UNDER_REPLICATED, -1, topic_name(t), i);
@@ -106,7 +107,8 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
     }
     int32_t cluster_min_isr = min_isr_of(image, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), file_min_isr);
     for (const struct image_topic *t = NULL; (t = image_topic_next(image, t));)
-        examine_topic(list, t, min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
+        examine_topic(list, image, t,
+                      min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
                       brokers_up > 1);
     examine_losses(list, image);
     examine_releases(list, image);

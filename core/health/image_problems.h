@@ -9,11 +9,6 @@
 // `file_min_isr`: min.insync.replicas where the metadata has none. Visits every partition.
 void problems_of_image(struct problems *list, const struct image *image, int32_t file_min_isr);
 
-static inline int32_t required_isr(const struct image_partition *p, int32_t min_isr)
-{
-    return min_isr < p->replicas_count ? min_isr : p->replicas_count;
-}
-
 static inline bool is_under_replicated(const struct image_partition *p) // a move's new replicas do not count
 {
     return p->isr_count < p->replicas_count - p->adding_count;

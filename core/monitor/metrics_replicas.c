@@ -4,6 +4,7 @@
 // Dashboards sum kafka_exporter's series over all nodes, so each has one source: the partition's leader, or
 // the active controller if there is none.
 #include "core/group/pattern.h"
+#include "core/metadata/min_isr.h"
 #include "core/monitor/exposition.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
@@ -125,7 +126,7 @@ static int64_t *add_row(struct scan *s, partition_id index)
 static void describe_as_source(struct scan *s, partition_id index, int64_t *figures)
 {
     const struct image_partition *p = topic_partition(s->topic, index);
-    int32_t required = required_isr(p, s->min_isr);
+    int32_t required = min_isr_effective_of(s->e->monitor->image, p, s->min_isr);
     figures[LEADER] = p->leader;
     figures[PREFERRED] = p->leader == partition_preferred(p);
     figures[REPLICAS] = p->replicas_count;

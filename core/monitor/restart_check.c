@@ -6,6 +6,7 @@
 #include "core/monitor/restart_check.h"
 
 #include "core/base/mem.h"
+#include "core/metadata/min_isr.h"
 #include "core/monitor/reply.h"
 
 #define POLL_MS 50
@@ -37,8 +38,8 @@ static void count_risks(const struct monitor *m, node_id node, int32_t margin, i
             topic = w.topic;
             min_isr = monitor_min_isr(m, topic);
         }
-        enum restart_risk risk =
-            restart_risk_of(p->replicas_count, p->isr_count, required_isr(p, min_isr), margin);
+        enum restart_risk risk = restart_risk_of(p->replicas_count, p->isr_count,
+                                                 min_isr_effective_of(m->image, p, min_isr), margin);
         if (p->leader != LEADER_NONE && risk != RISK_NONE && ++counts[risk] <= RISK_PARTITIONS_LISTED &&
             names)
             json_array_append_new(names[risk],

@@ -6,6 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/group/group.h"
+#include "core/metadata/min_isr.h"
 #include "core/monitor/view_tier.h"
 #include "core/txn/txn.h"
 
@@ -48,7 +49,7 @@ enum partition_health view_partition_health(const struct topic_view *t, const st
 {
     if (p->leader == LEADER_NONE)
         return OFFLINE;
-    if (p->isr_count < required_isr(p, t->min_isr))
+    if (p->isr_count < min_isr_effective_of(t->image, p, t->min_isr))
         return UNDER_MIN_ISR;
     return is_under_replicated(p) ? UNDER_REPLICATED : HEALTHY;
 }
@@ -64,7 +65,8 @@ static bool has_rates(const struct view *v, broker_id broker, const struct image
 static void add_topic(struct view *v, const struct image_topic *topic)
 {
     struct topic_view *t = arena_alloc(&v->arena, sizeof *t);
-    *t = (struct topic_view){.topic = topic, .min_isr = monitor_min_isr(v->monitor, topic)};
+    *t =
+        (struct topic_view){.image = v->image, .topic = topic, .min_isr = monitor_min_isr(v->monitor, topic)};
     t->lag = t->lag_reported = UNKNOWN;
     t->groups = v->complete[SOURCE_GROUPS] ? 0 : UNKNOWN;
     (void)hmap_put_uuid(&v->topics, topic_id(topic), t);

@@ -14,6 +14,7 @@ enum view_source { SOURCE_METADATA, SOURCE_DISKS, SOURCE_GROUPS, SOURCE_TRANSACT
 
 // A sum is UNKNOWN unless all its parts are known.
 struct topic_view {
+    const struct image *image;
     const struct image_topic *topic;
     int32_t min_isr;
     enum partition_health health; // of its worst partition

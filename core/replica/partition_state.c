@@ -4,6 +4,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/gen/errors.h"
 
 #define DEFAULT_LAG_MS 30000 // replica.lag.time.max.ms
@@ -110,7 +111,7 @@ bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id i
 
 int32_t partition_state_min_isr(const struct partition_state *s)
 {
-    return s->min_isr < s->replicas_count ? s->min_isr : s->replicas_count;
+    return min_isr_effective(s->min_isr, s->replicas_count, s->uncounted);
 }
 
 static bool is_kept_out(const struct partition_state *s, const struct replica_progress *o)
@@ -248,6 +249,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     bool new_epoch = a->epoch > s->epoch || s->role == REPLICA_NONE;
     bool lead = a->leader == s->self;
     replace_ids(&s->replicas, &s->replicas_count, a->replicas, a->replicas_count);
+    s->uncounted = a->uncounted;
     set_isr(s, a);
     partition_state_drop_proposal(s);
     s->leader = a->leader;

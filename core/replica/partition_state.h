@@ -67,6 +67,7 @@ struct partition_state {
     struct replica_progress *others; // as leader: the other replicas; NULL where there are none
     int32_t others_count;            // number of them
     int32_t min_isr;                 // min.insync.replicas of the topic
+    int32_t uncounted;               // replicas that do not count towards it (core/metadata/min_isr.h)
     struct ack_lease lease;          // for acks=1
     log_offset epoch_start;          // log end when we became leader of `epoch`; -1 as follower
     log_offset log_start;            // first offset that may be read
@@ -98,6 +99,7 @@ struct partition_assignment {
     bool copying;              // a move adds this replica, and it is not in the ISR yet
     const broker_id *replicas; // preferred first
     int32_t replicas_count;    // number of them
+    int32_t uncounted;         // those of them that do not count towards min.insync.replicas
     const broker_id *isr;      // committed ISR
     int32_t isr_count;         // number of them
 };

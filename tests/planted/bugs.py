@@ -199,7 +199,7 @@ BUGS = [
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
     # Health
-    Bug('small-isr-is-no-problem', 'core/health/image_problems.c', 'p->isr_count < required_isr(p, min_isr)', 'p->isr_count < 0', MISTAKES),
+    Bug('small-isr-is-no-problem', 'core/health/image_problems.c', 'p->isr_count < min_isr_effective_of(image, p, min_isr)', 'p->isr_count < 0', MISTAKES),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
     # Invariants

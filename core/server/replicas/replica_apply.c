@@ -6,6 +6,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/controller/autopilot_state.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
@@ -632,6 +633,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .copying = is_copying(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,
+                                      .uncounted = min_isr_uncounted_of(a->image, d->after),
                                       .isr = partition_isr(d->after),
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);

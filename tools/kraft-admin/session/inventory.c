@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "core/base/bytes.h"
+#include "core/metadata/min_isr.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/metadata_request.h"
@@ -89,8 +90,15 @@ const char *inventory_broker_state(const struct inventory_broker *b)
 
 int32_t inventory_min_isr(const struct inventory_partition *p)
 {
-    return p->topic->min_insync_replicas < p->info->replicas_count ? p->topic->min_insync_replicas
-                                                                   : p->info->replicas_count;
+    return min_isr_effective(p->topic->min_insync_replicas, p->info->replicas_count, p->info->uncounted);
+}
+
+bool inventory_has_steady_min_isr(const struct inventory *inv)
+{
+    for (int32_t i = 0; i < inv->brokers_count; i++)
+        if (inv->brokers[i].registered && !inv->brokers[i].info.steady_min_isr)
+            return false;
+    return true;
 }
 
 static struct inventory_broker *add_unregistered(struct admin *a, struct inventory *inv, broker_id id)

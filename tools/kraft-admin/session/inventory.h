@@ -60,6 +60,8 @@ struct inventory_partition *inventory_partition(const struct inventory *inv, str
 const char *inventory_broker_state(const struct inventory_broker *b);
 // min.insync.replicas as it takes effect: at most the number of replicas.
 int32_t inventory_min_isr(const struct inventory_partition *p);
+// Whether that stays the same during a move, whichever broker leads.
+bool inventory_has_steady_min_isr(const struct inventory *inv);
 
 // admin_call for Kraft's own controller APIs. Returns ADMIN_OK, or an exit code after printing the error.
 int admin_call_controller(struct admin *a, int api_key, const void *request, void *response);

@@ -11,6 +11,7 @@ groups = [
   'leader_fitness',
   'lockout',
   'losses',
+  'min_isr',
   'move_plan',
   'partition_invariant',
   'partitions',

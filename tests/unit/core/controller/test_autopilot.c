@@ -98,6 +98,14 @@ static void a_dead_broker_is_replaced_after_the_timeout_at_the_throttle(void **s
     assert_non_null(image_broker(f->k.img, 5));
 }
 
+static void a_minimum_above_the_factor_holds_no_replica_back(void **state)
+{
+    struct flight *f = *state;
+    f->k.opts.min_insync_replicas = 4;
+    begin_healing(f);
+    assert_int_equal(count_waits(f, "min_insync_replicas", true), 0);
+}
+
 static void a_new_controller_finishes_the_round_and_counts_from_zero(void **state)
 {
     struct flight *f = *state;
@@ -791,6 +799,7 @@ TEST_GROUP("autopilot")
 {
     const struct CMUnitTest tests[] = {
         flight_test(a_dead_broker_is_replaced_after_the_timeout_at_the_throttle),
+        flight_test(a_minimum_above_the_factor_holds_no_replica_back),
         flight_test(a_new_controller_finishes_the_round_and_counts_from_zero),
         flight_test(a_pause_of_the_controller_is_no_absence),
         flight_test(a_single_replica_is_reported_and_left_alone),

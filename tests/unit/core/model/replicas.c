@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
+#include "core/metadata/min_isr.h"
 #include "storage/file_cache.h"
 #include "tests/unit/core/model/replicas.h"
 
@@ -94,6 +95,7 @@ void replica_hear(struct replicas *r, struct replica *n, unsigned image)
                                      .recovering = p->recovery == RECOVERY_RECOVERING,
                                      .replicas = partition_replicas(p),
                                      .replicas_count = p->replicas_count,
+                                     .uncounted = min_isr_uncounted_of(r->images[image], p),
                                      .isr = partition_isr(p),
                                      .isr_count = p->isr_count};
     n->heard = image;
