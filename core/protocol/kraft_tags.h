@@ -18,6 +18,8 @@
 #define KP_TAG_ID_TAKEN 10000
 // DescribeQuorum response, per observer that is a controller: its listener as text, NAME://HOST:PORT.
 #define KP_TAG_CONTROLLER_LISTENER 10000
+// DescribeQuorum response, per voter: the leader does not expect to hear from it soon.
+#define KP_TAG_VOTER_AWAY 10001
 // DescribeCluster response: a ReachReport with the broken links between the nodes, if there are any.
 #define KP_TAG_BROKEN_LINKS 10011
 // WriteShareGroupState request and response, per topic: its group id, in a request for several groups.

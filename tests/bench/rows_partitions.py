@@ -154,6 +154,8 @@ def measure(bench, name, partitions, restart):
                 victim.end()
                 watch.wait(missing=1)
                 result['health_degraded_s'] = health_seconds(bench, trio, 1)
+                bench.record('R2', trio, result)  # before the clean-up, which takes minutes
+                bench.save()
         return trio, result
 
 
@@ -169,4 +171,4 @@ def run(bench, rows):
         for trio, result in runs.values():
             bench.record('R1', trio, result)
     if 'R2' in rows and 'kraft' in opts.peers:
-        bench.record('R2', *measure(bench, 'kraft', 5000 if opts.short else 100_000, True))
+        measure(bench, 'kraft', 5000 if opts.short else 100_000, True)

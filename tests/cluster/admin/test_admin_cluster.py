@@ -6,6 +6,7 @@ import os
 import pytest
 
 import kraft
+import monitoring
 import quorum
 import replicated
 import wire
@@ -83,6 +84,24 @@ def test_health_names_what_is_wrong(cluster):
     assert {row['topic']: row['bytes'] for row in admin_json(brokers[1].address, 'topics', 'list', '--size')} == {'spread': 0, 'single': -1}
     brokers[3].start(wait=False)
     assert admin(brokers[3].address, 'health', '--wait').stdout.startswith('healthy: 3 of 3 brokers up')
+
+
+@pytest.mark.slow
+def test_health_does_not_wait_for_a_dead_former_controller(cluster):
+    """The next active controller has never heard from it. To wait for it in vain takes about 40 polls."""
+    brokers = monitoring.trio(cluster)
+    leader = quorum.wait_leader(brokers[1])
+    survivor = brokers[leader % 3 + 1]
+    brokers[leader].kill()
+    kraft.wait_for('the problems', lambda: problems(survivor.address) == {'broker_down', 'voter_behind'})
+
+    def polls():
+        return sum(monitoring.Metrics(survivor).values('kafka_network_requestmetrics_requests_total', request='DescribeQuorum'))
+
+    def is_brief():
+        before = polls()
+        return 'voter_behind' in problems(survivor.address) and 0 < polls() - before < 20
+    kraft.wait_for('a brief check', is_brief)
 
 
 @pytest.mark.slow

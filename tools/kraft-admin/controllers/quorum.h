@@ -21,12 +21,13 @@ struct quorum_health {
     struct broker_list observers; // nodes without a vote
     node_id idle_controller;      // one that runs as an observer; -1 none
     int32_t silent;               // voters that had been silent for too long to wait for them
+    int32_t away;                 // further ones that the leader does not expect to answer soon
 };
 
 // These return ADMIN_OK, or an exit code after printing the error.
 int quorum_ask(struct admin *a, struct kp_describe_quorum_response *r,
                const struct kp_describe_quorum_response_partition_data **state);
-// Takes up to two seconds if a voter has just stopped. Returns at once, without `caught_up`, if `node` is
+// Takes up to two seconds if a voter has just frozen. Returns at once, without `caught_up`, if `node` is
 // given (not -1) and is not a voter.
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out);
 // `listener` is NAME://HOST:PORT; NULL takes every --listener.

@@ -2,11 +2,13 @@
 // Which voters are caught up; kraft-admin quorum transfer.
 #include "core/protocol/gen/transfer_quorum_leader_request.h"
 #include "core/protocol/gen/transfer_quorum_leader_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define CATCH_UP_MS 2000 // the default of controller.quorum.fetch.timeout.ms
+#define RETURN_MS 300    // for a voter that its leader does not expect; it may be connecting just now
 #define POLL_MS 50
 
 // `since` is a time on the leader's clock; -1 sets it to now. Only later contact counts, so a voter that died
@@ -24,6 +26,7 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
                                   broker_list_create(&a->arena, s->current_voters_count),
                                   broker_list_create(&a->arena, s->observers_count),
                                   -1,
+                                  0,
                                   0};
     for (int32_t i = 0; *since < 0 && i < s->current_voters_count; i++)
         if (s->current_voters[i].replica_id == s->leader_id)
@@ -35,6 +38,8 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
             out->caught_up.ids[out->caught_up.count++] = voter->replica_id;
         else if (voter->last_fetch_timestamp >= 0 && voter->last_fetch_timestamp < *since - CATCH_UP_MS)
             out->silent++;
+        else if (kp_tag_has(&voter->unknown_tags, KP_TAG_VOTER_AWAY))
+            out->away++;
     }
     for (const replica_state *o = s->observers; o < s->observers + s->observers_count; o++) {
         out->observers.ids[out->observers.count++] = o->replica_id;
@@ -44,13 +49,21 @@ static int read_health(struct admin *a, time_ms *since, struct quorum_health *ou
     return ADMIN_OK;
 }
 
+static int64_t patience_ms(const struct quorum_health *q)
+{
+    int32_t awaited = q->voters.count - q->caught_up.count - q->silent;
+    if (awaited > q->away)
+        return CATCH_UP_MS;
+    return awaited > 0 ? RETURN_MS : 0;
+}
+
 int quorum_check_health(struct admin *a, node_id node, struct quorum_health *out)
 {
     time_ms since = -1;
     int status = read_health(a, &since, out);
-    int64_t deadline = kclient_now_ms() + CATCH_UP_MS;
+    int64_t begun = kclient_now_ms();
     while (status == ADMIN_OK && (node < 0 || broker_list_has(out->voters, node)) &&
-           out->caught_up.count + out->silent < out->voters.count && kclient_now_ms() < deadline) {
+           kclient_now_ms() - begun < patience_ms(out)) {
         sleep_ms(POLL_MS);
         status = read_health(a, &since, out);
     }

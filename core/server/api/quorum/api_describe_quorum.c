@@ -13,11 +13,21 @@
 
 #define METADATA_TOPIC "__cluster_metadata"
 #define NAMESAKE_FORGET_MS 10000 // for an observer that has a member's node id
+#define FIRST_ANSWER_US 2000000  // a running voter answers a new leader sooner
 
 typedef struct kp_describe_quorum_response_partition_data partition_data;
 typedef struct kp_describe_quorum_response_replica_state replica_state;
 
-static void fill_voters(const struct quorum_description *d, partition_data *p, struct arena *arena)
+// A last fetch of -1 does not tell a client whether the voter is gone or the leader is new.
+static bool is_away(struct controller_node *cn, const struct quorum_member *m)
+{
+    if (quorum_link_to(controller_node_quorum(cn), m->voter.id) == QUORUM_LINK_DOWN)
+        return true;
+    return m->last_fetch_ms < 0 && node_clock(cn->opts.node) - cn->sessions.started > FIRST_ANSWER_US;
+}
+
+static void fill_voters(struct controller_node *cn, const struct quorum_description *d, partition_data *p,
+                        struct arena *arena)
 {
     p->current_voters = arena_alloc(arena, (d->members_count + 1) * sizeof(replica_state));
     for (uint32_t i = 0; i < d->members_count; i++) {
@@ -31,6 +41,8 @@ static void fill_voters(const struct quorum_description *d, partition_data *p, s
         r->log_end_offset = m->log_end_offset;
         r->last_fetch_timestamp = m->last_fetch_ms;
         r->last_caught_up_timestamp = m->last_caught_up_ms;
+        if (is_away(cn, m))
+            kp_tag_add_flag(&r->unknown_tags, KP_TAG_VOTER_AWAY, arena);
     }
 }
 
@@ -134,7 +146,7 @@ void api_describe_quorum(struct request *rq)
     }
     if (asked && active) {
         p->high_watermark = d->high_watermark;
-        fill_voters(d, p, &rq->arena);
+        fill_voters(cn, d, p, &rq->arena);
         fill_observers(cn, d, p, &rq->arena, node_wall(node_loop_node(rq->loop->loop)));
         fill_nodes(d, &out, &rq->arena);
     }
