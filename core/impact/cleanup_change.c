@@ -6,6 +6,7 @@
 #include "core/config/topic_config.h"
 
 #define NO_LIMIT (-1)
+#define MIN_ISR_KEY "min.insync.replicas"
 
 // The topic keys that cleanup_change_add compares. The broker keys behind them come from the table of keys.
 static const char *const topic_keys[] = {
@@ -29,9 +30,17 @@ static bool decides_cleanup(struct slice name)
 bool cleanup_change_is_possible(const struct config_edits *edits)
 {
     for (size_t i = 0; i < edits->count; i++)
-        if (decides_cleanup(edits->pairs[i].name))
+        if (decides_cleanup(edits->pairs[i].name) || slice_equal_str(edits->pairs[i].name, MIN_ISR_KEY))
             return true;
     return false;
+}
+
+bool cleanup_change_is_only_min_isr(const struct config_edits *edits)
+{
+    for (size_t i = 0; i < edits->count; i++)
+        if (decides_cleanup(edits->pairs[i].name))
+            return false;
+    return true;
 }
 
 // ---- resolving
@@ -106,6 +115,16 @@ static void add_limit(struct cleanup_limit *limit, int64_t before, int64_t after
     limit->lowered |= lowered;
 }
 
+static void add_min_isr(struct min_isr_change *change, int32_t before, int32_t after)
+{
+    if (after <= before)
+        return;
+    if (change->after == 0 || before < change->before)
+        change->before = before;
+    if (after > change->after)
+        change->after = after;
+}
+
 // A local limit that only follows the total one is no change of its own.
 static bool shortens_local_tier(const struct policy *before, const struct policy *after)
 {
@@ -123,6 +142,7 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     bool resumes = before.paused && !after.paused;
     add_limit(&change->age, before.age_ms, after.age_ms, resumes);
     add_limit(&change->size, before.size_bytes, after.size_bytes, resumes);
+    add_min_isr(&change->min_isr, before.topic.min_insync_replicas, after.topic.min_insync_replicas);
     if (after.topic.cleanup_compact) {
         change->starts_compaction |= !before.topic.cleanup_compact;
         change->hastens_compaction |=

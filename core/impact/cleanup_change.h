@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// In which ways a change of configs makes a topic keep less than before.
+// In which ways a change of configs makes a topic keep less than before, or refuse writes.
 #ifndef KRAFT_IMPACT_CLEANUP_CHANGE_H
 #define KRAFT_IMPACT_CLEANUP_CHANGE_H
 
@@ -18,6 +18,11 @@ struct cleanup_limit {
     int64_t value; // in ms or bytes
 };
 
+struct min_isr_change {
+    int32_t before, after; // min.insync.replicas if it rises; otherwise 0
+    bool alone;            // set by the caller, to cleanup_change_is_only_min_isr
+};
+
 // All zero: the topic keeps at least what it kept.
 struct cleanup_change {
     struct cleanup_limit age, size; // retention.ms and retention.bytes
@@ -25,11 +30,16 @@ struct cleanup_change {
     bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
     bool drops_remote_tier;   // tiering is turned off
     bool shortens_local_tier; // uploaded records leave the brokers sooner
-    bool unknown;             // set by the caller if no broker has told the topic's configs
+    struct min_isr_change min_isr;
+    bool unknown; // set by the caller if no broker has told the topic's configs
 };
 
-// Whether the edits name a key that decides what a topic keeps. If not, no topic needs to be looked at.
+// Whether the edits name a key that decides what a topic keeps or accepts. If not, no topic needs to be
+// looked at.
 bool cleanup_change_is_possible(const struct config_edits *edits);
+
+// Whether min.insync.replicas is the only such key, so that no record is at stake.
+bool cleanup_change_is_only_min_isr(const struct config_edits *edits);
 
 // Adds what the edits change on one broker. `settings` are the synonyms of all keys in that broker's answer
 // to DescribeConfigs for the topic. Defaults can differ between brokers and any replica may come to lead, so

@@ -10,6 +10,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
+#include "core/metadata/min_isr.h"
 #include "core/metadata/topic_name.h"
 
 #define TIMESTAMP_LATEST (-1) // of ListOffsets
@@ -130,7 +131,7 @@ struct answer {
     const struct impact_change *change;
     struct strbuf text; // empty: nothing is destroyed
     struct tally lost;  // where several causes take records, the largest
-    int64_t copies, offsets, logins;
+    int64_t copies, offsets, logins, stopped;
 };
 
 struct phrase {
@@ -237,6 +238,35 @@ static void assess_configs(struct answer *a)
         say(a, "Topic", "loses the brokers' copies of uploaded records sooner; the object store keeps them");
 }
 
+static bool takes_writes(const struct impact_partition *p, int32_t min_isr)
+{
+    return p->in_sync > 0 && p->in_sync >= min_isr_effective(min_isr, p->replicas, p->uncounted);
+}
+
+// Without the present configs, the minimum may rise from any number to any other.
+static void assess_min_isr(struct answer *a)
+{
+    const struct impact_change *c = a->change;
+    bool guesses = c->cleanup.unknown && c->cleanup.min_isr.alone;
+    int32_t before = guesses ? 1 : c->cleanup.min_isr.before;
+    int32_t after = guesses ? INT32_MAX : c->cleanup.min_isr.after;
+    for (int32_t i = 0; i < c->partitions_count; i++)
+        a->stopped += takes_writes(&c->partitions[i], before) && !takes_writes(&c->partitions[i], after);
+    if (guesses && (a->stopped > 0 || c->partitions_count == 0)) {
+        a->lost.partial = true;
+        if (slice_is_null(c->subject))
+            strbuf_add_str(&a->text,
+                           "Any topic may refuse writes with acks=all: the topics cannot be listed.");
+        else
+            say(a, "Topic", "may refuse writes with acks=all: its present configs cannot be read");
+    } else if (a->stopped > 0) {
+        say(a, "Topic",
+            "refuses writes with acks=all in %s, until enough replicas are in sync for "
+            "min.insync.replicas=%d",
+            plural(a->stopped, "partition").text, after);
+    }
+}
+
 static void assess_deletion(struct answer *a)
 {
     static const struct {
@@ -286,7 +316,9 @@ static void assess(struct answer *a)
     const struct impact_change *c = a->change;
     switch (c->kind) {
     case IMPACT_CONFIGS:
-        assess_configs(a);
+        if (!c->cleanup.min_isr.alone)
+            assess_configs(a);
+        assess_min_isr(a);
         break;
     case IMPACT_DELETE_TOPIC:
         assess_deletion(a);
@@ -350,6 +382,8 @@ json_t *impact_assess(const struct impact_change *change)
                       "text", text_json(strbuf_slice(&a.text)), "records", whole(a.lost.records), "bytes",
                       whole(a.lost.bytes), "copies", (json_int_t)a.copies, "offsets", (json_int_t)a.offsets,
                       "logins", (json_int_t)a.logins, "partial", a.lost.partial || a.lost.unsized);
+    if (a.stopped > 0)
+        json_object_set_new(json, "stopped", json_integer(a.stopped));
     strbuf_fini(&a.text);
     return json;
 }

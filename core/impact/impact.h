@@ -31,7 +31,9 @@ enum impact_place { IMPACT_START, IMPACT_LOCAL_START, IMPACT_END, IMPACT_CUT, IM
 
 struct impact_partition {
     partition_id index;
-    int32_t replicas;                  // how many it has; for IMPACT_REPLICAS
+    int32_t replicas;                  // how many it has; for IMPACT_REPLICAS and IMPACT_CONFIGS
+    int32_t uncounted;                 // for IMPACT_CONFIGS: see core/metadata/min_isr.h
+    int32_t in_sync;                   // for IMPACT_CONFIGS; 0 without a leader
     log_offset offsets[IMPACT_PLACES]; // as its leader answers ListOffsets; the caller sets the cut of a trim
     int64_t bytes;                     // of its largest replica
 };
@@ -55,7 +57,8 @@ struct impact_partition impact_partition(partition_id index, int32_t replicas);
 int impact_questions(const struct impact_change *change, int64_t now_ms, int64_t timestamps[IMPACT_PLACES]);
 
 // NULL if the change destroys nothing. Otherwise a new object, with `subject`, the sentences in `text`, the
-// numbers `records`, `bytes`, `copies`, `offsets` and `logins`, and `partial` if facts were missing.
+// numbers `records`, `bytes`, `copies`, `offsets` and `logins`, and `partial` if facts were missing. If
+// partitions would begin to refuse writes, `stopped` is their number.
 json_t *impact_assess(const struct impact_change *change);
 
 #endif

@@ -4,6 +4,7 @@
 //   configs, from each broker with a replica --> sizes --> offsets, one place after the other --> answered
 //
 // The requests are made in the viewer's name. One that fails or is denied leaves its facts unknown.
+#include "core/metadata/min_isr.h"
 #include "core/monitor/action.h"
 #include "core/security/authorize.h"
 
@@ -161,6 +162,7 @@ static void take_configs(struct action *a)
 {
     struct assessment *s = a->state;
     s->change.cleanup.unknown = true;
+    s->change.cleanup.min_isr.alone = cleanup_change_is_only_min_isr(&s->edits);
     for (size_t n = 0; n < json_array_size(a->responses); n++) {
         const json_t *result = json_item(json_array_get(a->responses, n), "results", 0);
         if (result && json_number_of(result, "errorCode") == KE_NONE) {
@@ -183,7 +185,10 @@ static struct assessment *begin(struct action *a, enum impact_kind kind)
     s->change.partitions =
         arena_alloc(&a->arena, (size_t)topic_partition_count(t) * sizeof *s->change.partitions + 1);
     for (partition_id i = 0; i < topic_partition_count(t); i++) {
-        s->change.partitions[i] = impact_partition(i, 0);
+        const struct image_partition *p = topic_partition(t, i);
+        s->change.partitions[i] = impact_partition(i, p->replicas_count);
+        s->change.partitions[i].uncounted = min_isr_uncounted_of(a->image, p);
+        s->change.partitions[i].in_sync = p->leader == LEADER_NONE ? 0 : p->isr_count;
         if (kind == IMPACT_TRIM)
             s->change.partitions[i].offsets[IMPACT_CUT] = -1;
     }

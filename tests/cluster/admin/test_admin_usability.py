@@ -220,14 +220,6 @@ def test_a_waiting_command_says_so(node):
             terminal.expect(text)
 
 
-def test_a_move_that_pauses_writes_needs_a_yes(cluster):
-    brokers = replicated.start(cluster, brokers=2)
-    brokers.create_topic("single", [[11]], {"min.insync.replicas": 2})
-    status, shown = at_terminal(brokers[11], "\n", "topics", "alter", "single", "-r", "2")
-    assert status == 1 and "rejects acks=all" in shown and "no replica was moved" in shown
-    assert at_terminal(brokers[11], "y\n", "topics", "alter", "single", "-r", "2", "--wait")[0] == 0
-
-
 # ---- following a topic
 
 

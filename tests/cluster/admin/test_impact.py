@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What kraft-admin says that a change destroys, when it asks, and the order in which it changes replicas."""
+"""What kraft-admin says that a change destroys, and when it asks."""
 import json
-import subprocess
 import time
 
 import kraft
@@ -14,7 +13,6 @@ from terminal import at_terminal
 
 DAY = 86_400_000
 SETTINGS = {'log.retention.ms': 7 * DAY, 'offsets.topic.num.partitions': 1, 'offsets.topic.replication.factor': 1}
-MIN_ISR = 'min.insync.replicas'
 
 
 @pytest.fixture(scope='module')
@@ -94,49 +92,6 @@ def test_a_terminal_is_asked_once_and_only_before_a_loss(brokers, tmp_path):
         assert (status, 'Continue?' in shown) == (0, bool(typed)), shown
     assert 'What this destroys' in admin(brokers, 'apply -', input='topics: [{name: asked, configs: {retention.ms: 5d}}]').stdout
     assert own_configs(brokers, 'asked') == {'retention.ms': str(5 * DAY)}
-
-
-def test_a_minimum_that_is_too_high_already_is_never_lowered_unasked(brokers, tmp_path):
-    """A run that is killed could not put it back."""
-    brokers.create_topic('held', [[11]], {MIN_ISR: 2})
-    file = tmp_path / 'cluster.yaml'
-    file.write_text('topics: [{name: held, replicationFactor: 2}]')
-    for line in f'apply {file}', f'topics alter held -r 2 -c {MIN_ISR}=2':
-        status, shown = at_terminal(brokers[11], 'n\n', *line.split())
-        assert status == 1 and shown.count('rejects acks=all') == shown.count('Continue?') == 1, shown
-    assert [p.replicas for p in replicated.partitions(brokers[11], 'held')] == [[11]]
-    assert admin(brokers, 'apply - --dry-run', input=f'topics: [{{name: held, replicationFactor: 2, configs: {{{MIN_ISR}: 1}}}}]').stderr == ''
-    done = admin(brokers, f'apply {file} -o json')
-    assert done.stderr.count('rejects acks=all') == 1
-    assert [change['kind'] for change in json.loads(done.stdout)['changes']] == ['topic']
-    admin(brokers, 'rebalance --status --wait')
-    assert own_configs(brokers, 'held')[MIN_ISR] == '2'
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize('topic, command, file', [
-    ('raised', 'apply -', f'topics: [{{name: raised, replicationFactor: 2, configs: {{{MIN_ISR}: 2}}}}]'),
-    ('altered', f'topics alter altered -r 2 -c {MIN_ISR}=2', '')])
-def test_no_write_is_refused_while_replicas_are_added(cluster, topic, command, file):
-    """A throttle makes the copy last until it is lifted."""
-    brokers = replicated.start(cluster, brokers=2)
-    brokers.create_topic(topic, [[11]], {'leader.replication.throttled.replicas': '*', 'follower.replication.throttled.replicas': '*'})
-    for _ in range(8):
-        brokers.produce(topic, wire.batch([b'x' * 900_000]))
-    rates = 'configs alter --all-brokers --set leader.replication.throttled.rate={0} --set follower.replication.throttled.rate={0}'
-    admin(brokers, rates.format(1000))
-    with subprocess.Popen([kraft.tool('kraft-admin'), '-b', brokers[11].address, *command.split()], stdin=subprocess.PIPE, text=True) as run:
-        try:
-            run.stdin.write(file)
-            run.stdin.close()
-            kraft.wait_for('the move', lambda: len(replicated.partitions(brokers[11], topic)[0].replicas) == 2)
-            brokers.produce(topic, wire.batch([b'meanwhile']))
-            assert run.poll() is None and replicated.partitions(brokers[11], topic)[0].isr == [11]
-            admin(brokers, rates.format('1GB'))
-            assert run.wait(60) == 0
-        finally:
-            run.kill()
-    kraft.wait_for('the final limit', lambda: own_configs(brokers, topic).get(MIN_ISR) == '2')
 
 
 @pytest.mark.extended

@@ -183,7 +183,7 @@ def test_the_replication_factor_goes_up_and_down(cluster):
     run(brokers, alter, '2')
     assert column(brokers, 'replicas') == {11: 2, 12: 2, 13: 2}
     run(brokers, 'topics alter --topic events --config min.insync.replicas=3')
-    assert 'rejects acks=all while it is copied' in run(brokers, alter, '3', '--dry-run').stderr
+    assert run(brokers, alter, '3', '--dry-run').stderr == ''
 
 
 def test_waiting_shows_progress_and_why_a_move_is_stuck(cluster):

@@ -16,11 +16,11 @@ enum apply_kind { APPLY_TOPICS, APPLY_QUOTAS, APPLY_USERS, APPLY_ACLS, APPLY_CON
 // Steps run phase by phase, so that no client is refused between the old state and the new one. ACLs come as
 // late as that allows, because they may take away the rights of the caller.
 enum apply_phase {
-    APPLY_FIRST,       // topics, quotas, and users that are added or changed
-    APPLY_AFTER_MOVES, // what has to wait for new replicas
+    APPLY_FIRST, // topics, quotas, and users that are added or changed
     APPLY_ADD_ACLS,
     APPLY_REMOVE_USERS,
     APPLY_REMOVE_ACLS,
+    APPLY_AFTER_MOVES, // what has to wait for new replicas (min_isr_order.h); nothing waits behind it
     APPLY_PHASES
 };
 

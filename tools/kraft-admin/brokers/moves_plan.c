@@ -256,10 +256,12 @@ static int report_brokers(const struct draft *d, json_t *report)
     return ADMIN_OK;
 }
 
-// min.insync.replicas is capped by the number of replicas, and a move raises that number before the ISR
-// grows. Returns whether it has warned.
+// Before 0.4.0, min.insync.replicas is capped by the number of all replicas, which a move raises before the
+// ISR grows. Returns whether it has warned.
 static bool warn_of_write_pauses(const struct draft *d)
 {
+    if (inventory_has_steady_min_isr(&d->inventory))
+        return false;
     const topic_info *last = NULL;
     for (int32_t i = 0; i < d->input.partitions_count; i++) {
         const struct planner_partition *p = &d->input.partitions[i];

@@ -36,14 +36,26 @@ void impact_report_print(struct admin *a, FILE *out)
     json_array_clear(a->destroys);
 }
 
+// Refused writes can be undone, unlike all else.
+static const char *consequence(const json_t *report)
+{
+    for (size_t i = 0; i < json_array_size(report); i++) {
+        const json_t *answer = json_array_get(report, i);
+        if (!json_object_get(answer, "stopped") || json_integer_value(json_object_get(answer, "records")) > 0)
+            return "this cannot be undone.";
+    }
+    return "producers with acks=all will have to wait.";
+}
+
 bool impact_report_confirm(struct admin *a)
 {
     if (json_array_size(a->destroys) == 0 || args_flag(&a->args, "dry-run") || !admin_may_ask(a))
         return true;
+    const char *warning = consequence(a->destroys);
     json_t *report = json_copy(a->destroys); // for the JSON output that follows
     impact_report_print(a, stderr);
     if (a->json)
         json_array_extend(a->destroys, report);
     json_decref(report);
-    return admin_confirm(a, "this cannot be undone.");
+    return admin_confirm(a, "%s", warning);
 }

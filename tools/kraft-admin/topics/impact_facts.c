@@ -23,6 +23,7 @@ struct survey {
     bool was_muted;
     struct kp_metadata_response metadata; // empty if it cannot be read
     bool *silent;                         // for each of its brokers: it has failed, and is not asked again
+    bool lacks_inventory;                 // the same for the controller
 };
 
 // `topic` NULL: all. False if the metadata cannot be read. survey_end must follow either way.
@@ -68,8 +69,11 @@ static void list_partitions(struct survey *s, const listed_topic *t, struct impa
     c->subject = t->name;
     c->partitions_count = t->partitions_count;
     c->partitions = arena_alloc(&s->a->arena, (size_t)t->partitions_count * sizeof *c->partitions + 1);
-    for (int32_t i = 0; i < t->partitions_count; i++)
-        c->partitions[i] = impact_partition(t->partitions[i].partition_index, 0);
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        const struct kp_metadata_response_metadata_response_partition *p = &t->partitions[i];
+        c->partitions[i] = impact_partition(p->partition_index, p->replica_nodes_count);
+        c->partitions[i].in_sync = p->leader_id < 0 ? 0 : p->isr_nodes_count;
+    }
 }
 
 static void note_size(struct impact_change *c, partition_id index, int64_t bytes)
@@ -202,6 +206,24 @@ static bool compare_on(struct survey *s, int32_t broker, const listed_topic *t,
     return told;
 }
 
+// Only Kraft's controller tells these. Without its answer, every replica counts.
+static void fetch_uncounted(struct survey *s, struct impact_change *c)
+{
+    bool matters = false;
+    for (int32_t i = 0; i < c->partitions_count; i++)
+        matters |= c->partitions[i].in_sync < c->partitions[i].replicas;
+    if (!matters || s->lacks_inventory)
+        return;
+    struct inventory inv;
+    const char *topic = arena_printf(&s->a->arena, SLICE_FMT, SLICE_ARG(c->subject));
+    s->lacks_inventory = inventory_read(s->a, topic, INVENTORY_ALL, &inv) != ADMIN_OK;
+    for (int32_t i = 0; !s->lacks_inventory && i < c->partitions_count; i++) {
+        const struct inventory_partition *p = inventory_partition(&inv, c->subject, c->partitions[i].index);
+        if (p && p->info->replicas_count == c->partitions[i].replicas)
+            c->partitions[i].uncounted = p->info->uncounted;
+    }
+}
+
 // `only` is the broker whose own defaults change, or else negative.
 static void report_configs(struct survey *s, const listed_topic *t, const struct config_edits *edits,
                            int64_t only)
@@ -214,7 +236,10 @@ static void report_configs(struct survey *s, const listed_topic *t, const struct
             told |= compare_on(s, b, t, edits, &c.cleanup);
     }
     c.cleanup.unknown = !told;
+    c.cleanup.min_isr.alone = cleanup_change_is_only_min_isr(edits);
     list_partitions(s, t, &c);
+    if (c.cleanup.min_isr.after > 0)
+        fetch_uncounted(s, &c);
     fetch_and_report(s, t, &c, NULL);
 }
 
@@ -248,7 +273,10 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
     struct survey s;
     if (!survey_begin(&s, a, topic))
         impact_report_add(
-            a, &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true}, NULL);
+            a,
+            &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true,
+                                    .cleanup.min_isr.alone = cleanup_change_is_only_min_isr(&edits)},
+            NULL);
     struct arena kept = a->arena; // the answers about thousands of topics must not add up
     arena_init(&a->arena);
     for (int32_t i = 0; i < s.metadata.topics_count; i++) {

@@ -51,6 +51,8 @@ int min_isr_plan(struct admin *a, const char *topic, int32_t factor, config_chan
     a->muted = muted;
     if (status != ADMIN_OK)
         return factor == 0 ? ADMIN_OK : status;
+    if (inventory_has_steady_min_isr(&inv))
+        return ADMIN_OK;
     struct replica_counts now = count_replicas(&inv);
     out->factor = factor > 0 ? factor : now.target;
     int64_t wanted = at < 0 ? now.limit : INT64_MAX; // a default may be any number
@@ -84,7 +86,8 @@ void min_isr_warn(struct admin *a, const char *topic, int32_t limit, int32_t rep
     (void)admin_refused(
         a,
         "warning: %s has fewer replicas than " MIN_ISR_KEY "=%d, so a partition rejects acks=all "
-        "while it is copied. To avoid that, set the topic's " MIN_ISR_KEY " to %d for the move.",
+        "while it is copied, until every node runs 0.4.0. To avoid that, set the topic's " MIN_ISR_KEY
+        " to %d for the move.",
         topic, limit, replicas);
 }
 

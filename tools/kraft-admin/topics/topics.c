@@ -204,8 +204,6 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
 {
     int status =
         configs_from_options(a, CONFIG_RESOURCE_TOPIC, c->topic, "config", "delete-config", &c->configs);
-    if (status == ADMIN_OK && c->configs.configs_count > 0)
-        status = configs_assess(a, &c->configs);
     if (status != ADMIN_OK)
         return status;
     c->changes_min_isr = c->factor > 0 && min_isr_find(&c->configs) >= 0;
@@ -217,6 +215,8 @@ static int prepare_alteration(struct admin *a, struct alteration *c)
         if (status == ADMIN_OK && c->order.waits)
             status = moves_start_factor(a, c->topic, c->factor, true, &needed);
     }
+    if (status == ADMIN_OK && c->configs.configs_count > 0)
+        status = configs_assess(a, &c->configs);
     if (status == ADMIN_OK && c->factor > 0 && impact_report_is_wanted(a))
         impact_of_replicas(a, c->topic, IMPACT_ALL_PARTITIONS, c->factor);
     if (status != ADMIN_OK)

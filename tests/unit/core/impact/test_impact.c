@@ -169,6 +169,39 @@ static void only_fewer_replicas_destroy_copies(void **state)
     expect((struct impact_change){.kind = IMPACT_REPLICAS, .amount = 4}, sample, NULL);
 }
 
+static void a_minimum_above_the_isr_stops_writes(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *edits; // the topic has 2, and the cluster 3
+        int32_t replicas, uncounted, in_sync;
+        const char *text;
+    } cases[] = {
+        {"min.insync.replicas=3", 3, 0, 2, "refuses writes with acks=all in 1 partition"},
+        {"min.insync.replicas", 3, 0, 2, "min.insync.replicas=3"},
+        {"min.insync.replicas=9", 3, 0, 3, NULL},
+        {"min.insync.replicas=3", 3, 1, 2, NULL}, // the third replica is being added
+        {"min.insync.replicas=3", 3, 0, 1, NULL}, // it refuses them already
+        {"min.insync.replicas=1", 3, 0, 1, NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        const struct config_case c = {
+            {[TOPIC] = "min.insync.replicas=2", [CLUSTER] = "min.insync.replicas=3"},
+            TOPIC,
+            cases[i].edits,
+            NULL};
+        struct impact_partition p = impact_partition(0, cases[i].replicas);
+        p.uncounted = cases[i].uncounted;
+        p.in_sync = cases[i].in_sync;
+        struct impact_change change = configs(&c);
+        change.cleanup.min_isr.alone = true;
+        expect(change, p, cases[i].text);
+    }
+    const struct impact_change unread = {IMPACT_CONFIGS, .cleanup = {.min_isr.alone = true, .unknown = true}};
+    expect(unread, (struct impact_partition){.replicas = 3, .in_sync = 2}, "may refuse writes");
+    expect(unread, (struct impact_partition){.replicas = 3, .in_sync = 0}, NULL);
+}
+
 TEST_GROUP("impact")
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +210,7 @@ TEST_GROUP("impact")
         cmocka_unit_test(young_records_are_named_and_an_empty_topic_loses_nothing),
         cmocka_unit_test(missing_facts_never_look_harmless),
         cmocka_unit_test(only_fewer_replicas_destroy_copies),
+        cmocka_unit_test(a_minimum_above_the_isr_stops_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
