@@ -69,6 +69,7 @@ struct controller_voters {
 };
 
 struct authorizer;
+struct request_context;
 
 // Features that this controller itself supports, and that the registered nodes are checked against.
 struct controller_opts {
@@ -102,6 +103,8 @@ struct controller {
     int16_t kraft_version;                // of the quorum: 0 static voters, 1 dynamic
     log_offset next_offset;               // offset that the first record of this operation gets
     struct slice client_id;               // of the request; null for an internal operation
+    const struct request_context *caller; // who sent it; NULL for an internal operation
+    int8_t caller_mechanism;              // enum scram_mechanism of the caller's login; 0: not known
     struct mutation_budget mutations;     // the client's quota of partitions to create or delete
     struct controller_random random;      // random bits
     struct controller_voters voters;      // of the quorum

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The controller's decisions about ACLs. A request that locks a node out (lockout.h) is refused as a whole.
+// The controller's decisions about ACLs. A request that locks somebody out (lockout.h) is refused as a whole.
 #ifndef KRAFT_CONTROLLER_ACLS_H
 #define KRAFT_CONTROLLER_ACLS_H
 

@@ -5,10 +5,12 @@
 #include "core/config/resolve.h"
 #include "core/config/tier_config.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/lockout.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "core/protocol/kraft_tags.h"
 
 enum operation { OP_SET = 0, OP_DELETE = 1, OP_APPEND = 2, OP_SUBTRACT = 3 };
 
@@ -427,6 +429,14 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
         out->responses[i].resource_name = r->resource_name;
     }
     hmap_fini(&seen);
+    struct refusal all =
+        kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_configs(c, records);
+    for (int32_t i = 0; all.code != KE_NONE && i < count; i++) {
+        if (out->responses[i].error_code != KE_NONE)
+            continue;
+        out->responses[i].error_code = (int16_t)all.code;
+        out->responses[i].error_message = all.text;
+    }
     if (in->validate_only)
         record_list_cut(records, 0);
 }

@@ -7,8 +7,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "core/security/scram.h"
 
-#define SALT_BYTES_MAX 1024   // every login carries it
-#define TRIAL_BYTES_MAX 65536 // enough for any one credential
+#define SALT_BYTES_MAX 1024 // every login carries it
 
 typedef struct kp_alter_user_scram_credentials_request alter_request;
 typedef struct kp_alter_user_scram_credentials_request_scram_credential_deletion deletion;
@@ -70,7 +69,7 @@ static struct refusal delete_credential(struct controller *c, const deletion *d,
                                         struct record_list *records)
 {
     struct refusal refusal =
-        lockout__change_credential(c, image_scram(c->image, d->mechanism, d->name), NULL, forced, records);
+        lockout__delete_credential(c, image_scram(c->image, d->mechanism, d->name), forced, records);
     if (refusal.code != KE_NONE)
         return refusal;
     record_list_add(records, METADATA_REMOVE_USER_SCRAM_CREDENTIAL, 0)->body.remove_user_scram_credential =
@@ -110,7 +109,7 @@ static struct refusal set_credential(struct controller *c, const upsertion *u, b
                                      .salt = u->salt,
                                      .stored_key = slice_of(keys->stored_key, keys->len)};
     struct refusal refusal =
-        lockout__change_credential(c, image_scram(c->image, u->mechanism, u->name), &next, forced, records);
+        lockout__set_credential(c, &next, kp_tag_get(&u->unknown_tags, KP_TAG_SCRAM_KEY), forced, records);
     if (refusal.code != KE_NONE)
         return refusal;
     record_list_add(records, METADATA_USER_SCRAM_CREDENTIAL, 0)->body.user_scram_credential =
@@ -139,9 +138,10 @@ static void set_result(user_result *result, struct refusal refusal)
     result->error_message = refusal.text;
 }
 
-static void alter(struct controller *c, const alter_request *in, bool forced, alter_response *out,
-                  struct record_list *records)
+void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
+                            struct record_list *records)
 {
+    bool forced = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE);
     int32_t count = in->deletions_count + in->upsertions_count;
     user_result **results = list_users(in, c->arena, out);
     struct refusal of_all = check_request(c, count);
@@ -170,25 +170,4 @@ static void alter(struct controller *c, const alter_request *in, bool forced, al
             set_result(results[i],
                        set_credential(c, &in->upsertions[i - in->deletions_count], forced, records));
     }
-}
-
-void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
-                            struct record_list *records)
-{
-    bool forced = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE);
-    struct slice bytes = kp_tag_get(&in->unknown_tags, KP_TAG_TRIAL);
-    if (slice_is_null(bytes)) {
-        alter(c, in, forced, out, records);
-        return;
-    }
-    alter_request trial = {0};
-    struct kp_reader reader;
-    kp_reader_init(&reader, bytes, c->arena, NULL);
-    if (bytes.len > TRIAL_BYTES_MAX ||
-        kp_alter_user_scram_credentials_request_decode(&trial, &reader, 0) != 0) {
-        controller_fail_scram(in, KE_INVALID_REQUEST, c->arena, out);
-        return;
-    }
-    alter(c, &trial, forced, out, records);
-    record_list_cut(records, 0);
 }

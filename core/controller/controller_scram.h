@@ -8,7 +8,7 @@
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 
 // A request may change one credential of each user, and each user gets one result. A change that locks
-// a node out (lockout.h) needs KP_TAG_FORCE. With KP_TAG_TRIAL, the results are those of the request in it.
+// somebody out (lockout.h) needs KP_TAG_FORCE.
 void controller_alter_scram(struct controller *c, const struct kp_alter_user_scram_credentials_request *in,
                             struct kp_alter_user_scram_credentials_response *out,
                             struct record_list *records);

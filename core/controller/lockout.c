@@ -9,7 +9,6 @@
 
 #define NAMED_NODES_MAX 8 // in a refusal
 #define DEAD_LETTERS_KEY "errors.deadletterqueue.group.enable"
-#define HOW_TO_FORCE "or force the change with kraft-admin's --force."
 
 // The nodes that a change would harm. A node's logins are listed one after the other.
 struct victims {
@@ -68,9 +67,10 @@ static bool has_same_password(const struct controller *c, const struct image_scr
     return false;
 }
 
-struct refusal lockout__change_credential(struct controller *c, const struct image_scram *old,
-                                          const struct image_scram *next, bool forced,
-                                          struct record_list *records)
+// `old` is NULL for a new credential, and `next` for a deletion.
+static struct refusal change_credential(struct controller *c, const struct image_scram *old,
+                                        const struct image_scram *next, struct slice proof, bool forced,
+                                        struct record_list *records)
 {
     struct victims holders = {0};
     struct node_login login;
@@ -79,11 +79,11 @@ struct refusal lockout__change_credential(struct controller *c, const struct ima
             add_victim(&holders, login.node);
     if (holders.count == 0)
         return NO_REFUSAL;
-    bool kept = next && has_same_password(c, old, next);
+    bool kept = next && (scram_equal(proof, old->stored_key) || has_same_password(c, old, next));
     if (!kept && !forced)
         return controller__refuse(c, KE_POLICY_VIOLATION,
                                   "The %s credential of %s is the login of %s, which could not log in again "
-                                  "%s. Restart each with another user first, " HOW_TO_FORCE,
+                                  "%s. Restart each with another user first, " LOCKOUT_HOW_TO_FORCE,
                                   scram_mechanism_name((enum scram_mechanism)old->mechanism),
                                   AUDIT_TEXT(old->user), victims_text(&holders, c->arena),
                                   next ? "with another password" : "without it");
@@ -94,6 +94,20 @@ struct refusal lockout__change_credential(struct controller *c, const struct ima
         node_login_store(c->image, &login, records);
     }
     return NO_REFUSAL;
+}
+
+struct refusal lockout__set_credential(struct controller *c, const struct image_scram *next,
+                                       struct slice proof, bool forced, struct record_list *records)
+{
+    return change_credential(c, image_scram(c->image, next->mechanism, next->user), next, proof, forced,
+                             records);
+}
+
+struct refusal lockout__delete_credential(struct controller *c, const struct image_scram *old, bool forced,
+                                          struct record_list *records)
+{
+    struct refusal no = change_credential(c, old, NULL, SLICE_NULL, forced, records);
+    return no.code != KE_NONE || forced ? no : lockout__check_own_login(c, old);
 }
 
 // ---- rights
@@ -200,15 +214,6 @@ const char *node_right_text(const struct node_right *right, struct arena *arena)
     return arena_printf(arena, "%s on the topic " SLICE_FMT, operation, SLICE_ARG(right->name));
 }
 
-static bool any_login_needs_acls(const struct controller *c)
-{
-    struct node_login login;
-    for (int32_t at = 0; node_login_next(c, &at, &login);)
-        if (guard_of(c, &login) != GUARD_NONE)
-            return true;
-    return false;
-}
-
 // Names the first loss, and all nodes that lose something.
 static struct refusal compare_rights(struct controller *c, const struct image *before)
 {
@@ -228,17 +233,19 @@ static struct refusal compare_rights(struct controller *c, const struct image *b
         return NO_REFUSAL;
     return controller__refuse(c, KE_POLICY_VIOLATION,
                               "This would take a needed right from %s: %s. Keep that right allowed, or "
-                              "put the principal in super.users first, " HOW_TO_FORCE,
+                              "put the principal in super.users first, " LOCKOUT_HOW_TO_FORCE,
                               victims_text(&losers, c->arena), first);
 }
 
 struct refusal lockout__change_acls(struct controller *c, struct record_list *records)
 {
-    if (records->count == 0 || !any_login_needs_acls(c))
+    if (records->count == 0)
         return NO_REFUSAL;
     struct stage stage = {.original = c->image};
     controller__staged(c, &stage, records);
     struct refusal no = compare_rights(c, stage.original);
+    if (no.code == KE_NONE)
+        no = lockout__check_own_right(c, stage.original);
     controller__stage_end(c, &stage);
     if (no.code != KE_NONE)
         record_list_cut(records, 0);

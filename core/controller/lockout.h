@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a node's login needs of the credentials and ACLs, and the refusal of changes that take it away.
+// The refusal of changes that lock out the nodes, the last administrator or all clients.
 //
 // Open connections outlive their credential, so such a change shows only when the nodes restart, and then no
 // quorum is left to undo it. Only a loss is refused: a change may leave broken what was broken before.
@@ -26,12 +26,24 @@ bool lockout_missing_right(const struct controller *c, const struct node_login *
 // "CREATE on the cluster", in the arena.
 const char *node_right_text(const struct node_right *right, struct arena *arena);
 
-// Judges the replacement of a credential by `next`, or with NULL its deletion; `old` is NULL for a new one.
-// Unless it is refused, appends the records that keep the nodes' stamps true.
-struct refusal lockout__change_credential(struct controller *c, const struct image_scram *old,
-                                          const struct image_scram *next, bool forced,
+// Both judge a change of a credential. Unless it is refused, they append the records that keep the nodes'
+// stamps true. `proof` is the StoredKey of the new password with the present salt; null if it is not told.
+struct refusal lockout__set_credential(struct controller *c, const struct image_scram *next,
+                                       struct slice proof, bool forced, struct record_list *records);
+struct refusal lockout__delete_credential(struct controller *c, const struct image_scram *old, bool forced,
                                           struct record_list *records);
-// Judges records that add or delete ACLs. A refusal takes all of them back.
+// Both judge records, of ACLs or of configs. A refusal takes all of them back.
 struct refusal lockout__change_acls(struct controller *c, struct record_list *records);
+struct refusal lockout__change_configs(struct controller *c, struct record_list *records);
+
+#define LOCKOUT_HOW_TO_FORCE "or force the change with kraft-admin's --force."
+
+// ---- lockout_admins.c. An administrator is a user who has ALTER on the cluster.
+
+bool lockout__caller_may_alter(const struct controller *c);
+// Refuses if the credential is the caller's login, and no other administrator can take over.
+struct refusal lockout__check_own_login(struct controller *c, const struct image_scram *deleted);
+// The same if the caller was an administrator in `before`, and is none in c->image.
+struct refusal lockout__check_own_right(struct controller *c, const struct image *before);
 
 #endif

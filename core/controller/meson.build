@@ -2,6 +2,7 @@
 # The controller's decider: requests to records, one file for each kind of state.
 controller_lib = static_library('controller',
   files(
+    'access_trial.c',
     'autopilot_state.c',
     'best_log.c',
     'broker_load.c',
@@ -36,6 +37,8 @@ controller_lib = static_library('controller',
     'leader_fitness.c',
     'load_placement.c',
     'lockout.c',
+    'lockout_admins.c',
+    'lockout_connections.c',
     'log_survey.c',
     'losses.c',
     'lost_logs.c',

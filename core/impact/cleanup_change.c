@@ -2,6 +2,7 @@
 // Resolves a topic's configs before and after some edits, as a broker does, and compares what they keep.
 #include "core/impact/cleanup_change.h"
 
+#include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
 #include "core/config/topic_config.h"
 
@@ -9,10 +10,11 @@
 #define MIN_ISR_KEY "min.insync.replicas"
 
 // The topic keys that cleanup_change_add compares. The broker keys behind them come from the table of keys.
-static const char *const topic_keys[] = {
-    "cleanup.policy",      "retention.ms",          "retention.bytes",
-    "local.retention.ms",  "local.retention.bytes", "min.compaction.lag.ms",
-    "delete.retention.ms", TIER_ENABLE_KEY,         "remote.log.copy.disable"};
+static const char *const topic_keys[] = {"cleanup.policy",          "retention.ms",
+                                         "retention.bytes",         "local.retention.ms",
+                                         "local.retention.bytes",   "min.compaction.lag.ms",
+                                         "delete.retention.ms",     TIER_ENABLE_KEY,
+                                         "remote.log.copy.disable", "unclean.leader.election.enable"};
 
 static bool decides_cleanup(struct slice name)
 {
@@ -41,6 +43,14 @@ bool cleanup_change_is_only_min_isr(const struct config_edits *edits)
         if (decides_cleanup(edits->pairs[i].name))
             return false;
     return true;
+}
+
+bool cleanup_change_names_cutoff_limit(const struct config_edits *edits)
+{
+    for (size_t i = 0; edits->layer != CONFIG_SOURCE_TOPIC && i < edits->count; i++)
+        if (slice_equal_str(edits->pairs[i].name, CUTOFF_LIMIT_KEY))
+            return true;
+    return false;
 }
 
 // ---- resolving
@@ -73,6 +83,7 @@ struct policy {
     struct topic_config topic;
     struct tier_config tier;
     int64_t age_ms, size_bytes; // the retention in effect; negative: none
+    int64_t cutoff_limit;
     bool paused;
 };
 
@@ -89,6 +100,7 @@ static struct policy resolve(const struct settings *s)
     const struct config_chain chain = {
         {layer_get, &topic}, {layer_get, &broker}, {layer_get, &cluster}, &file};
     struct policy p = {.paused = config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY)};
+    p.cutoff_limit = config_resolve_long(&chain, CONFIG_KIND_BROKER, CUTOFF_LIMIT_KEY);
     topic_config_resolve(&chain, &p.topic);
     tier_config_resolve(&chain, &p.tier);
     p.age_ms = p.topic.cleanup_delete ? p.topic.retention_ms : NO_LIMIT;
@@ -151,4 +163,11 @@ void cleanup_change_add(struct cleanup_change *change, const struct config_edits
     }
     change->drops_remote_tier |= before.tier.enabled && !after.tier.enabled;
     change->shortens_local_tier |= after.tier.enabled && shortens_local_tier(&before, &after);
+    change->elects_unclean |= after.topic.unclean_election && !before.topic.unclean_election;
+}
+
+int64_t cleanup_change_cutoff_limit(const struct config_edits *edits, const struct config_synonym *settings,
+                                    size_t settings_count)
+{
+    return resolve(&(struct settings){settings, settings_count, edits}).cutoff_limit;
 }

@@ -30,6 +30,7 @@ struct cleanup_change {
     bool hastens_compaction;  // replaced records or tombstones stay for a shorter time
     bool drops_remote_tier;   // tiering is turned off
     bool shortens_local_tier; // uploaded records leave the brokers sooner
+    bool elects_unclean;      // unclean.leader.election.enable is turned on
     struct min_isr_change min_isr;
     bool unknown; // set by the caller if no broker has told the topic's configs
 };
@@ -46,5 +47,11 @@ bool cleanup_change_is_only_min_isr(const struct config_edits *edits);
 // call it for each broker with a replica; the strictest limits remain.
 void cleanup_change_add(struct cleanup_change *change, const struct config_edits *edits,
                         const struct config_synonym *settings, size_t settings_count);
+
+// Whether the edits name the limit of cutoff files.
+bool cleanup_change_names_cutoff_limit(const struct config_edits *edits);
+// The value of that key after the edits. `settings` are its synonyms on one broker.
+int64_t cleanup_change_cutoff_limit(const struct config_edits *edits, const struct config_synonym *settings,
+                                    size_t settings_count);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
+#include "core/config/cutoff_limit.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/topic_name.h"
 
@@ -204,6 +205,26 @@ static void assess_age(struct answer *a, struct tally held)
             records_phrase(held).text, age_phrase(age->value).text);
 }
 
+// Only the replicas that are away know how many records the others lack.
+static void assess_unclean_election(struct answer *a)
+{
+    const struct impact_change *c = a->change;
+    int32_t waiting = 0;
+    partition_id first = 0;
+    for (int32_t i = 0; i < c->partitions_count; i++)
+        if (c->partitions[i].leaderless && waiting++ == 0)
+            first = c->partitions[i].index;
+    if (waiting == 0)
+        return;
+    char others[48] = "";
+    if (waiting > 1)
+        (void)snprintf(others, sizeof others, " and %d more", waiting - 1);
+    say(a, "Topic",
+        "may lose %s in partition %d%s: a replica that is out of sync becomes the leader, and what it lacks "
+        "is gone even if it was acknowledged",
+        lose(a, (struct tally){.partial = true}).text, first, others);
+}
+
 static void assess_configs(struct answer *a)
 {
     const struct cleanup_change *c = &a->change->cleanup;
@@ -215,6 +236,8 @@ static void assess_configs(struct answer *a)
             say(a, "Topic", "may lose records: its present configs cannot be read");
         return;
     }
+    if (c->elects_unclean)
+        assess_unclean_election(a);
     struct tally held = count(a->change, ALL_RECORDS);
     if (is_empty(held))
         return;
@@ -311,6 +334,25 @@ static void assess_replicas(struct answer *a)
             c->amount == 1 ? "a single copy" : plural(c->amount, "replica").text);
 }
 
+static void assess_cutoff_limit(struct answer *a)
+{
+    const struct impact_cutoffs *now = &a->change->cutoffs;
+    if (now->limit == IMPACT_UNKNOWN) {
+        a->lost.partial = true;
+        say(a, "Broker", "may lose cutoff files: they cannot be listed");
+        return;
+    }
+    int64_t limit = cutoff_limit_bytes(a->change->amount, now->disk);
+    if (limit >= now->limit || now->held <= limit || now->evictable <= 0)
+        return;
+    int64_t lost = now->held - limit < now->evictable ? now->held - limit : now->evictable;
+    a->lost.bytes = (double)lost;
+    say(a, "Directory",
+        "loses %s of its cutoff files, which may hold the last copy of their records; those of a listed loss "
+        "go when it is confirmed",
+        units_bytes(lost).text);
+}
+
 static void assess(struct answer *a)
 {
     const struct impact_change *c = a->change;
@@ -354,6 +396,16 @@ static void assess(struct answer *a)
         a->lost.bytes = c->amount > 0 ? (double)c->amount : 0;
         say(a, "The set-aside", "(%s) is deleted, and may hold the last copy of its records",
             units_bytes(c->amount).text);
+        break;
+    case IMPACT_CUTOFF_LIMIT:
+        assess_cutoff_limit(a);
+        break;
+    case IMPACT_UNCLEAN_ELECTION:
+        assess_unclean_election(a);
+        break;
+    case IMPACT_MIRROR_CLEANUP:
+        say(a, "Mirror", "may lose %s: its copies keep only what the source keeps",
+            lose(a, (struct tally){.partial = true}).text);
         break;
     }
 }

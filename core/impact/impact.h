@@ -20,10 +20,13 @@ enum impact_kind {
     IMPACT_REPLICAS, // partitions get another number of replicas
     IMPACT_OFFSETS,  // a group's offsets are deleted
     IMPACT_DELETE_GROUP,
-    IMPACT_LOGIN,     // a user's credential is deleted
-    IMPACT_ACLS,      // are removed
-    IMPACT_QUOTAS,    // are removed
-    IMPACT_SET_ASIDE, // a cutoff file or a stray directory is removed
+    IMPACT_LOGIN,        // a user's credential is deleted
+    IMPACT_ACLS,         // are removed
+    IMPACT_QUOTAS,       // are removed
+    IMPACT_SET_ASIDE,    // a cutoff file or a stray directory is removed
+    IMPACT_CUTOFF_LIMIT, // a log directory gets another value of kraft.log.cutoff.max.bytes
+    IMPACT_UNCLEAN_ELECTION,
+    IMPACT_MIRROR_CLEANUP, // a mirror's copies take over the cleanup of their source
 };
 
 // The cut is the first offset that a trim or a limit of age leaves; -1 if it leaves none.
@@ -31,20 +34,31 @@ enum impact_place { IMPACT_START, IMPACT_LOCAL_START, IMPACT_END, IMPACT_CUT, IM
 
 struct impact_partition {
     partition_id index;
-    int32_t replicas;                  // how many it has; for IMPACT_REPLICAS and IMPACT_CONFIGS
-    int32_t uncounted;                 // for IMPACT_CONFIGS: see core/metadata/min_isr.h
-    int32_t in_sync;                   // for IMPACT_CONFIGS; 0 without a leader
+    int32_t replicas;  // how many it has; for IMPACT_REPLICAS and IMPACT_CONFIGS
+    int32_t uncounted; // for IMPACT_CONFIGS: see core/metadata/min_isr.h
+    int32_t in_sync;   // for IMPACT_CONFIGS; 0 without a leader
+    bool leaderless;
     log_offset offsets[IMPACT_PLACES]; // as its leader answers ListOffsets; the caller sets the cut of a trim
     int64_t bytes;                     // of its largest replica
+};
+
+// In bytes.
+struct impact_cutoffs {
+    int64_t limit;     // the present one; IMPACT_UNKNOWN if the broker does not tell, and then so is the rest
+    int64_t held;      // all that counts towards it
+    int64_t evictable; // the part that a limit can delete
+    int64_t disk;      // size of the file system; 0: not known
 };
 
 struct impact_change {
     enum impact_kind kind;
     struct slice subject;          // the topic, group, user or file; null if there is no single one
     struct cleanup_change cleanup; // for IMPACT_CONFIGS
-    // The new number of replicas; the number of offsets, ACLs or quotas; the bytes that are set aside.
+    // The new number of replicas; the number of offsets, ACLs or quotas; the bytes that are set aside;
+    // the new value of the limit.
     int64_t amount;
     const char *mechanism;               // for IMPACT_LOGIN
+    struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT
     struct impact_partition *partitions; // those of the topic that the change covers
     int32_t partitions_count;
 };

@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that add and remove one ACL, whose fields are those of /api/v1/acls.
 #include "core/monitor/action.h"
+#include "core/protocol/gen/delete_acls_request.h"
+#include "core/protocol/gen/try_access_changes_request.h"
 #include "core/security/acl.h"
 
+#define DELETE_ACLS_VERSION 3
 #define PATTERN_LITERAL 3 // the codes below it match several patterns
 
 struct acl_input {
@@ -59,20 +62,53 @@ static void check_removed(struct action *a)
         action_refuse(a, 404, "not_found", "There is no such ACL.");
 }
 
+static void show_removal(struct action *a)
+{
+    const json_t *trial = json_array_get(a->responses, 0);
+    const char *why = json_string_value(json_object_get(trial, "errorMessage"));
+    if (json_number_of(trial, "errorCode") == KE_POLICY_VIOLATION && why)
+        action_refuse(a, 409, kafka_error_name(KE_POLICY_VIOLATION), "%s", why);
+    else
+        action_show_impact(a, &(struct impact_change){IMPACT_ACLS, slice_str(a->subject), .amount = 1});
+}
+
+// A controller of an older release knows no trials, and has no guard either.
+static void try_removal(struct action *a, const struct kp_delete_acls_request *removal)
+{
+    if (!action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return;
+    size_t size = kp_delete_acls_request_size(removal, DELETE_ACLS_VERSION);
+    uint8_t *body = arena_alloc(&a->arena, size);
+    const struct kp_try_access_changes_request_step step = {
+        .api_key = KP_API_DELETE_ACLS, .version = DELETE_ACLS_VERSION, .body = slice_of(body, size)};
+    const struct kp_try_access_changes_request trial = {.steps = arena_dup(&a->arena, &step, sizeof step),
+                                                        .steps_count = 1};
+    a->ignores_failures = true;
+    if (kp_message_encode_into(&kp_delete_acls_request_type, removal, body, DELETE_ACLS_VERSION) == 0)
+        action_send(a, ANY_BROKER, KP_API_TRY_ACCESS_CHANGES, 0, arena_dup(&a->arena, &trial, sizeof trial));
+    action_then(a, show_removal);
+}
+
 void action_remove_acl(struct action *a)
 {
     struct acl_input acl;
     if (!read_acl(a, &acl))
         return;
+    const struct kp_delete_acls_request_delete_acls_filter filter = {
+        .resource_type_filter = (int8_t)acl.type,
+        .resource_name_filter = slice_str(acl.resource),
+        .pattern_type_filter = (int8_t)acl.pattern,
+        .principal_filter = slice_str(a->subject),
+        .host_filter = slice_str(acl.host),
+        .operation = (int8_t)acl.operation,
+        .permission_type = (int8_t)acl.permission};
+    const struct kp_delete_acls_request removal = {.filters = arena_dup(&a->arena, &filter, sizeof filter),
+                                                   .filters_count = 1};
     if (a->dry_run) {
-        if (action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
-            action_show_impact(a, &(struct impact_change){IMPACT_ACLS, slice_str(a->subject), .amount = 1});
+        try_removal(a, &removal);
         return;
     }
-    action_send_json(a, ANY_BROKER, KP_API_DELETE_ACLS, 3,
-                     json_pack("{s:[{s:i, s:s, s:i, s:s, s:s, s:i, s:i}]}", "filters", "resourceTypeFilter",
-                               acl.type, "resourceNameFilter", acl.resource, "patternTypeFilter", acl.pattern,
-                               "principalFilter", a->subject, "hostFilter", acl.host, "operation",
-                               acl.operation, "permissionType", acl.permission));
+    action_send(a, ANY_BROKER, KP_API_DELETE_ACLS, DELETE_ACLS_VERSION,
+                arena_dup(&a->arena, &removal, sizeof removal));
     action_then(a, check_removed);
 }

@@ -189,6 +189,7 @@ static struct assessment *begin(struct action *a, enum impact_kind kind)
         s->change.partitions[i] = impact_partition(i, p->replicas_count);
         s->change.partitions[i].uncounted = min_isr_uncounted_of(a->image, p);
         s->change.partitions[i].in_sync = p->leader == LEADER_NONE ? 0 : p->isr_count;
+        s->change.partitions[i].leaderless = p->leader == LEADER_NONE;
         if (kind == IMPACT_TRIM)
             s->change.partitions[i].offsets[IMPACT_CUT] = -1;
     }

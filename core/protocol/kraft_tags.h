@@ -25,10 +25,8 @@
 // WriteShareGroupState request and response, per topic: its group id, in a request for several groups.
 #define KP_TAG_SHARE_GROUP 10000
 // DescribeUserScramCredentials request of a user who may alter the cluster: a StoredKey to compare, or empty.
+// AlterUserScramCredentials request, per upsertion: the StoredKey of its password with the present salt.
 #define KP_TAG_SCRAM_KEY 10000
-// AlterUserScramCredentials request without changes: another such request, to be judged but not carried out.
-// A server that does not know the tag therefore changes nothing either.
-#define KP_TAG_TRIAL 10001
 // DeleteRecords response, per partition: why it is refused, where the error code does not tell, as UTF-8.
 #define KP_TAG_REFUSAL 10000
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
@@ -57,7 +55,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_OBSERVER 10010
 // DescribeTransactions request for one id: a coordinator that may have been deposed must not answer.
 #define KP_TAG_CONFIRM 10000
-// AlterUserScramCredentials, CreateAcls and DeleteAcls requests: do it even if it locks nodes out.
+// AlterUserScramCredentials, CreateAcls, DeleteAcls and IncrementalAlterConfigs requests: do it even if it
+// locks somebody out.
 #define KP_TAG_FORCE 10000
 // RemoveRaftVoter request: another voter is to take the place, so the intended number of voters stays.
 #define KP_TAG_KEEPS_PLACE 10000

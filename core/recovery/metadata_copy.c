@@ -249,3 +249,20 @@ int metadata_copy_decode(struct metadata_copy *copy, struct slice bytes, struct 
     copy->image = image_builder_finish(r.builder);
     return 0;
 }
+
+bool metadata_copy_has_header(struct slice bytes)
+{
+    struct batch_iter it = batch_iter_of(bytes);
+    if (!batch_iter_next(&it))
+        return false;
+    struct metadata_copy copy;
+    struct errmsg ignored;
+    metadata_copy_init(&copy);
+    struct reader r = {.copy = &copy, .builder = image_builder_create(copy.image), .msg = &ignored};
+    arena_init(&r.arena);
+    (void)read_batch(&r, it.batch);
+    arena_fini(&r.arena);
+    image_builder_drop(r.builder);
+    metadata_copy_fini(&copy);
+    return r.header;
+}

@@ -36,5 +36,7 @@ int metadata_copy_encode(const struct metadata_copy *copy, bool with_records, st
 // Checks and reads all of `bytes` into an initialized copy. ERR_NOTFOUND: a snapshot without the tagged
 // field. ERR_CORRUPT, ERR_UNSUPPORTED.
 int metadata_copy_decode(struct metadata_copy *copy, struct slice bytes, struct errmsg *msg);
+// Whether the bytes start like a copy, whatever follows its header.
+bool metadata_copy_has_header(struct slice bytes);
 
 #endif

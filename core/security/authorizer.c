@@ -26,18 +26,27 @@ const char *acl_rule_name(enum acl_rule rule)
     return names[rule];
 }
 
+bool authorizer_next_super_user(struct slice *list, struct slice *principal)
+{
+    if (list->len == 0)
+        return false;
+    const uint8_t *semicolon = memchr(list->data, ';', list->len);
+    size_t start = 0;
+    size_t end = semicolon ? (size_t)(semicolon - list->data) : list->len;
+    size_t used = semicolon ? end + 1 : end;
+    while (start < end && list->data[start] <= ' ')
+        start++;
+    while (start < end && list->data[end - 1] <= ' ')
+        end--;
+    *principal = slice_of(list->data + start, end - start);
+    *list = slice_of(list->data + used, list->len - used);
+    return true;
+}
+
 static bool is_super_user(struct slice list, const struct request_context *ctx)
 {
-    for (size_t next = 0; next < list.len;) {
-        size_t start = next;
-        const uint8_t *semicolon = memchr(list.data + start, ';', list.len - start);
-        size_t end = semicolon ? (size_t)(semicolon - list.data) : list.len;
-        next = end + 1;
-        while (start < end && list.data[start] <= ' ')
-            start++;
-        while (start < end && list.data[end - 1] <= ' ')
-            end--;
-        struct acl_principal p = acl_principal_parse(slice_of(list.data + start, end - start));
+    for (struct slice text; authorizer_next_super_user(&list, &text);) {
+        struct acl_principal p = acl_principal_parse(text);
         if (slice_equal(p.name, ctx->principal_name) && slice_equal(p.type, ctx->principal_type))
             return true;
     }

@@ -29,6 +29,9 @@ struct acl_decision {
     const struct image_acl *acl; // with RULE_MATCHING_ACL
 };
 
+// Takes the next principal, which may be empty, off the text of super.users. False at its end.
+bool authorizer_next_super_user(struct slice *list, struct slice *principal);
+
 // Prepares a context that has its principal for decisions on `acls` (borrowed; NULL: not loaded yet).
 void authorizer_attach(struct authorizer *authorizer, const struct image *acls, struct request_context *ctx);
 

@@ -340,6 +340,7 @@ void server_sasl_start(struct server *s)
 {
     s->own_logins[TO_CONTROLLERS] = scram_login_of(s->sasl->to_controllers);
     s->own_logins[TO_BROKERS] = scram_login_of(s->sasl->to_brokers);
+    s->broker.own_logins = s->own_logins;
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
     s->broker.mirror_security = s->sasl->to_sources;

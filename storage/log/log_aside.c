@@ -153,7 +153,7 @@ static int compare_eviction_order(const void *a, const void *b)
 
 static bool may_evict(const struct aside_item *item, enum aside_reason last)
 {
-    return !item->removed && aside_reason_is_evictable(item->reason) && item->reason <= last;
+    return !item->removed && !item->spared && aside_reason_is_evictable(item->reason) && item->reason <= last;
 }
 
 uint64_t log_aside_evict(struct log_dir *d, struct aside_list *list, uint64_t bytes, enum aside_reason last)

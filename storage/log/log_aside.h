@@ -14,6 +14,7 @@ struct aside_item {
     log_offset offset;        // where a cutoff file begins; -1 for a directory
     time_ms time;             // when it was set aside if the name tells, else when it was last written
     uint64_t bytes;           // of the file, or of the files in the directory
+    bool spared;              // set by the caller: log_aside_evict leaves it
     bool removed;             // by one of the calls below
 };
 struct aside_list {

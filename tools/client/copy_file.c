@@ -7,11 +7,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "core/base/mem.h"
 #include "core/protocol/gen/copy_metadata_response.h"
 #include "core/protocol/gen/errors.h"
 #include "storage/small_file.h"
 
-#define BUSY_PAUSE_US 100000 // a node makes one copy at a time
+#define BUSY_PAUSE_US 100000        // a node makes one copy at a time
+#define HEADER_BYTES_MAX (64 << 20) // the header of an export lists every log of its node
 
 static int fetch_once(struct kclient_conn *conn, const struct kp_copy_metadata_request *request,
                       struct metadata_copy *copy, struct errmsg *msg)
@@ -58,20 +60,44 @@ static int write_to_output(const struct metadata_copy *copy, struct errmsg *msg)
     return err;
 }
 
-int copy_file_write(const char *path, const struct metadata_copy *copy, struct errmsg *msg)
+// An earlier copy may be replaced even if it is damaged behind its header, and so may an empty file.
+static int check_replaceable(const char *path, struct errmsg *msg)
 {
     struct stat st;
+    if (lstat(path, &st) != 0 || (S_ISREG(st.st_mode) && st.st_size == 0))
+        return 0;
+    if (!S_ISREG(st.st_mode))
+        return err_set(msg, ERR_INVALID, "%s is not a regular file", path);
+    FILE *file = fopen(path, "re");
+    if (!file)
+        return err_set(msg, ERR_IO, "%s exists, and cannot be read to see whether it is an earlier copy: %s",
+                       path, strerror(errno));
+    size_t size = st.st_size < HEADER_BYTES_MAX ? (size_t)st.st_size : HEADER_BYTES_MAX;
+    uint8_t *start = mem_alloc(size);
+    bool is_copy = metadata_copy_has_header(slice_of(start, fread(start, 1, size, file)));
+    mem_free(start);
+    (void)fclose(file);
+    return is_copy ? 0
+                   : err_set(msg, ERR_INVALID,
+                             "%s exists and is no copy of the metadata, so it is not replaced; name another "
+                             "file, or remove it first",
+                             path);
+}
+
+int copy_file_write(const char *path, const struct metadata_copy *copy, struct errmsg *msg)
+{
     if (strcmp(path, "-") == 0)
         return write_to_output(copy, msg);
-    if (lstat(path, &st) == 0 && !S_ISREG(st.st_mode))
-        return err_set(msg, ERR_INVALID, "%s is not a regular file", path);
+    int err = check_replaceable(path, msg);
+    if (err)
+        return err;
     struct strbuf bytes, name;
     strbuf_init(&bytes);
     strbuf_init(&name);
     strbuf_printf(&name, "%s%s.tmp", strchr(path, '/') ? "" : "./", path);
     (void)unlink(name.data); // a leftover would keep its mode
     name.data[name.len - strlen(".tmp")] = 0;
-    int err = metadata_copy_encode(copy, true, &bytes, msg);
+    err = metadata_copy_encode(copy, true, &bytes, msg);
     mode_t mask = umask(077);
     if (err == 0 && small_file_replace(vfs_posix(), name.data, strbuf_slice(&bytes), true, msg) != 0)
         err = ERR_IO;

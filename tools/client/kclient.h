@@ -36,6 +36,7 @@ int kclient_security_of_peer(struct kclient_security *s, const struct server_con
                              const struct config_endpoint *listener, struct errmsg *err);
 void kclient_security_fini(struct kclient_security *s);
 const char *kclient_login_name(const struct kclient_security *s); // of PLAIN and SCRAM; else NULL
+int8_t kclient_login_scram(const struct kclient_security *s);     // its enum scram_mechanism; else 0
 
 struct kclient_options {
     const char *client_id; // name that the server sees

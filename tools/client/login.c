@@ -53,6 +53,13 @@ const char *kclient_login_name(const struct kclient_security *s)
     return s && s->identity && !s->identity->credentials.delegated ? s->identity->credentials.user : NULL;
 }
 
+int8_t kclient_login_scram(const struct kclient_security *s)
+{
+    if (!kclient_login_name(s) || !sasl_is_scram(s->identity->credentials.mechanism))
+        return 0;
+    return (int8_t)s->identity->credentials.mechanism;
+}
+
 void kclient_identity_close(struct kclient_security *s)
 {
     if (!s->identity)

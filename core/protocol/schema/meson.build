@@ -118,6 +118,7 @@ schema_files = files(
   'kraft/retry_log_dirs.schema',
   'kraft/roll_call.schema',
   'kraft/transfer_quorum_leader.schema',
+  'kraft/try_access_changes.schema',
   'kraft/verify_replicas.schema',
   'leave_group.schema',
   'list_config_resources.schema',

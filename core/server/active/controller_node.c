@@ -369,6 +369,7 @@ static void decide(struct controller_node *cn, struct controller_op *op, log_off
     c.next_offset = next_offset;
     c.waited = op->submitted ? c.now - op->submitted : 0;
     c.client_id = op->rq ? op->rq->client_id : SLICE_NULL;
+    c.caller = op->rq ? op->rq->ctx : NULL;
     if (op->rq)
         c.mutations = quota_meter_mutations(op->rq, op->mutations);
     mono_us began = cn->stats ? node_clock(cn->opts.node) : 0;

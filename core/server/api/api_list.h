@@ -35,8 +35,8 @@ API(ALTER_PARTITION_REASSIGNMENTS, forward_handler, api_alter_partition_reassign
 API(ALTER_REPLICA_LOG_DIRS, api_alter_replica_log_dirs, NONE, CLUSTER(ALTER),
     DENY(api_alter_replica_log_dirs_deny))
 API(ALTER_SHARE_GROUP_OFFSETS, api_alter_share_group_offsets, NONE, PER_RESOURCE)
-API(ALTER_USER_SCRAM_CREDENTIALS, forward_handler, api_alter_user_scram_credentials, CLUSTER(ALTER),
-    DENY(api_alter_user_scram_credentials_deny))
+API(ALTER_USER_SCRAM_CREDENTIALS, api_alter_user_scram_credentials_on_broker,
+    api_alter_user_scram_credentials, CLUSTER(ALTER), DENY(api_alter_user_scram_credentials_deny))
 API(API_VERSIONS, api_api_versions, api_api_versions, OPEN)
 API(ASSIGN_REPLICAS_TO_DIRS, NONE, api_assign_replicas_to_dirs, BETWEEN_NODES)
 API(AWAIT_PROBE, api_await_probe, NONE, BETWEEN_NODES)
@@ -141,6 +141,7 @@ API(STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE, api_streams_group_topology_descri
 API(SYNC_GROUP, api_sync_group, NONE, PER_RESOURCE)
 API(TRANSFER_QUORUM_LEADER, forward_handler, api_transfer_quorum_leader, CLUSTER(ALTER))
 API(TXN_OFFSET_COMMIT, api_txn_offset_commit, NONE, PER_RESOURCE)
+API(TRY_ACCESS_CHANGES, api_try_access_changes_on_broker, api_try_access_changes, CLUSTER(ALTER))
 API(UNREGISTER_BROKER, forward_handler, api_unregister_broker, CLUSTER(ALTER))
 API(UNREGISTER_CONTROLLER, forward_handler, api_unregister_controller, CLUSTER(ALTER))
 API(UPDATE_FEATURES, forward_handler, api_update_features, CLUSTER(ALTER))

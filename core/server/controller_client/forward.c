@@ -239,7 +239,12 @@ void forward_handler(struct request *rq)
 
 void forward_decoded(struct request *rq)
 {
-    if (!request_has_room(rq, 2, rq->frame.len)) // the Envelope, and its copy on the way out
+    forward_changed(rq, rq->frame);
+}
+
+void forward_changed(struct request *rq, struct slice frame)
+{
+    if (!request_has_room(rq, 2, frame.len)) // the Envelope, and its copy on the way out
         return;
-    forward_bytes(request_broker(rq)->forwarder, rq, rq->frame, handler_done, NULL);
+    forward_bytes(request_broker(rq)->forwarder, rq, frame, handler_done, NULL);
 }

@@ -22,7 +22,8 @@ void forwarder_free(struct forwarder *fw); // after its channel was closed and w
 
 // `on_broker` of every API that is forwarded: the request goes as it came.
 void forward_handler(struct request *rq);
-void forward_decoded(struct request *rq); // the same after REQUEST_DECODE
+void forward_decoded(struct request *rq);                     // the same after REQUEST_DECODE
+void forward_changed(struct request *rq, struct slice frame); // the same with other bytes, which are copied
 
 // Sends a request of this node's making (header and body, copied), on behalf of `rq`'s client. `done` is
 // called once, on the request's loop, with the answer (header and body, valid during the call), or with a

@@ -762,6 +762,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
 {
     // The first image claims the stored logs, which cannot be done twice. The broker is still fenced then.
     struct applying a = {.m = m, .image = image, .delta = delta, .guard = m->seen_image ? guard : NULL};
+    replica_aside_follow(m, image);
     if (!m->seen_image || delta->configs_count > 0 || delta->features_changed) {
         replica_read_settings(m, image);
     }

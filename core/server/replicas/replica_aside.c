@@ -2,16 +2,20 @@
 // Reviews what is set aside: sums it up, and evicts what exceeds the bound or fills the disk.
 #include "core/server/replicas/replica_aside.h"
 
+#include "core/base/lock_rank.h"
 #include "core/base/mem.h"
+#include "core/config/cutoff_limit.h"
+#include "core/controller/losses.h"
 #include "core/server/remote/remote_cache.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_aside.h"
 
-#define DISK_SHARE 10                      // the default bound is this fraction of the file system
-#define UNKNOWN_DISK_LIMIT (10ULL << 30)   // or this, if its size is not known
 #define ROOM_WHEN_FULL_BYTES (16ULL << 20) // freed beyond the minimum, so that appends can go on
 
 struct replica_aside {
+    struct mutex lock;                      // for `image`
+    const struct image *image;              // the latest, with a reference; NULL before the first
+    atomic_bool sparing;                    // a review has kept files for a loss
     _Atomic int64_t limit;                  // kraft.log.cutoff.max.bytes
     _Atomic int64_t bytes[][ASIDE_REASONS]; // for each log directory
 };
@@ -20,18 +24,31 @@ struct replica_aside {
 struct replica_aside *replica_aside_create(unsigned dirs_count)
 {
     struct replica_aside *a = mem_zalloc(sizeof *a + dirs_count * sizeof a->bytes[0]);
+    mutex_init(&a->lock, LOCK_LEAF);
     atomic_init(&a->limit, INT64_MAX);
     return a;
 }
 
 void replica_aside_destroy(struct replica_aside *a)
 {
+    image_unref(a->image);
+    mutex_fini(&a->lock);
     mem_free(a);
+}
+
+void replica_aside_follow(struct replica_manager *m, const struct image *image)
+{
+    mutex_lock(&m->aside->lock);
+    const struct image *before = m->aside->image;
+    m->aside->image = image_ref(image);
+    mutex_unlock(&m->aside->lock);
+    image_unref(before);
 }
 
 void replica_aside_set_limit(struct replica_manager *m, int64_t bytes)
 {
-    if (atomic_exchange(&m->aside->limit, bytes) != bytes)
+    bool spared = atomic_exchange(&m->aside->sparing, false); // a confirmation is a change of configs too
+    if (atomic_exchange(&m->aside->limit, bytes) != bytes || spared)
         replica_aside_changed(m);
 }
 
@@ -72,16 +89,59 @@ uint64_t replica_aside_limit(const struct replica_manager *m, unsigned dir)
 {
     int64_t limit = atomic_load(&m->aside->limit);
     uint64_t available, total;
-    if (limit >= 0)
-        return (uint64_t)limit;
-    return log_dir_space(m->dirs[dir].dir, &available, &total) == 0 && total > 0 ? total / DISK_SHARE
-                                                                                 : UNKNOWN_DISK_LIMIT;
+    bool sized = limit < 0 && log_dir_space(m->dirs[dir].dir, &available, &total) == 0;
+    return (uint64_t)cutoff_limit_bytes(limit, sized ? (int64_t)total : 0);
 }
 
 // A directory counts as full for a few seconds more, so the file system is asked how full it still is.
 static uint64_t shortage_of(struct log_dir *dir)
 {
     return log_dir_is_full(dir) ? log_aside_shortage(dir, ROOM_WHEN_FULL_BYTES) : 0;
+}
+
+// Marks the files that may be the only copy of a loss which nobody has confirmed.
+static void spare_losses(struct replica_aside *a, struct aside_list *list)
+{
+    mutex_lock(&a->lock);
+    const struct image *image = a->image ? image_ref(a->image) : NULL;
+    mutex_unlock(&a->lock);
+    struct arena arena;
+    struct hmap partitions; // "TOPIC-N" of each loss
+    arena_init(&arena);
+    hmap_init_for_peers(&partitions, HMAP_SLICE);
+    int32_t count = 0;
+    struct record_loss *losses = image ? losses_list(image, &arena, &count) : NULL;
+    for (int32_t i = 0; i < count; i++) {
+        struct slice topic = topic_name(image_topic(image, losses[i].topic_id));
+        (void)hmap_put(
+            &partitions,
+            slice_str(arena_printf(&arena, SLICE_FMT "-%d", SLICE_ARG(topic), losses[i].partition)),
+            &losses[i]);
+    }
+    for (struct aside_item *item = list->items; item < list->items + list->count; item++) {
+        item->spared = (item->reason == ASIDE_UNCONFIRMED || item->reason == ASIDE_COMMITTED) &&
+                       hmap_get(&partitions, slice_of(item->name, strcspn(item->name, "/")));
+        if (item->spared)
+            atomic_store(&a->sparing, true);
+    }
+    hmap_fini(&partitions);
+    arena_fini(&arena);
+    image_unref(image);
+}
+
+// Returns the bytes freed. Only a full disk takes the files of a loss, and it takes them last.
+static uint64_t free_bytes(struct replica_aside *a, struct log_dir *dir, struct aside_list *list,
+                           uint64_t excess, uint64_t shortage)
+{
+    if (excess == 0 && shortage == 0)
+        return 0;
+    spare_losses(a, list);
+    uint64_t freed = log_aside_evict(dir, list, excess > shortage ? excess : shortage, ASIDE_COMMITTED);
+    if (freed >= shortage)
+        return freed;
+    for (size_t i = 0; i < list->count; i++)
+        list->items[i].spared = false;
+    return freed + log_aside_evict(dir, list, shortage - freed, ASIDE_COMMITTED);
 }
 
 // Strays do not count: one of them would leave no room for anything else.
@@ -92,14 +152,13 @@ static void evict(struct replica_manager *m, unsigned index, struct aside_list *
     for (size_t i = 0; i < list->count; i++)
         held += list->items[i].reason == ASIDE_STRAY ? 0 : list->items[i].bytes;
     uint64_t excess = held > limit ? held - limit : 0;
-    m->env->aside_dropped +=
-        (int64_t)log_aside_evict(dir, list, excess > shortage ? excess : shortage, ASIDE_COMMITTED);
+    m->env->aside_dropped += (int64_t)free_bytes(m->aside, dir, list, excess, shortage);
     for (const struct aside_item *item = list->items; item < list->items + list->count; item++)
         if (item->removed)
             log_write(m->env->log, item->reason == ASIDE_COMMITTED ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
                       "deleted a cutoff file to free space", "dir=%s name=%s bytes=%llu cause=%s",
                       log_dir_path(dir), item->name, (unsigned long long)item->bytes,
-                      shortage > excess ? "the disk is full" : "kraft.log.cutoff.max.bytes");
+                      shortage > excess ? "the disk is full" : CUTOFF_LIMIT_KEY);
 }
 
 static void review_dir(struct replica_manager *m, unsigned index)

@@ -3,11 +3,13 @@
 //
 // A review lists every partition directory, so it runs only when something may have changed, and at most once
 // per second. It evicts files while the directory holds more than kraft.log.cutoff.max.bytes or is full.
+// The bound spares the records of a partition that has an unconfirmed loss (core/controller/losses.h).
 #ifndef KRAFT_SERVER_REPLICA_ASIDE_H
 #define KRAFT_SERVER_REPLICA_ASIDE_H
 
 #include "storage/log/cutoff.h"
 
+struct image;
 struct replica_manager;
 
 #define REPLICA_ASIDE_REVIEW_MS 1000
@@ -16,6 +18,8 @@ struct replica_aside *replica_aside_create(unsigned dirs_count);
 void replica_aside_destroy(struct replica_aside *a);
 
 // Any thread.
+void replica_aside_follow(struct replica_manager *m,
+                          const struct image *image);                   // each image, before its limit
 void replica_aside_set_limit(struct replica_manager *m, int64_t bytes); // -1: a share of the file system
 void replica_aside_changed(struct replica_manager *m);                  // asks for a review
 bool replica_aside_review_due(struct replica_manager *m);

@@ -154,6 +154,11 @@ def test_bad_backups_are_refused(cluster, tmp_path):
     quorum.create_topic(node, 't')
     backup, bad = tmp_path / 'backup', tmp_path / 'bad'
     kraft.admin(node.address, 'quorum', 'backup', backup)
+    notes = tmp_path / 'notes'
+    for content, replaced in (b'node.id=1\n', False), (b'', True), (backup.read_bytes()[:-1], True):
+        notes.write_bytes(content)
+        done = kraft.admin(node.address, 'quorum', 'backup', notes, check=False)
+        assert (done.returncode == 0, notes.read_bytes() != content, 'is no copy' not in done.stderr) == (replaced,) * 3
     assert 'not a regular file' in kraft.admin(node.address, 'quorum', 'backup', tmp_path, check=False).stderr
     node.stop()
     before, good = disaster.files_of(node), backup.read_bytes()

@@ -10,6 +10,7 @@ import kraft
 import monitoring
 import replicated
 import wire
+from terminal import at_terminal
 
 ASIDE_BYTES = 'kraft_log_dir_set_aside_bytes'
 TRANSACTIONAL, CONTROL = 0x10, 0x30
@@ -118,6 +119,45 @@ def test_the_bound_evicts_the_oldest_and_never_what_recovery_kept(cluster):
         kraft.admin(node.address, 'configs', 'alter', '--broker', '1', '--set', f'kraft.log.cutoff.max.bytes={limit}')
         kraft.wait_for('eviction', lambda dropped=dropped: monitoring.Metrics(node).values('kraft_cutoff_dropped_bytes_total') == [dropped])
         assert not gone.exists() and recovered.exists() and stray.exists()
+
+
+def test_an_unclean_election_and_a_lower_bound_ask_and_the_bound_waits_for_the_confirmation(cluster):
+    brokers = replicated.start(cluster, 2)
+    brokers.create_topic('t', [[11, 12]])
+    brokers[12].stop()
+    brokers.wait_isr('t', [11])
+    brokers.produce('t', wire.batch([b'last copy']))
+    brokers[11].stop()
+    node = brokers[12].start()
+    elect = ('topics', 'elect', 't', '--unclean')
+    for line in elect, ('topics', 'alter', 't', '-c', 'unclean.leader.election.enable=true'):
+        status, shown = at_terminal(node, 'n\n', *line)
+        assert status == 1 and 'Continue?' in shown and 'may lose an unknown number of records in partition 0' in shown, shown
+    assert admin_json(node, *elect, '--dry-run')[0]['destroys'][0]['partial']
+    lower = ('configs', 'alter', '--all-brokers', '--set', 'kraft.log.cutoff.max.bytes=0')
+    assert 'Broker 11 may lose cutoff files' in kraft.admin(node.address, *lower, '--dry-run').stdout
+    assert at_terminal(node, 'y\n', *elect)[0] == 0
+    loser = brokers[11].start()
+    brokers.wait_isr('t', [11, 12])
+    (name, (_, size)), = set_aside(loser).items()
+    assert [row['bytes'] for row in admin_json(node, *lower, '--dry-run')['destroys']] == [size]
+    assert admin_json(node, *lower[:-1], f'kraft.log.cutoff.max.bytes={size}', '--dry-run')['destroys'] == []
+    assert at_terminal(node, 'n\n', *lower)[0] == 1
+    shrink = ('partitions', 'move', 't', '0', '--change-factor', '--to')
+    for kept, named in ('11', False), ('12', True):
+        assert (f'{name} on broker 11' in kraft.admin(node.address, *shrink, kept, '--dry-run').stdout) == named
+    status, shown = at_terminal(node, 'y\nn\n', *shrink, '12')
+    assert status == 1 and name in shown, shown
+
+    other = plant(loser, f'u-0/{0:020}.committed-{2**42}.cutoff', 1)  # newer, so it would go last
+    kraft.admin(node.address, *lower)
+    kraft.wait_for('the review', lambda: not other.exists())
+    assert list(set_aside(loser)) == [name]
+
+    def confirmed_and_evicted():
+        kraft.admin(node.address, 'losses', 'confirm', '--all')
+        return not set_aside(loser)
+    kraft.wait_for('the eviction', confirmed_and_evicted)
 
 
 def test_removal_leaves_what_an_operator_has_linked_or_put_into_a_stray(cluster):

@@ -316,7 +316,10 @@ def test_connections_per_address_with_overrides(cluster):
 
 def test_the_controller_can_undo_a_limit_that_locks_everybody_out(cluster):
     node = cluster.single()
-    configure(wire.Client(node.port), 'max.connections', 0)
+    close = ('configs', 'alter', '--all-brokers', '--set', 'max.connections=0')
+    assert 'no broker would accept' in wire.Client(node.port).alter_config(BROKER, '', 'max.connections', '0')[1]
+    assert '--force' in kraft.admin(node.address, *close, '--dry-run', check=False).stderr
+    kraft.admin(node.address, *close, '--force')
     waiting = ping(wire.Client(node.port))
     assert is_silent(waiting)
     kraft.admin(node.bootstrap, 'configs', 'alter', '--all-brokers', '--delete', 'max.connections')

@@ -104,6 +104,11 @@ def test_keep_never_retains_less_than_the_source_and_altered_configs_reach_the_c
     west.admin('topics', 'alter', 'retain-long', '--config', 'retention.ms=88888')
     until('the longer retention', lambda: '99999999999' in configs('retain-long'))
     assert '77777' not in configs('retain-short')
+    assert 'keep only what the source keeps' in west.admin('mirror', 'alter', 'retain', '--unset', 'keep', '--dry-run').stdout
+    east.write('retain-long', b'old')
+    until('the preview', lambda: 'Topic retain-long loses 1 record' in west.admin('mirror', 'alter', 'retain', '-c', 'retention.bytes=0', '--dry-run').stdout)
+    assert 'destroys' not in west.admin('mirror', 'alter', 'retain', '--throttle', '1MB', '--dry-run').stdout
+    assert 'retention.bytes' not in configs('retain-long')
 
 
 def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, west):

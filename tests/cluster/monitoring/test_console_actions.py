@@ -199,6 +199,18 @@ def test_a_dry_run_says_what_kraft_admin_says_and_changes_nothing(site):
     assert_unchanged(site)
 
 
+def test_a_dry_run_shows_the_refusal_of_a_lock_out(cluster):
+    node = sasl.single(cluster, {**guarded.AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true', 'super.users': 'User:root', 'sasl.enabled.mechanisms': 'PLAIN',
+                                 'listener.name.users.plain.sasl.jaas.config': guarded.jaas(USERS)}, options=(), USERS='SASL_PLAINTEXT')
+    monitoring.enable(node, viewing.ACTIONS_ON).start()
+    kraft.admin(node.address, 'acls', 'add', '--principal', 'User:ANONYMOUS', '--principal', 'User:bob', '--operation', 'all', '--cluster')
+    viewer = Viewer(node)
+    assert viewer.log_in('root', 'password') is None
+    acl = {'principal': 'User:ANONYMOUS', 'resource_type': 'cluster', 'resource': 'kafka-cluster', 'operation': 'all'}
+    until('the refusal', lambda: viewer.act('remove_acl', dry_run=True, **acl).get('error') == 'POLICY_VIOLATION')
+    assert viewer.act('remove_acl', dry_run=True, **acl) == viewer.act('remove_acl', **acl)
+
+
 def test_a_user_without_the_right_changes_nothing(site):
     for _ in range(2):  # without any right, and then as one who can see it all
         assert [site.bob.act(action, **fields)['error'] for action, fields in CHANGES] == ['denied'] * len(CHANGES)

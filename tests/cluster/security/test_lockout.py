@@ -1,11 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The controller refuses to take away a login or right that the nodes need."""
+"""The controller refuses to take away a login or right that the nodes or the last administrator need."""
+import base64
+import hashlib
+
 import certificates
+import guarded
 import kraft
 import node_logins
 import pytest
 import quorum
 import sasl
+import wire
 from node_logins import AUTHORIZER, MECHANISM
 
 OPEN = {**AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true'}
@@ -77,6 +82,60 @@ def test_no_acl_takes_a_right_from_a_broker(cluster):
     refusal(broker, 'acls', 'add', *own, '--permission', 'deny', '--host', kraft.HOST)
     kraft.admin(broker.address, 'acls', 'add', *own, '--permission', 'deny', '--host', '192.0.2.1')
     kraft.admin(broker.address, 'health', '--wait', '30')
+
+
+def test_a_dry_run_and_apply_give_the_answer_of_the_controller_before_any_change(cluster, tmp_path):
+    broker = node_logins.start(cluster, OPEN, controllers=1, brokers=1)[11]
+    wait_for_users(broker, 'alice', 'is the login of node 11,')
+    file = tmp_path / 'cluster.yaml'
+    file.write_text('topics: [{name: orders}]\nacls: [{principal: "User:ops", cluster: true, operations: [alter]}]')
+    for more in ([], ['--dry-run']):
+        assert 'User:alice would lose CLUSTER_ACTION' in refusal(broker, 'apply', file, *more)
+    assert 'orders' not in kraft.admin(broker.address, 'topics', 'list').stdout
+    kraft.admin(broker.address, 'apply', file, '--dry-run', '--force')
+    own = ('--principal', 'User:alice', '--cluster', '--operation', 'cluster-action', '--operation', 'create')
+    kraft.admin(broker.address, 'acls', 'add', *own, '--principal', 'User:ops')
+    refusal(broker, 'acls', 'remove', *own, '--dry-run')
+    refusal(broker, 'apply', file, '--prune', 'acls', '--dry-run')
+    file.write_text('acls: [{principal: "User:alice", cluster: true, operations: [all]}]')  # replaces what is pruned
+    kraft.admin(broker.address, 'apply', file, '--prune', 'acls')
+
+
+def test_the_password_that_only_a_broker_has_can_be_set_again(cluster):
+    broker = node_logins.start(cluster, controllers=1, brokers=1)[11]
+    wait_for_users(broker, 'alice', 'is the login of node 11,')
+    for more in ([], ['--iterations', '5000']):
+        kraft.admin(broker.address, 'users', 'set', 'alice', *more, input='alice-secret')
+    assert 'with another password' in refusal(broker, 'users', 'set', 'alice', input='another')
+    with guarded.Connection(broker.port) as client:  # as Kafka's tools do it
+        for password, error in (b'another', wire.POLICY_VIOLATION), (b'alice-secret', wire.NONE):
+            change = {'name': 'alice', 'mechanism': 2, 'iterations': 4096, 'salt': base64.b64encode(b'salt').decode(),
+                      'saltedPassword': base64.b64encode(hashlib.pbkdf2_hmac('sha512', password, b'salt', 4096)).decode()}
+            assert client.ask('AlterUserScramCredentials', 0, {'upsertions': [change]})['results'][0]['errorCode'] == error
+    kraft.admin(broker.address, 'health', '--wait', '30')
+
+
+def test_an_administrator_leaves_only_if_another_takes_over(cluster, tmp_path):
+    node = sasl.single(cluster, {**AUTHORIZER, 'super.users': 'User:alice;User:ANONYMOUS', 'sasl.enabled.mechanisms': MECHANISM}, USERS='SASL_PLAINTEXT').start()
+
+    def run(user, line, **options):
+        login = sasl.client_file(tmp_path / user, MECHANISM, user, f'{user}-secret')
+        return kraft.admin(f'{kraft.HOST}:{node.ports["USERS"]}', *line.split(), '-F', login, check=False, **options)
+    for user in 'ops', 'heir':
+        assert run('alice', f'users set {user}', input=f'{user}-secret').returncode == 0
+    assert run('alice', 'acls add --principal User:ops --operation all --cluster').returncode == 0
+    users = run('alice', 'users list').stdout
+    for line in 'users delete alice', 'users delete alice --dry-run', f'users delete alice --mechanism {MECHANISM}':
+        assert 'is your own login, and no other super user' in run('alice', line).stderr
+    assert 'take ALTER on the cluster from you' in run('ops', 'acls add --principal User:* --operation all --cluster --permission deny').stderr
+    hand_over = 'acls: [{principal: "User:heir", cluster: true, operations: [all]}'
+    denial = ', {principal: "User:ops", cluster: true, operations: [alter], permission: deny}]'
+    assert 'The changes before this one' in run('ops', 'apply - --prune acls', input=hand_over + denial).stderr
+    assert run('alice', 'users list').stdout == users and 'heir' not in run('ops', 'acls list').stdout
+    assert run('ops', 'apply - --prune acls', input=hand_over + ']').returncode == 0
+    assert run('alice', 'users delete alice --mechanism SCRAM-SHA-256').returncode == 0
+    assert run('heir', 'users delete heir').returncode == 0
+    assert run('alice', 'users delete alice --force').returncode == 0
 
 
 def test_a_broker_learns_the_principal_of_its_certificate(cluster, tmp_path):

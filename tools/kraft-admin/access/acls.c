@@ -12,6 +12,7 @@
 #include "core/protocol/gen/describe_acls_response.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/access/force.h"
+#include "tools/kraft-admin/access/trial.h"
 
 // DescribeAcls and DeleteAcls have different structs with the same fields.
 #define FILTER_FIELDS(f)                                                                                     \
@@ -149,7 +150,7 @@ static int complete(struct admin *a, struct image_acl *acl)
     return ADMIN_OK;
 }
 
-int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added)
+static struct kp_create_acls_request creation_of(struct admin *a, const struct acl_list *wanted)
 {
     struct kp_create_acls_request q = {.creations_count = wanted->count};
     q.creations = arena_alloc(&a->arena, (size_t)wanted->count * sizeof *q.creations);
@@ -165,6 +166,18 @@ int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list 
                                                          .permission_type = acl->permission};
     }
     force_if_asked(a, &q.unknown_tags);
+    return q;
+}
+
+void acls_try_create(struct admin *a, const struct acl_list *wanted)
+{
+    const struct kp_create_acls_request q = creation_of(a, wanted);
+    trial_add(a, KP_API_CREATE_ACLS, &q, SLICE_LIT("ACLs"));
+}
+
+int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added)
+{
+    const struct kp_create_acls_request q = creation_of(a, wanted);
     struct kp_create_acls_response r;
     int err = admin_call(a, KP_API_CREATE_ACLS, &q, &r);
     if (err)
@@ -188,13 +201,25 @@ static int acls_add(struct admin *a)
     return status ? status : print(a, &added, acls_create(a, &wanted, &added));
 }
 
-int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed)
+static struct kp_delete_acls_request deletion_of(struct admin *a, const struct acl_list *filters)
 {
     struct kp_delete_acls_request q = {.filters_count = filters->count};
     q.filters = arena_alloc(&a->arena, (size_t)filters->count * sizeof *q.filters);
     for (int32_t i = 0; i < filters->count; i++)
         q.filters[i] = (struct kp_delete_acls_request_delete_acls_filter){FILTER_FIELDS(&filters->items[i])};
     force_if_asked(a, &q.unknown_tags);
+    return q;
+}
+
+void acls_try_delete(struct admin *a, const struct acl_list *filters)
+{
+    const struct kp_delete_acls_request q = deletion_of(a, filters);
+    trial_add(a, KP_API_DELETE_ACLS, &q, SLICE_LIT("ACLs"));
+}
+
+int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed)
+{
+    const struct kp_delete_acls_request q = deletion_of(a, filters);
     struct kp_delete_acls_response r;
     int err = admin_call(a, KP_API_DELETE_ACLS, &q, &r);
     if (err)
@@ -222,8 +247,11 @@ static int acls_remove(struct admin *a)
     if (names_resources && !args_value(&a->args, "pattern"))
         for (int32_t i = 0; i < filters.count; i++)
             filters.items[i].pattern_type = ACL_LITERAL;
-    if (args_flag(&a->args, "dry-run"))
-        return print_matches(a, &filters);
+    if (args_flag(&a->args, "dry-run")) {
+        acls_try_delete(a, &filters);
+        status = trial_run(a);
+        return status ? status : print_matches(a, &filters);
+    }
     struct acl_list removed = {0};
     return print(a, &removed, acls_delete(a, &filters, &removed));
 }

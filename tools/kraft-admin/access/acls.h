@@ -28,6 +28,9 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
 // Both append what they have done to the last list, also if a part was refused.
 int acls_create(struct admin *a, const struct acl_list *wanted, struct acl_list *added);
 int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list *removed);
+// Both add the request to the trial (trial.h).
+void acls_try_create(struct admin *a, const struct acl_list *wanted);
+void acls_try_delete(struct admin *a, const struct acl_list *filters);
 void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl); // starts as {0}
 json_t *acls_row(const struct image_acl *acl);
 // Warns if the name of the topic is written as a pattern or a list, which an ACL takes literally.

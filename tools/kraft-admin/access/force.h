@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The option --force of the commands that change credentials and ACLs.
+// The option --force of the commands that change credentials, ACLs and configs.
 #ifndef KRAFT_TOOLS_ADMIN_FORCE_H
 #define KRAFT_TOOLS_ADMIN_FORCE_H
 
@@ -8,7 +8,7 @@
 
 #define FORCE_OPTION                                                                                         \
     {                                                                                                        \
-        "force", NULL, "go ahead even if nodes lose a login or right that they need"                         \
+        "force", NULL, "go ahead even if it locks out the nodes, or you"                                     \
     }
 
 static inline void force_if_asked(struct admin *a, struct kp_unknown_tags *tags)

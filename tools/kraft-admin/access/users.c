@@ -13,6 +13,7 @@
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/access/force.h"
+#include "tools/kraft-admin/access/trial.h"
 
 #define SALT_BYTES 24
 
@@ -65,12 +66,41 @@ static int users_list(struct admin *a)
     return print_credentials(a, &view);
 }
 
+// Salted passwords cannot be compared. With this tag, the controller sees whether the password stays the
+// same.
+static void add_proof(struct admin *a, const char *password,
+                      struct kp_alter_user_scram_credentials_request_scram_credential_upsertion *u)
+{
+    struct kp_describe_user_scram_credentials_request_user_name only = {.name = u->name};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
+    struct kp_describe_user_scram_credentials_response r;
+    kp_tag_add(&q.unknown_tags, KP_TAG_SCRAM_KEY, SLICE_LIT(""), &a->arena);
+    if (!trial_is_possible(a) || admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 ||
+        r.results_count != 1)
+        return;
+    enum scram_mechanism mechanism = (enum scram_mechanism)u->mechanism;
+    for (int32_t i = 0; i < r.results[0].credential_infos_count; i++) {
+        const struct kp_describe_user_scram_credentials_response_credential_info *now =
+            &r.results[0].credential_infos[i];
+        struct slice salt = kp_tag_get_scram_check(&now->unknown_tags).salt;
+        uint8_t salted[SCRAM_KEY_BYTES_MAX];
+        struct scram_keys *keys = arena_alloc(&a->arena, sizeof *keys);
+        if (now->mechanism != u->mechanism || slice_is_null(salt) || now->iterations > SCRAM_ITERATIONS_MAX)
+            continue;
+        if (scram_salt_password(mechanism, slice_str(password), salt, now->iterations, salted) &&
+            scram_derive_keys(mechanism, salted, keys))
+            kp_tag_add(&u->unknown_tags, KP_TAG_SCRAM_KEY, slice_of(keys->stored_key, keys->len), &a->arena);
+        return;
+    }
+}
+
 // The request for one credential, in the admin's arena.
 static int build_change(struct admin *a, struct slice user, enum scram_mechanism mechanism,
                         const char *password, int iterations,
                         struct kp_alter_user_scram_credentials_request *q)
 {
     *q = (struct kp_alter_user_scram_credentials_request){0};
+    force_if_asked(a, &q->unknown_tags);
     if (!password) {
         q->deletions = arena_zalloc(&a->arena, sizeof *q->deletions);
         q->deletions->name = user;
@@ -90,34 +120,20 @@ static int build_change(struct admin *a, struct slice user, enum scram_mechanism
         .salt = {salt, SALT_BYTES},
         .salted_password = {salted, scram_key_bytes(mechanism)}};
     q->upsertions_count = 1;
+    add_proof(a, password, q->upsertions);
     return ADMIN_OK;
 }
 
-int users_check_lockout(struct admin *a, struct slice user, enum scram_mechanism mechanism,
-                        const char *password, int iterations)
+int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+              int iterations)
 {
-    struct kp_alter_user_scram_credentials_request trial, q = {0};
-    struct kp_alter_user_scram_credentials_response r;
-    int status = admin_connect(a);
-    if (status != ADMIN_OK)
-        return status;
-    if (args_flag(&a->args, "force") || kclient_version(a->client->first, KP_API_DESCRIBE_LOGIN, 0) < 0)
-        return ADMIN_OK; // the second: the server has no such guard
-    status = build_change(a, user, mechanism, password, iterations, &trial);
-    if (status != ADMIN_OK)
-        return status;
-    const struct kp_message_type *type = &kp_alter_user_scram_credentials_request_type;
-    size_t size = kp_message_size(type, &trial, 0);
-    uint8_t *bytes = arena_alloc(&a->arena, size);
-    if (kp_message_encode_into(type, &trial, bytes, 0) != 0)
-        return ADMIN_OK; // the change itself reports that
-    kp_tag_add(&q.unknown_tags, KP_TAG_TRIAL, slice_of(bytes, size), &a->arena);
-    int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
-    if (rc)
-        return admin_failed(a, rc);
-    if (r.results_count == 1 && r.results[0].error_code == KE_POLICY_VIOLATION)
-        return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
-    return ADMIN_OK;
+    struct kp_alter_user_scram_credentials_request q;
+    if (!trial_is_possible(a))
+        return ADMIN_OK;
+    int status = build_change(a, user, mechanism, password, iterations, &q);
+    if (status == ADMIN_OK)
+        trial_add(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, user);
+    return status;
 }
 
 int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
@@ -128,7 +144,6 @@ int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechani
     int status = build_change(a, user, mechanism, password, iterations, &q);
     if (status != ADMIN_OK)
         return status;
-    force_if_asked(a, &q.unknown_tags);
     int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -152,8 +167,8 @@ static int check_each_mechanism(struct admin *a, const char *user, const char *p
     int status = ADMIN_OK;
     for (enum scram_mechanism m = SCRAM_SHA_256; status == ADMIN_OK && m <= SCRAM_SHA_512; m++)
         if (is_selected(a, m))
-            status = users_check_lockout(a, slice_str(user), m, password, iterations);
-    return status;
+            status = users_try(a, slice_str(user), m, password, iterations);
+    return status ? status : trial_run(a);
 }
 
 // A request can change only one credential of a user.

@@ -15,8 +15,8 @@ int users_read_password(struct admin *a, const char *path, const char **out);
 // ADMIN_OK or an exit code.
 int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
                 int iterations, json_t *rows);
-// Asks the controller whether it would refuse that change because nodes need the credential, and says so.
-int users_check_lockout(struct admin *a, struct slice user, enum scram_mechanism mechanism,
-                        const char *password, int iterations);
+// Adds that change to the trial (trial.h). ADMIN_OK or an exit code.
+int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
+              int iterations);
 
 #endif

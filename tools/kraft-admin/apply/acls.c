@@ -168,14 +168,18 @@ static int fetch_all(struct admin *a, struct acl_list *out)
 
 static int send_create(struct admin *a, const void *request, bool validate_only)
 {
-    (void)validate_only;
-    return acls_create(a, request, &(struct acl_list){0});
+    if (!validate_only)
+        return acls_create(a, request, &(struct acl_list){0});
+    acls_try_create(a, request);
+    return ADMIN_OK;
 }
 
 static int send_delete(struct admin *a, const void *request, bool validate_only)
 {
-    (void)validate_only;
-    return acls_delete(a, request, &(struct acl_list){0});
+    if (!validate_only)
+        return acls_delete(a, request, &(struct acl_list){0});
+    acls_try_delete(a, request);
+    return ADMIN_OK;
 }
 
 // In as few requests as possible, so that no client meets half of the new rules.

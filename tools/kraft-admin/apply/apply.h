@@ -28,7 +28,7 @@ enum apply_phase {
 struct apply_step {
     int (*send)(struct admin *a, const void *request, bool validate_only); // ADMIN_OK or an exit code
     const void *request;                                                   // in the admin's arena
-    bool validates;                                                        // `send` obeys validate_only
+    bool validates;    // else validate_only adds it to the trial
     bool unverifiable; // a new comparison may ask for this step again
     enum apply_phase phase;
     int line;       // of the entry that asks for it; 0: none

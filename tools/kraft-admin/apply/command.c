@@ -9,6 +9,7 @@
 #include "core/security/acl.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/access/force.h"
+#include "tools/kraft-admin/access/trial.h"
 #include "tools/kraft-admin/apply/apply.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
@@ -144,7 +145,8 @@ static struct apply_step *steps_of(const struct apply *p, size_t *count)
     return (struct apply_step *)(void *)p->steps.data;
 }
 
-// Requests for users and ACLs have no validate_only, so the right that they need is checked instead.
+// Requests for users and ACLs have no validate_only, and not every server has trials, so their right is
+// checked.
 static int check_right_to_alter(struct admin *a)
 {
     struct kp_describe_cluster_request q;
@@ -179,11 +181,12 @@ static void validate(struct apply *p)
     bool checked_right = false;
     for (size_t i = 0; i < count && p->status != ADMIN_UNREACHABLE; i++) {
         apply_locate(p, steps[i].line);
-        (void)apply_check(p, steps[i].validates ? steps[i].send(p->a, steps[i].request, true)
-                             : checked_right    ? ADMIN_OK
-                                                : check_right_to_alter(p->a));
+        int status = steps[i].validates || checked_right ? ADMIN_OK : check_right_to_alter(p->a);
+        (void)apply_check(p, status ? status : steps[i].send(p->a, steps[i].request, true));
         checked_right |= !steps[i].validates;
     }
+    if (p->status != ADMIN_UNREACHABLE)
+        (void)apply_check(p, trial_run(p->a));
 }
 
 // Stops at the first failure. Returns the number of changes that were made.

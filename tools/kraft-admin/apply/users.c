@@ -117,7 +117,8 @@ static bool has_password(struct apply *p, const struct credential *c, struct sli
 static int send_credential(struct admin *a, const void *request, bool validate_only)
 {
     const struct credential *c = request;
-    (void)validate_only;
+    if (validate_only)
+        return users_try(a, slice_str(c->user), c->mechanism, c->password, c->iterations);
     json_t *rows = json_array();
     int status = users_alter(a, slice_str(c->user), c->mechanism, c->password, c->iterations, rows);
     json_decref(rows);
@@ -128,11 +129,6 @@ static void add(struct apply *p, int line, const char *action, const struct cred
                 bool unverifiable)
 {
     struct arena *arena = &p->a->arena;
-    if (strcmp(action, "create") != 0) {
-        apply_locate(p, line);
-        (void)apply_check(
-            p, users_check_lockout(p->a, slice_str(c->user), c->mechanism, c->password, c->iterations));
-    }
     apply_add_change(p, action, "user", c->user,
                      arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
     if (!c->password && p->assesses)

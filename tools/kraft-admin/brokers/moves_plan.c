@@ -3,6 +3,7 @@
 #include "core/base/strbuf.h"
 #include "tools/kraft-admin/brokers/moves.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
 #define REBALANCE_MOVES_MAX                                                                                  \
@@ -300,7 +301,13 @@ int moves_plan(struct admin *a, const struct move_goal *goal, struct kp_alter_mo
         return ADMIN_REFUSED;
     if (!goal->min_isr_ordered && warn_of_write_pauses(&d) && !goal->dry_run && !min_isr_confirm_pause(a))
         return admin_refused(a, "no replica was moved");
-    return report_brokers(&d, report);
+    status = report_brokers(&d, report);
+    // A change of the factor is one step of a command that has asked already.
+    bool assesses = status == ADMIN_OK && goal->factor == 0 && (goal->dry_run || admin_may_ask(a));
+    if (assesses && impact_of_moves(a, json_object_get(report, "moves")) && !goal->dry_run &&
+        !impact_report_confirm(a))
+        return admin_refused(a, "no replica was moved");
+    return status;
 }
 
 const struct planner_input *moves_try(struct admin *a, const struct inventory *inv,

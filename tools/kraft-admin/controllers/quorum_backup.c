@@ -69,7 +69,7 @@ static int backup(struct admin *a)
 
 static const struct args_option options[] = {
     {"file", "FILE",
-     "where to store the backup, or - for standard output; an existing file is replaced (required)"},
+     "where to store the backup, or - for standard output; an earlier backup is replaced (required)"},
     {0},
 };
 

@@ -2,7 +2,10 @@
 // kraft-admin mirror create, alter, pause, resume and delete.
 #include "tools/kraft-admin/mirror/mirror.h"
 
+#include "core/security/scan.h"
 #include "tools/kraft-admin/text/units.h"
+#include "tools/kraft-admin/topics/configs.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define FIRST_ROUND_MS 10000 // that create waits for the source's answer
 
@@ -80,9 +83,10 @@ static int read_settings(struct admin *a, struct settings *s)
     return status;
 }
 
+static const struct view outcome_view = {.line = "{outcome} mirror {mirror}"};
+
 static int act(struct admin *a, enum mirror_action action, struct settings *s, const char *outcome)
 {
-    static const struct view view = {.line = "{outcome} mirror {mirror}"};
     const char *name = admin_need(a, "mirror");
     if (!name)
         return ADMIN_USAGE;
@@ -90,7 +94,7 @@ static int act(struct admin *a, enum mirror_action action, struct settings *s, c
     if (status != ADMIN_OK)
         return status;
     return admin_print(a, json_pack("{s:o, s:s}", "mirror", admin_text(slice_str(name)), "outcome", outcome),
-                       &view);
+                       &outcome_view);
 }
 
 static const char *until_answered(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
@@ -119,13 +123,64 @@ static int create(struct admin *a)
     return ADMIN_OK;
 }
 
+static bool is_given(const mirror_report *m, struct slice name)
+{
+    for (int32_t i = 0; i < m->settings_count; i++)
+        if (slice_equal(m->settings[i].name, name))
+            return true;
+    return false;
+}
+
+// A setting that is taken back gives way to the source, whose configs this cluster does not tell.
+static int assess(struct admin *a, const struct settings *s)
+{
+    const mirror_report *m = NULL;
+    int status = mirror_survey_one(a, args_value(&a->args, "mirror"), &m);
+    if (status != ADMIN_OK)
+        return status;
+    struct kp_incremental_alter_configs_request_alterable_config configs[ARGS_OPTIONS_MAX];
+    struct kp_incremental_alter_configs_request_alter_configs_resource changes = {
+        .resource_type = CONFIG_RESOURCE_TOPIC, .configs = configs};
+    bool follows = false;
+    for (const mirror_setting *e = s->list; e < s->list + s->count; e++) {
+        struct config_pair pair = {e->name, e->value};
+        bool is_config = scan_prefix(&pair.name, MIRROR_CONFIG_PREFIX);
+        if (slice_is_null(e->value) && is_given(m, e->name))
+            follows |= is_config
+                           ? cleanup_change_is_possible(&(struct config_edits){CONFIG_SOURCE_TOPIC, &pair, 1})
+                           : slice_equal_str(e->name, MIRROR_KEEP);
+        else if (is_config && !slice_is_null(e->value))
+            configs[changes.configs_count++] = (struct kp_incremental_alter_configs_request_alterable_config){
+                .name = pair.name, .value = pair.value};
+    }
+    if (follows)
+        impact_report_add(a, &(struct impact_change){IMPACT_MIRROR_CLEANUP, .subject = m->name}, NULL);
+    for (int32_t i = 0; i < m->topics_count; i++) {
+        changes.resource_name = m->topics[i].name;
+        impact_of_configs(a, &changes);
+    }
+    return ADMIN_OK;
+}
+
 static int alter(struct admin *a)
 {
     struct settings s = {0};
     int status = read_settings(a, &s);
     if (status == ADMIN_OK && s.count == 0)
         return admin_usage(a, "name a setting to change");
-    return status != ADMIN_OK ? status : act(a, MIRROR_CHANGE, &s, "altered");
+    if (status == ADMIN_OK && impact_report_is_wanted(a))
+        status = admin_need(a, "mirror") ? assess(a, &s) : ADMIN_USAGE;
+    if (status != ADMIN_OK)
+        return status;
+    if (args_flag(&a->args, "dry-run"))
+        return admin_print(
+            a,
+            impact_report_attach(a, json_pack("{s:o, s:s}", "mirror",
+                                              admin_text(slice_str(args_value(&a->args, "mirror"))),
+                                              "outcome", "would alter")),
+            &outcome_view);
+    return impact_report_confirm(a) ? act(a, MIRROR_CHANGE, &s, "altered")
+                                    : admin_refused(a, "nothing was changed");
 }
 
 static int pause_mirror(struct admin *a)
@@ -170,6 +225,8 @@ static const struct args_option alter_options[] = {
     {"unset", "exclude|groups|acls|credentials|throttle|keep|replication-factor",
      "restore this default; repeatable"},
     {"delete-config", "KEY", "remove a --config; repeatable"},
+    {"dry-run", NULL, "show what the change would destroy, and change nothing"},
+    ADMIN_YES_OPTION,
     {0}};
 static const struct args_option name_options[] = {MIRROR_NAME_OPTION, {0}};
 static const struct args_option delete_options[] = {MIRROR_NAME_OPTION, ADMIN_YES_OPTION, {0}};

@@ -37,10 +37,11 @@ struct admin {
     struct errmsg said;     // the last message, printed or not
     bool impatient; // a request for the active controller fails as soon as no majority of voters answers
     bool patient;   // requests outlast a lost quorum until --timeout, unless `impatient` is set
-    int64_t voters_seen_ms; // private to no_quorum.c
-    bool majority_lost;     // the same
-    json_t *destroys;       // private to impact_report.c
-    json_t *names;          // private to names.c
+    int64_t voters_seen_ms;         // private to no_quorum.c
+    bool majority_lost;             // the same
+    json_t *destroys;               // private to impact_report.c
+    const struct trial_step *trial; // private to trial.c
+    json_t *names;                  // private to names.c
     const struct kp_describe_voters_response
         *no_quorum;                // the voters, if the last such request failed for that
     struct admin_session *session; // private to session.c

@@ -111,7 +111,7 @@ int admin_run(const struct args *args)
         status = preview(&a, v);
     if (status == ADMIN_OK)
         status = v->run(&a);
-    if (!a.json && args_flag(args, "dry-run"))
+    if (!a.json && (args_flag(args, "dry-run") || args_flag(args, "plan")))
         impact_report_print(&a, stdout);
     json_decref(a.destroys);
     json_decref(a.names);

@@ -198,7 +198,9 @@ static int confirm(struct admin *a)
     int32_t newer = found - count;
     if (count > 0 && !a->json)
         (void)admin_print(a, rows_json(&l), &table);
-    if (count > 0 && !admin_confirm(a, "These losses will no longer be listed."))
+    if (count > 0 &&
+        !admin_confirm(
+            a, "These losses will no longer be listed, and their cutoff files may be deleted for space."))
         return ADMIN_REFUSED;
     status = count > 0 ? send_confirmation(a, &l, &newer) : ADMIN_OK;
     if (status != ADMIN_OK)

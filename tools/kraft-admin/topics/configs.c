@@ -11,6 +11,7 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tools/cli/quantity.h"
+#include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
@@ -304,6 +305,8 @@ int configs_send(struct admin *a,
         .resources = resource, .resources_count = 1, .validate_only = validate_only};
     struct kp_incremental_alter_configs_response r;
     struct slice name = resource->resource_name;
+    if (resource->resource_type == CONFIG_RESOURCE_BROKER)
+        force_if_asked(a, &q.unknown_tags);
     int rc = call_owner(a, resource->resource_type, name, KP_API_INCREMENTAL_ALTER_CONFIGS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -416,6 +419,7 @@ static const struct args_option alter_options[] = {
     {"set", "KEY=VALUE", "set a config; times and sizes take units such as 7d or 1GiB; repeatable"},
     {"delete", "KEY", "restore the default; repeatable"},
     {"dry-run", NULL, "validate the request and show what it would destroy"},
+    FORCE_OPTION,
     ADMIN_YES_OPTION,
     {0},
 };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics elect --dry-run: what an election would do, predicted from a broker's metadata.
-#include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 typedef struct kp_metadata_response_metadata_response_partition partition_row;
 
@@ -53,8 +53,12 @@ int topics_elect_preview(struct admin *a, const char *topic, int32_t only, bool 
             const partition_row *p = &m.topics[t].partitions[i];
             bool needed = unclean ? p->leader_id < 0
                                   : p->replica_nodes_count > 0 && p->leader_id != p->replica_nodes[0];
-            if (needed && (only < 0 || p->partition_index == only))
-                json_array_append_new(rows, preview(m.topics[t].name, p, unclean));
+            if (!needed || (only >= 0 && p->partition_index != only))
+                continue;
+            json_t *row = preview(m.topics[t].name, p, unclean);
+            if (unclean)
+                impact_of_election(a, &m.topics[t], i, row);
+            json_array_append_new(rows, row);
         }
     return admin_print(a, rows, &view);
 }

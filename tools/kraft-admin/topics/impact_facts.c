@@ -4,11 +4,15 @@
 
 #include "core/base/strbuf.h"
 #include "core/config/check.h"
+#include "core/config/cutoff_limit.h"
 #include "core/config/tier_config.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
+#include "core/protocol/gen/manage_set_aside_request.h"
+#include "core/protocol/gen/manage_set_aside_response.h"
+#include "storage/log/cutoff.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/configs.h"
@@ -73,6 +77,7 @@ static void list_partitions(struct survey *s, const listed_topic *t, struct impa
         const struct kp_metadata_response_metadata_response_partition *p = &t->partitions[i];
         c->partitions[i] = impact_partition(p->partition_index, p->replica_nodes_count);
         c->partitions[i].in_sync = p->leader_id < 0 ? 0 : p->isr_nodes_count;
+        c->partitions[i].leaderless = p->leader_id < 0;
     }
 }
 
@@ -243,6 +248,102 @@ static void report_configs(struct survey *s, const listed_topic *t, const struct
     fetch_and_report(s, t, &c, NULL);
 }
 
+// ---- the limit of cutoff files
+
+// Items that are not listed count as evictable.
+static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_response_set_aside_dir *d,
+                                        const struct kp_describe_log_dirs_response *disks)
+{
+    struct impact_cutoffs c = {.limit = d->limit_bytes, .held = d->bytes, .evictable = d->bytes};
+    for (int32_t i = 0; i < d->items_count; i++) {
+        int64_t bytes = d->items[i].bytes;
+        bool stray = slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_STRAY));
+        if (bytes < 0 || bytes > c.evictable)
+            continue;
+        c.held -= stray ? bytes : 0;
+        c.evictable -=
+            stray || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ? bytes : 0;
+    }
+    for (int32_t i = 0; i < disks->results_count; i++)
+        if (slice_equal(disks->results[i].log_dir, d->path))
+            c.disk = disks->results[i].total_bytes;
+    return c;
+}
+
+// False if the broker does not tell. Apache Kafka does not know the key, and has no such files.
+static bool report_cutoffs_on(struct survey *s, int32_t broker, const struct config_edits *edits)
+{
+    struct arena *arena = &s->a->arena;
+    const char *id = arena_printf(arena, "%d", s->metadata.brokers[broker].node_id);
+    struct slice key = SLICE_LIT(CUTOFF_LIMIT_KEY);
+    struct kp_describe_configs_request_describe_configs_resource resource = {.resource_type =
+                                                                                 CONFIG_RESOURCE_BROKER,
+                                                                             .resource_name = slice_str(id),
+                                                                             .configuration_keys = &key,
+                                                                             .configuration_keys_count = 1};
+    const struct kp_describe_configs_request q = {
+        .resources = &resource, .resources_count = 1, .include_synonyms = true};
+    struct kp_describe_configs_response configs;
+    struct kp_manage_set_aside_response aside;
+    struct kp_describe_log_dirs_response disks;
+    int rc = admin_call_node(s->a, s->metadata.brokers[broker].node_id, KP_API_MANAGE_SET_ASIDE, -1,
+                             &(struct kp_manage_set_aside_request){0}, &aside);
+    if (rc != 0)
+        return rc == ERR_UNSUPPORTED;
+    if (aside.error_code != KE_NONE || !ask(s, broker, KP_API_DESCRIBE_CONFIGS, &q, &configs) ||
+        configs.results_count != 1 || configs.results[0].error_code != KE_NONE ||
+        !ask(s, broker, KP_API_DESCRIBE_LOG_DIRS, &(struct kp_describe_log_dirs_request){0}, &disks))
+        return false;
+    struct strbuf settings = {0};
+    add_synonyms(&settings, configs.results);
+    int64_t limit = cleanup_change_cutoff_limit(edits, (const struct config_synonym *)(void *)settings.data,
+                                                settings.len / sizeof(struct config_synonym));
+    strbuf_fini(&settings);
+    for (int32_t i = 0; i < aside.dirs_count; i++) {
+        const char *name = arena_printf(arena, SLICE_FMT " of broker %s", SLICE_ARG(aside.dirs[i].path), id);
+        impact_report_add(s->a,
+                          &(struct impact_change){IMPACT_CUTOFF_LIMIT, slice_str(name), .amount = limit,
+                                                  .cutoffs = cutoffs_of(&aside.dirs[i], &disks)},
+                          NULL);
+    }
+    return true;
+}
+
+// `told` has the brokers that need no further word, by their id as text.
+static void report_unknown_cutoffs(struct admin *a, json_t *told, broker_id broker, int64_t only)
+{
+    char id[16];
+    (void)snprintf(id, sizeof id, "%d", broker);
+    if ((only >= 0 && broker != only) || json_object_get(told, id))
+        return;
+    json_object_set_new(told, id, json_true());
+    impact_report_add(
+        a, &(struct impact_change){IMPACT_CUTOFF_LIMIT, slice_str(id), .cutoffs.limit = IMPACT_UNKNOWN},
+        NULL);
+}
+
+// A broker that is down applies the limit when it returns. The metadata names it only among the replicas.
+static void report_cutoffs(struct survey *s, const struct config_edits *edits, int64_t only)
+{
+    json_t *told = json_object();
+    for (int32_t b = 0; b < s->metadata.brokers_count; b++) {
+        broker_id id = s->metadata.brokers[b].node_id;
+        if ((only < 0 || id == only) && report_cutoffs_on(s, b, edits))
+            json_object_set_new(told, arena_printf(&s->a->arena, "%d", id), json_true());
+        report_unknown_cutoffs(s->a, told, id, only);
+    }
+    for (int32_t t = 0; t < s->metadata.topics_count; t++)
+        for (int32_t i = 0; i < s->metadata.topics[t].partitions_count; i++) {
+            const struct kp_metadata_response_metadata_response_partition *p =
+                &s->metadata.topics[t].partitions[i];
+            for (int32_t k = 0; k < p->offline_replicas_count; k++)
+                report_unknown_cutoffs(s->a, told, p->offline_replicas[k], only);
+        }
+    json_decref(told);
+}
+
+// ---- both
+
 static struct config_edits edits_of(struct admin *a, const config_changes *changes)
 {
     struct config_pair *pairs = arena_alloc(&a->arena, (size_t)changes->configs_count * sizeof *pairs + 1);
@@ -262,8 +363,10 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
 {
     const struct config_edits edits = edits_of(a, changes);
     bool of_topic = changes->resource_type == CONFIG_RESOURCE_TOPIC;
+    bool reaches_topics = cleanup_change_is_possible(&edits);
+    bool reaches_cutoffs = cleanup_change_names_cutoff_limit(&edits);
     if ((!of_topic && changes->resource_type != CONFIG_RESOURCE_BROKER) ||
-        !cleanup_change_is_possible(&edits))
+        (!reaches_topics && !reaches_cutoffs))
         return;
     const char *topic =
         of_topic ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(changes->resource_name)) : NULL;
@@ -275,11 +378,14 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
         impact_report_add(
             a,
             &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true,
-                                    .cleanup.min_isr.alone = cleanup_change_is_only_min_isr(&edits)},
+                                    .cleanup.min_isr.alone =
+                                        !reaches_cutoffs && cleanup_change_is_only_min_isr(&edits)},
             NULL);
+    if (reaches_cutoffs)
+        report_cutoffs(&s, &edits, only);
     struct arena kept = a->arena; // the answers about thousands of topics must not add up
     arena_init(&a->arena);
-    for (int32_t i = 0; i < s.metadata.topics_count; i++) {
+    for (int32_t i = 0; reaches_topics && i < s.metadata.topics_count; i++) {
         if (only < 0 || has_replica_on(&s.metadata.topics[i], (broker_id)only))
             report_configs(&s, &s.metadata.topics[i], &edits, only);
         arena_reset(&a->arena);
@@ -290,6 +396,17 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
 }
 
 // ---- other changes
+
+void impact_of_election(struct admin *a, const listed_topic *topic, int32_t index, json_t *row)
+{
+    const struct kp_metadata_response_metadata_response_partition *listed = &topic->partitions[index];
+    struct impact_partition p = impact_partition(listed->partition_index, listed->replica_nodes_count);
+    p.leaderless = listed->leader_id < 0;
+    impact_report_add(a,
+                      &(struct impact_change){IMPACT_UNCLEAN_ELECTION, topic->name, .partitions = &p,
+                                              .partitions_count = 1},
+                      row);
+}
 
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row)
 {
@@ -340,4 +457,61 @@ void impact_of_replicas(struct admin *a, const char *topic, partition_id only, i
         fetch_sizes(&s, s.metadata.topics, &c);
     impact_report_add(a, &c, NULL);
     survey_end(&s);
+}
+
+static bool lists_broker(const json_t *move, const char *key, broker_id id)
+{
+    const json_t *ids = json_object_get(move, key);
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        if (json_integer_value(json_array_get(ids, i)) == id)
+            return true;
+    return false;
+}
+
+static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json_t *moves)
+{
+    struct arena *arena = &s->a->arena;
+    broker_id id = s->metadata.brokers[broker].node_id;
+    json_t *leaving = json_object(); // the folders of the replicas
+    for (size_t i = 0; i < json_array_size(moves); i++) {
+        const json_t *move = json_array_get(moves, i);
+        if (lists_broker(move, "from", id) && !lists_broker(move, "to", id))
+            json_object_set_new(
+                leaving,
+                arena_printf(arena, "%s-%lld", field_text(move, "topic"),
+                             (long long)json_integer_value(json_object_get(move, "partition"))),
+                json_true());
+    }
+    const struct kp_manage_set_aside_request q = {.reason = slice_str(aside_reason_name(ASIDE_COMMITTED))};
+    struct kp_manage_set_aside_response r;
+    if (json_object_size(leaving) == 0 || !ask(s, broker, KP_API_MANAGE_SET_ASIDE, &q, &r))
+        r.dirs_count = 0;
+    bool found = false;
+    for (int32_t d = 0; d < r.dirs_count; d++)
+        for (int32_t i = 0; i < r.dirs[d].items_count; i++) {
+            const char *name =
+                arena_printf(arena, SLICE_FMT " on broker %d", SLICE_ARG(r.dirs[d].items[i].name), id);
+            if (!json_object_get(leaving, arena_printf(arena, "%.*s", (int)strcspn(name, "/"), name)))
+                continue;
+            impact_report_add(s->a,
+                              &(struct impact_change){IMPACT_SET_ASIDE, slice_str(name),
+                                                      .amount = r.dirs[d].items[i].bytes},
+                              NULL);
+            found = true;
+        }
+    json_decref(leaving);
+    return found;
+}
+
+bool impact_of_moves(struct admin *a, const json_t *moves)
+{
+    if (json_array_size(moves) == 0)
+        return false;
+    struct survey s;
+    bool found = false;
+    (void)survey_begin(&s, a, field_text(json_array_get(moves, 0), "topic"));
+    for (int32_t b = 0; b < s.metadata.brokers_count; b++)
+        found |= report_cutoffs_of_moves(&s, b, moves);
+    survey_end(&s);
+    return found;
 }

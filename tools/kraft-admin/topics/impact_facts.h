@@ -16,9 +16,15 @@ void impact_of_configs(struct admin *a,
                        const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
 // `row` as for impact_report_add.
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
+// Of an unclean election in topic->partitions[index].
+void impact_of_election(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
+                        int32_t index, json_t *row);
 // `cuts` has the first offset to keep for each partition of `topic`.
 void impact_of_trim(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
                     const struct partition_offset *cuts);
 void impact_of_replicas(struct admin *a, const char *topic, partition_id only, int32_t replicas);
+// The committed records that running brokers have set aside, and that go with the replicas which leave them.
+// Each move has `topic`, `partition`, `from` and `to`. False: there are none.
+bool impact_of_moves(struct admin *a, const json_t *moves);
 
 #endif

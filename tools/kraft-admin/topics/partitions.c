@@ -7,7 +7,7 @@
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/storage/log_dirs_aside.h"
 #include "tools/kraft-admin/text/time_text.h"
-#include "tools/kraft-admin/topics/topics.h"
+#include "tools/kraft-admin/topics/impact_facts.h"
 
 #define ELECT_PREFERRED 0
 #define ELECT_UNCLEAN 1
@@ -52,6 +52,15 @@ static int print_elections(struct admin *a, const struct kp_elect_leaders_respon
     return status;
 }
 
+static bool confirm_unclean(struct admin *a, const struct kp_metadata_response_metadata_response_topic *topic,
+                            int32_t only)
+{
+    for (int32_t i = 0; i < topic->partitions_count; i++)
+        if (only < 0 || topic->partitions[i].partition_index == only)
+            impact_of_election(a, topic, i, NULL);
+    return impact_report_confirm(a);
+}
+
 static int topics_elect(struct admin *a)
 {
     struct kp_elect_leaders_request q;
@@ -85,6 +94,8 @@ static int topics_elect(struct admin *a)
     }
     if (args_flag(&a->args, "dry-run"))
         return topics_elect_preview(a, name, only, q.election_type == ELECT_UNCLEAN);
+    if (name && q.election_type == ELECT_UNCLEAN && !confirm_unclean(a, m.topics, only))
+        return admin_refused(a, "no leader was elected");
     q.timeout_ms = a->client->opts.timeout_ms;
     int rc = admin_call(a, KP_API_ELECT_LEADERS, &q, &r);
     if (rc)
@@ -188,6 +199,7 @@ static const struct args_option elect_options[] = {
     {"partition", "N", "the partition (default: all)"},
     {"dry-run", NULL, "show which leaders would change, and change nothing"},
     {"unclean", NULL, "elect an out-of-sync replica if no other is left; may lose acknowledged records"},
+    ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option trim_options[] = {

@@ -111,7 +111,8 @@ static struct altering *begin(struct request *rq)
     if (!in)
         return NULL;
     struct altering *a = rq->state = arena_zalloc(&rq->arena, sizeof *a);
-    a->rest = (alter_request){.resources = in->resources, .validate_only = in->validate_only};
+    a->rest = (alter_request){
+        .resources = in->resources, .validate_only = in->validate_only, .unknown_tags = in->unknown_tags};
     a->local.throttle_time_ms = rq->throttle_ms;
     a->local.responses = arena_alloc(&rq->arena, ((size_t)in->resources_count + 1) * sizeof(alter_result));
     for (int32_t i = 0; i < in->resources_count; i++) {

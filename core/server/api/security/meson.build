@@ -14,5 +14,6 @@ server_sources += files(
   'api_expire_delegation_token.c',
   'api_renew_delegation_token.c',
   'api_report_logins.c',
+  'api_try_access_changes.c',
   'token_request.c',
 )

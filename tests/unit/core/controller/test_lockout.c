@@ -6,11 +6,15 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/controller/access_trial.h"
 #include "core/controller/controller_acls.h"
 #include "core/controller/controller_scram.h"
 #include "core/controller/lockout.h"
 #include "core/controller/private_state.h"
 #include "core/metadata/acl_index.h"
+#include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/security/authorizer.h"
 #include "core/security/scram.h"
 #include "tests/unit/core/controller/cluster.h"
@@ -226,6 +230,98 @@ static void super_users_and_rights_that_are_lacking_already_refuse_nothing(void 
     assert_int_equal(add_acl(k, NULL, ACL_CREATE, ACL_DENY), KE_POLICY_VIOLATION);
 }
 
+static void call_as_user(struct cluster *k)
+{
+    static struct request_context caller;
+    caller = (struct request_context){.principal_name = USER, .client_host = SLICE_LIT("10.0.0.1")};
+    k->c.caller = &caller;
+}
+
+static void the_last_super_user_keeps_its_own_login(void **state)
+{
+    struct cluster *k = *state;
+    struct authorizer authorizer = {.super_users = SLICE_LIT("User:a node; User:deleted")};
+    k->opts.authorizer = &authorizer;
+    call_as_user(k);
+    assert_int_equal(set_password(k, NULL, false), KE_POLICY_VIOLATION);
+    assert_int_equal(set_password(k, "other", false), KE_NONE);
+    authorizer.super_users = SLICE_LIT("User:a node;User:CN=ops");
+    assert_int_equal(set_password(k, NULL, false), KE_NONE);
+}
+
+static void the_first_acl_may_leave_the_cluster_to_super_users_but_not_to_nobody(void **state)
+{
+    struct cluster *k = *state;
+    struct authorizer authorizer = {.allow_if_no_acl = true};
+    k->opts.authorizer = &authorizer;
+    call_as_user(k);
+    assert_int_equal(add_acl(k, NULL, ACL_DESCRIBE, ACL_ALLOW), KE_POLICY_VIOLATION);
+    authorizer.super_users = SLICE_LIT("User:root");
+    assert_int_equal(add_acl(k, NULL, ACL_ALL, ACL_DENY), KE_POLICY_VIOLATION);
+    assert_int_equal(add_acl(k, NULL, ACL_DESCRIBE, ACL_ALLOW), KE_NONE);
+}
+
+static int16_t set_limit(struct cluster *k, const char *broker, const char *key, const char *value)
+{
+    struct kp_incremental_alter_configs_request_alterable_config config = {.name = slice_str(key),
+                                                                           .value = slice_str(value)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = CONFIG_RESOURCE_BROKER,
+        .resource_name = slice_str(broker),
+        .configs = &config,
+        .configs_count = 1};
+    struct kp_incremental_alter_configs_response out;
+    controller_incremental_alter_configs(
+        cluster_op(k),
+        &(struct kp_incremental_alter_configs_request){.resources = &resource, .resources_count = 1}, &out,
+        &k->records);
+    assert_int_equal(k->records.count, out.responses[0].error_code == KE_NONE);
+    cluster_commit(k);
+    return out.responses[0].error_code;
+}
+
+static void one_broker_stays_open_to_the_caller(void **state)
+{
+    struct cluster *k = *state;
+    call_as_user(k);
+    assert_int_equal(set_limit(k, "", "max.connections", "1"), KE_POLICY_VIOLATION);
+    assert_int_equal(set_limit(k, "", "listener.name.plaintext.max.connections", "0"), KE_POLICY_VIOLATION);
+    assert_int_equal(set_limit(k, "", "listener.name.other.max.connections", "0"), KE_NONE);
+    assert_int_equal(set_limit(k, "", "max.connections.per.ip.overrides", "10.0.0.1:0"), KE_POLICY_VIOLATION);
+    assert_int_equal(set_limit(k, "", "max.connections.per.ip.overrides", "10.0.0.2:5"), KE_NONE);
+    assert_int_equal(set_limit(k, "", "max.connections.per.ip", "0"), KE_POLICY_VIOLATION);
+    assert_int_equal(set_limit(k, "", "max.connections.per.ip.overrides", "gateway:5"), KE_NONE);
+    assert_int_equal(set_limit(k, "", "max.connections.per.ip", "0"), KE_NONE);
+    assert_int_equal(set_limit(k, "1", "max.connections", "0"), KE_NONE);
+    assert_int_equal(set_limit(k, "2", "max.connections", "0"), KE_POLICY_VIOLATION);
+}
+
+static void a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much(void **state)
+{
+    struct cluster *k = *state;
+    static const uint8_t deletion[] = {2, 7, 'a', ' ', 'n', 'o', 'd', 'e', SCRAM_SHA_256, 0, 1, 0};
+    struct kp_try_access_changes_request_step steps[ACCESS_TRIAL_ACL_STEPS_MAX + 2] = {
+        {.api_key = KP_API_ALTER_USER_SCRAM_CREDENTIALS, .body = slice_of(deletion, sizeof deletion)}};
+    struct kp_try_access_changes_request in = {.steps = steps, .steps_count = 2};
+    struct kp_try_access_changes_response out;
+    const struct kp_try_access_changes_request_step bad[] = {
+        steps[0],
+        {.api_key = KP_API_CREATE_ACLS, .version = 3, .body = SLICE_LIT("x")},
+        {.api_key = KP_API_DELETE_ACLS, .version = 99},
+        {.api_key = KP_API_DELETE_TOPICS, .version = 1}};
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
+        steps[1] = bad[i];
+        controller_try_access_changes(cluster_op(k), &in, &out, &k->records);
+        assert_int_equal(out.error_code, KE_INVALID_REQUEST);
+        assert_int_equal(out.step, 1);
+        assert_int_equal(k->records.count, 0);
+        assert_non_null(image_scram(k->c.image, SCRAM_SHA_256, USER));
+    }
+    in.steps_count = ACCESS_TRIAL_ACL_STEPS_MAX + 2;
+    controller_try_access_changes(cluster_op(k), &in, &out, &k->records);
+    assert_int_equal(out.error_code, KE_MESSAGE_TOO_LARGE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 TEST_GROUP("lockout")
@@ -239,6 +335,10 @@ TEST_GROUP("lockout")
         TEST(a_broker_keeps_its_rights_on_each_topic),
         TEST(the_first_acl_of_an_ordinary_topic_is_accepted),
         TEST(super_users_and_rights_that_are_lacking_already_refuse_nothing),
+        TEST(the_last_super_user_keeps_its_own_login),
+        TEST(the_first_acl_may_leave_the_cluster_to_super_users_but_not_to_nobody),
+        TEST(one_broker_stays_open_to_the_caller),
+        TEST(a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -202,6 +202,44 @@ static void a_minimum_above_the_isr_stops_writes(void **state)
     expect(unread, (struct impact_partition){.replicas = 3, .in_sync = 0}, NULL);
 }
 
+static void an_unclean_election_destroys_only_where_a_partition_waits(void **state)
+{
+    (void)state;
+    struct impact_partition waiting = impact_partition(4, 2);
+    waiting.leaderless = true;
+    struct impact_change enabled = {.kind = IMPACT_CONFIGS};
+    add_case(&(struct config_case){.layer = CLUSTER, .edits = "unclean.leader.election.enable=true"},
+             &enabled.cleanup);
+    expect(enabled, waiting, "may lose an unknown number of records in partition 4:");
+    expect(enabled, sample, NULL);
+    struct impact_change overridden = {.kind = IMPACT_CONFIGS};
+    add_case(&(struct config_case){.set[TOPIC] = "unclean.leader.election.enable=false",
+                                   .layer = CLUSTER,
+                                   .edits = "unclean.leader.election.enable=true"},
+             &overridden.cleanup);
+    expect(overridden, waiting, NULL);
+    expect((struct impact_change){.kind = IMPACT_UNCLEAN_ELECTION}, waiting, "out of sync");
+    expect((struct impact_change){.kind = IMPACT_UNCLEAN_ELECTION}, sample, NULL);
+}
+
+static void a_lower_limit_destroys_the_evictable_cutoff_files_beyond_it(void **state)
+{
+    (void)state;
+    static const struct {
+        int64_t value, present;
+        const char *text;
+    } cases[] = {{900, 5000, "loses 100 B"}, {0, 5000, "loses 600 B"},
+                 {-1, 5000, "loses 200 B"},  {1000, 5000, NULL},
+                 {500, 400, NULL},           {1000, IMPACT_UNKNOWN, "cannot be listed"}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        expect(
+            (struct impact_change){
+                .kind = IMPACT_CUTOFF_LIMIT,
+                .amount = cases[i].value,
+                .cutoffs = {.limit = cases[i].present, .held = 1000, .evictable = 600, .disk = 8000}},
+            sample, cases[i].text);
+}
+
 TEST_GROUP("impact")
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +249,8 @@ TEST_GROUP("impact")
         cmocka_unit_test(missing_facts_never_look_harmless),
         cmocka_unit_test(only_fewer_replicas_destroy_copies),
         cmocka_unit_test(a_minimum_above_the_isr_stops_writes),
+        cmocka_unit_test(an_unclean_election_destroys_only_where_a_partition_waits),
+        cmocka_unit_test(a_lower_limit_destroys_the_evictable_cutoff_files_beyond_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
