@@ -116,7 +116,8 @@ def test_the_password_that_only_a_broker_has_can_be_set_again(cluster):
 
 
 def test_an_administrator_leaves_only_if_another_takes_over(cluster, tmp_path):
-    node = sasl.single(cluster, {**AUTHORIZER, 'super.users': 'User:alice;User:ANONYMOUS', 'sasl.enabled.mechanisms': MECHANISM}, USERS='SASL_PLAINTEXT').start()
+    settings = {**AUTHORIZER, 'super.users': 'User:alice;User:ANONYMOUS', 'sasl.enabled.mechanisms': MECHANISM}
+    node = sasl.single(cluster, settings, USERS='SASL_PLAINTEXT').start()
 
     def run(user, line, **options):
         login = sasl.client_file(tmp_path / user, MECHANISM, user, f'{user}-secret')

@@ -419,6 +419,8 @@ def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
         pinned.append(f'pinned-{len(pinned)}')
         west.create_topic(pinned[-1], [[1, 2, 3]])
         west.admin('autopilot', 'pin', pinned[-1])
+        for node in nodes:  # an older controller knows no trials
+            kraft.admin(node.address, 'users', 'set', 'tried', input='secret')
         west.admin('mirror', 'pause', 'copy')
         west.admin('mirror', 'resume', 'copy')
         tokens.append(test_tokens.create(controller, 'alice'))
