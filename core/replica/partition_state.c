@@ -409,18 +409,34 @@ void partition_state_truncated(struct partition_state *s, log_offset log_end)
     check_offsets(s);
 }
 
-void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now)
+static void forget_followers(struct partition_state *s, time_ms now)
 {
-    partition_state_truncated(s, log_end);
-    s->high_watermark = log_end;
-    s->unchecked_start = 0;
-    s->epoch_start = s->role == REPLICA_LEADER ? log_end : -1;
+    s->epoch_start = s->role == REPLICA_LEADER ? s->log_end : -1;
     for (int32_t i = 0; i < s->others_count; i++) {
         s->others[i].log_end = -1;
         s->others[i].caught_up_ms = 0;
         forget_pace(&s->others[i]);
     }
     start_lag_clocks(s, now);
+}
+
+void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now)
+{
+    partition_state_truncated(s, log_end);
+    s->high_watermark = log_end;
+    s->unchecked_start = 0;
+    forget_followers(s, now);
+}
+
+void partition_state_replaced(struct partition_state *s, log_offset log_start, log_offset log_end,
+                              time_ms now)
+{
+    MUST(log_start >= 0 && log_start <= log_end);
+    s->log_start = s->unchecked_start = log_start;
+    s->high_watermark = s->high_watermark < log_start ? log_start : s->high_watermark;
+    partition_state_truncated(s, log_end);
+    forget_followers(s, now);
+    (void)advance_high_watermark(s, now);
 }
 
 void partition_state_committed(struct partition_state *s, log_offset offset)

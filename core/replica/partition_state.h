@@ -147,6 +147,9 @@ bool partition_state_fetched(struct partition_state *s, broker_id id, broker_epo
 bool partition_state_learned(struct partition_state *s, log_offset log_end, log_offset high_watermark,
                              bool may_fall);
 void partition_state_truncated(struct partition_state *s, log_offset log_end); // the log was cut
+// The log's files are not those that the state was made for. No follower's position counts any longer.
+void partition_state_replaced(struct partition_state *s, log_offset log_start, log_offset log_end,
+                              time_ms now);
 // The log was emptied and continues at `log_end`, below which all is committed. The log start does not rise.
 void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now);
 // The records below `offset`, which is in the log, are known to be committed.

@@ -77,6 +77,7 @@ struct compaction *compaction_begin(const struct compaction_plan *plan, const st
     c->config = log_config_ref(log->config);
     c->log_dir = log->dir;
     plog__place(log, c->dir, &c->at);
+    c->epoch_limit = l->epoch_limit;
     c->sources_count = l->count - 1;
     c->sources = mem_calloc(c->sources_count, sizeof *c->sources);
     for (unsigned i = 0; i < c->sources_count; i++) {

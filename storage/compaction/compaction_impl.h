@@ -53,6 +53,7 @@ struct compaction {
     char dir[LAYOUT_PATH_BYTES];           // of the partition
     struct segment_place at;               // points to `dir`
     struct compaction_source *sources;     // all closed segments
+    log_offset epoch_limit;                // the log's
     unsigned sources_count;                // of them
     struct compaction_producer *producers; // the live ones, by id
     unsigned producers_count;              // of them

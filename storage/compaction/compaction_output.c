@@ -86,6 +86,7 @@ static int write_index(struct compaction *c, enum layout_kind kind, struct errms
 int compaction__output_open(struct compaction *c, struct errmsg *msg)
 {
     c->output.segment = segment_new(c->sources[c->source].base);
+    c->output.segment->epoch_limit = c->epoch_limit;
     c->output.first_source = c->source;
     c->output.differs = false;
     (void)segment_index_make(c->output.segment);

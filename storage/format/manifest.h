@@ -9,8 +9,10 @@
 //   line 1  kraft-manifest 1
 //   line 2  RECOVERY-CRC WATERMARK-CRC START-CRC   CRC-32C of the three checkpoint files, in hexadecimal
 //   line 3  COUNT
-//   lines   TOPIC PARTITION TOPIC-ID START END WATERMARK RECOVERY SIZE EPOCH
+//   lines   TOPIC PARTITION TOPIC-ID START END WATERMARK RECOVERY SIZE EPOCH STAMP FIRST
 //   last    end CRC                                CRC-32C of all before it
+//
+// Older releases neither write nor read the last two numbers of a line.
 #ifndef KRAFT_STORAGE_MANIFEST_H
 #define KRAFT_STORAGE_MANIFEST_H
 
@@ -28,6 +30,8 @@ struct manifest_entry {
     log_offset start, end, watermark, recovery;
     uint64_t size;
     leader_epoch last_epoch; // -1 none
+    int64_t stamp;           // CRC-32C of the partition's `checksums` file; -1 not known
+    log_offset first;        // base offset of its first segment; -1 not known
 };
 struct manifest_sums {
     uint32_t recovery, watermark, start; // CRC-32C of the checkpoint files

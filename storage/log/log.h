@@ -86,14 +86,15 @@ struct plog_recovery {
     bool metadata_missing; // no partition.metadata was there (it is written anew, nothing is deleted)
     bool unreadable; // the first bad batch was whole by its header but its checksum or content wrong (else:
                      // torn)
-    uint32_t indexes_rebuilt;  // index files that were missing or wrong
-    log_offset end_offset;     // log end after recovery
-    log_offset cut_segment;    // base offset of the segment file that was cut
-    uint64_t cut_pos;          // first byte cut off in it
-    uint64_t cut_bytes;        // bytes cut off, later segments included
-    uint32_t batches_after;    // whole, valid batches found behind the damage (0 for a torn tail)
-    uint32_t segments_dropped; // later segments set aside whole
-    char kept_as[128];         // name of the file beside the log that holds what was cut off (first one)
+    uint32_t indexes_rebuilt;   // index files that were missing or wrong
+    log_offset end_offset;      // log end after recovery
+    log_offset cut_segment;     // base offset of the segment file that was cut
+    uint64_t cut_pos;           // first byte cut off in it
+    uint64_t cut_bytes;         // bytes cut off, later segments included
+    uint32_t batches_after;     // whole, valid batches found behind the damage (0 for a torn tail)
+    uint32_t segments_dropped;  // later segments set aside whole
+    uint64_t below_start_bytes; // the log ended below its start, and this much went into cutoff files
+    char kept_as[128];          // name of the file beside the log that holds what was cut off (first one)
 };
 
 struct plog_open_args {
@@ -139,6 +140,7 @@ int plog_load(struct partition_log *log, struct errmsg *msg);
 // Slow.
 int plog_load_damaged(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg);
 bool plog_is_loaded(const struct partition_log *log);
+bool plog_is_idle(const struct partition_log *log); // it has files, and only the manifest says what they hold
 void plog_set_config(struct partition_log *log, struct log_config *config); // takes a reference
 // The topic id becomes known or is confirmed; ERR_INVALID when another one is on disk.
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg);
@@ -155,6 +157,7 @@ struct plog_adoption {
     enum plog_adoption_kind kind;
     log_offset start, end;      // of the log at its adoption
     leader_epoch highest_epoch; // of its batches then; -1 none
+    uint64_t aside_bytes;       // of overlapping segments, which are now in cutoff files
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
 struct plog_adoption plog_adoption(const struct partition_log *log);

@@ -343,6 +343,8 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     else // an incomplete copy has become the leader
         l->purge = plog_purge_state(log);
     if (rc == 0)
+        rc = plog__epochs_before_append(log, batches, count, msg);
+    if (rc == 0)
         rc = plog__sync_before_append(log, NULL, msg);
     if (rc == 0)
         rc = append_runs(log, batches, count, !(flags & PLOG_NO_ROLL), now, out, msg);

@@ -138,7 +138,9 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
 {
     const struct log_loaded *l = log->loaded;
     struct checksums c = {l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments),
-                          l->count};
+                          l->count, 0};
+    if (l->count && plog_start_offset(log) > l->segments[0]->base)
+        c.start = plog_start_offset(log);
     for (unsigned i = 0; i < l->count; i++) {
         const struct segment *s = l->segments[i];
         c.segments[i] = (struct checksums_segment){
@@ -164,6 +166,7 @@ static int replace_or_remove(struct partition_log *log, struct slice text, struc
         mutex_lock(lock);
     if (removed)
         log->loaded->checksums.written = CHECKSUM_UNKNOWN;
+    log->changed = true; // the manifest will have its checksum, so a clean stop must sync it
     log->loaded->names_changed += rc == 0;
     log->loaded->epochs_written += rc == 0;
     return rc;

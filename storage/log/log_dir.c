@@ -334,6 +334,8 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     s->recovery = e->recovery;
     s->size = e->size;
     s->last_epoch = e->last_epoch;
+    s->stamp = e->stamp;
+    s->first = e->first;
     return 0;
 }
 
@@ -400,6 +402,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->witnessed = -1;
     d->offline = opts->offline;
     d->space_changed = opts->space_changed;
+    d->set_aside = opts->set_aside;
     d->data = opts->data;
     d->reserve_bytes = opts->reserve_bytes;
     d->keep_free_bytes = opts->keep_free_bytes;
@@ -508,6 +511,8 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->recovery = plog__load(&log->recovery);
         s->clean_offset = plog__load(&log->clean_offset);
         s->size = log->size;
+        s->stamp = plog__notes(log).stamp;
+        s->first = plog__notes(log).first;
         s->last_epoch = log->loaded ? epoch_cache_last(&log->loaded->epochs) : log->last_epoch;
     }
     mutex_unlock(&d->mutex);
@@ -531,7 +536,9 @@ static int write_manifest(struct log_dir *d, const struct manifest_sums *sums, s
                                                   .watermark = s->watermark,
                                                   .recovery = recovery,
                                                   .size = s->size,
-                                                  .last_epoch = s->last_epoch});
+                                                  .last_epoch = s->last_epoch,
+                                                  .stamp = s->stamp,
+                                                  .first = s->first});
     }
     struct strbuf text;
     manifest_end(&w, sums, &text);

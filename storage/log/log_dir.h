@@ -35,6 +35,8 @@ struct log_dir_options {
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
     // The same whenever log_dir_is_full changes.
     void (*space_changed)(void *data, struct log_dir *dir);
+    // The same when files that are not a log's own were in its place, and are now the stray `name`.
+    void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
 };
 // ERR_LOCKED: another process uses it. A checkpoint file that cannot be read counts as empty and makes the

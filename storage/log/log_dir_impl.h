@@ -32,6 +32,8 @@ struct log_dir_saved {
     log_offset first_base; // -1 not known
     uint64_t size;
     leader_epoch last_epoch;
+    int64_t stamp;    // as in the manifest
+    log_offset first; // as in the manifest
 };
 
 // A log that was retired: its entries stay in the checkpoint files until they are written next.
@@ -48,6 +50,7 @@ struct log_dir {
     struct vfs_file *lock;    // held while the directory is open
     void (*offline)(void *data, struct log_dir *dir, const char *reason);
     void (*space_changed)(void *data, struct log_dir *dir);
+    void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
     struct mutex mutex;     // around the lists and maps below
     struct list logs;       // open logs

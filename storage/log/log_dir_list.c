@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What lies in a log directory, and the retiring and removing of partition directories.
 #include <stdio.h>
+#include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
@@ -187,6 +188,25 @@ int log_dir_retire(struct log_dir *d, const char *name, const char *uuid_text, e
 {
     int rc = log_dir__rename_retired(d, name, uuid_text, kind, msg);
     return rc ? rc : log_dir_sync_retired(d, msg);
+}
+
+int plog__set_directory_aside(const struct partition_log *log, const char *reason, struct errmsg *msg)
+{
+    struct log_dir *d = log->dir;
+    char name[LOG_DIR_NAME_BYTES], stray[2 * LOG_DIR_NAME_BYTES], hex[33], path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    (void)snprintf(name, sizeof name, "%s-%d", log->topic, (int)log->partition);
+    uint64_t number = bytes_load_be64(log->topic_id.b + 8); // storage draws no random numbers
+    do {
+        (void)snprintf(hex, sizeof hex, "%016llx%016llx",
+                       (unsigned long long)bytes_load_be64(log->topic_id.b), (unsigned long long)number++);
+        (void)retired_name(stray, log->topic, log->partition, hex, LOG_DIR_STRAY);
+        log_dir__path(d, stray, path);
+    } while (d->fs->ops->stat(d->fs, path, &st) == 0);
+    int rc = log_dir_retire(d, name, hex, LOG_DIR_STRAY, msg);
+    if (rc == 0 && d->set_aside)
+        d->set_aside(d->data, d, stray, reason);
+    return rc;
 }
 
 // ---- removing ---------------------------------------------------------------------------------------------

@@ -1,10 +1,110 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads, rebuilds and writes the leader-epoch-checkpoint of a log.
+//
+// Epochs fall where a leader with a lower epoch has continued a log, as after a restore. Such a log records
+// the offset of its last fall, the epoch limit, in LOG_EPOCH_LIMIT_NAME. Epochs below that offset prove
+// nothing.
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_holes.h"
 
+// ---- the epoch limit --------------------------------------------------------------------------------------
+static void apply_limit(struct log_loaded *l, log_offset limit)
+{
+    l->epoch_limit = limit;
+    for (unsigned i = 0; i < l->count; i++)
+        l->segments[i]->epoch_limit = limit;
+}
+
+int plog__epoch_limit_set(struct partition_log *log, log_offset limit, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    if (limit == l->epoch_limit)
+        return 0;
+    log_offset before = l->epoch_limit;
+    apply_limit(l, limit);
+    int rc = limit > 0 ? plog__write_limit(log, LOG_EPOCH_LIMIT_NAME, limit, true, msg)
+                       : plog__remove_file(log, LOG_EPOCH_LIMIT_NAME, msg);
+    l->names_changed++;
+    l->compaction_canceled = true;
+    return rc == ERR_NOSPACE && limit < before ? 0 : rc; // a limit that is too high only checks less
+}
+
+int plog__epoch_limit_load(struct partition_log *log, struct errmsg *msg)
+{
+    log_offset limit = 0;
+    int rc = plog__read_limit(log, LOG_EPOCH_LIMIT_NAME, &limit, msg);
+    apply_limit(log->loaded, limit);
+    return rc;
+}
+
+int plog__epochs_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
+                               struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    log_offset before = l->epoch_limit, limit = before;
+    leader_epoch last = epoch_cache_at(&l->epochs, plog_end_offset(log) - 1);
+    for (unsigned i = 0; i < count && !log->no_producers; i++) {
+        leader_epoch epoch = batch_leader_epoch(batches[i].data);
+        if (epoch >= 0 && epoch < last)
+            limit = batch_base_offset(batches[i].data);
+        last = epoch >= 0 ? epoch : last;
+    }
+    int rc = plog__epoch_limit_set(log, limit, msg);
+    if (rc)
+        apply_limit(l, before);
+    return rc;
+}
+
+void plog__begin_epoch(struct partition_log *log, leader_epoch epoch, log_offset start)
+{
+    struct epoch_cache *epochs = &log->loaded->epochs;
+    if (epoch >= epoch_cache_at(epochs, start - 1) && epoch_cache_assign(epochs, epoch, start))
+        log->changed = true;
+}
+
+// The epoch of the last batch in front of `offset`, or of the first one from there on; -1 if its segment has
+// none.
+static leader_epoch epoch_beside(struct partition_log *log, log_offset offset, bool in_front)
+{
+    struct segment_reader r;
+    struct slice b;
+    if (plog__reader_open_plain(&r, log, plog__segment_index(log, offset - in_front), true, NULL) != 0)
+        return -1;
+    r.stop_at_damage = true;
+    segment_reader_approach(&r, offset - in_front);
+    leader_epoch epoch = -1;
+    while (r.next <= offset && segment_reader_next(&r, &b) == 0)
+        epoch = (r.next <= offset) == in_front ? batch_leader_epoch(b.data) : epoch;
+    segment_reader_fini(&r);
+    return epoch;
+}
+
+// An outdated file can have such an entry too, but then the batches behind it disagree.
+static bool falls_at(struct partition_log *log, const struct epoch_entry *entry)
+{
+    if (entry->start <= log->loaded->segments[0]->base ||
+        epoch_beside(log, entry->start, true) <= entry->epoch)
+        return false;
+    leader_epoch behind = epoch_beside(log, entry->start, false);
+    return behind == entry->epoch || (behind < 0 && log->dir->used_by_others);
+}
+
+// Apache Kafka records no limit, but its file has an entry where the epoch fell.
+static int find_limit(struct partition_log *log, struct errmsg *msg)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = l->epochs.count; i > 0 && l->epochs.list[i - 1].start > l->epoch_limit; i--) {
+        if (falls_at(log, &l->epochs.list[i - 1])) {
+            int rc = plog__epoch_limit_set(log, l->epochs.list[i - 1].start, msg);
+            return rc == ERR_NOSPACE ? 0 : rc;
+        }
+    }
+    return 0;
+}
+
+// ---- the history ------------------------------------------------------------------------------------------
 // Corrects the cache by the segment's good batches below `upto`. *epoch: of the last batch so far. `behind`:
 // of the next segment's first batch, or -1.
 static int scan_segment(struct partition_log *log, unsigned i, log_offset upto, leader_epoch *epoch,
@@ -60,7 +160,7 @@ static bool batch_contradicts(struct partition_log *log, log_offset offset)
 {
     struct plog_found found;
     return plog__find(log, plog__segment_index(log, offset), offset, &found, NULL) == 0 && found.epoch >= 0 &&
-           found.base >= plog_start_offset(log) &&
+           found.base >= plog_start_offset(log) && found.base >= log->loaded->epoch_limit &&
            found.epoch != epoch_cache_at(&log->loaded->epochs, found.base);
 }
 
@@ -114,6 +214,8 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
             l->history_below = plog_recovery_point(log);
         // It is written anew also where no batch is left to make an epoch from: Kafka refuses a damaged one.
         l->epochs.dirty = l->epochs.dirty || rc == ERR_CORRUPT;
+        if (rc == 0 && l->checksums.written == CHECKSUM_UNKNOWN && l->count && !log->no_producers)
+            rc = find_limit(log, &why);
     }
     if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;

@@ -18,7 +18,7 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
-    bool has_gap_limit, has_damage, unsettled;
+    bool has_gap_limit, has_epoch_limit, has_damage, unsettled;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
@@ -26,6 +26,7 @@ static int collect(void *data, const char *name, bool is_dir)
     struct listing *l = data;
     struct layout_name what = layout_parse(name);
     l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
+    l->has_epoch_limit |= strcmp(name, LOG_EPOCH_LIMIT_NAME) == 0;
     l->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
     l->unsettled |= strcmp(name, LOG_UNSETTLED_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
@@ -72,7 +73,8 @@ static int swap_end(struct vfs *fs, const char *dir, const struct found *f, log_
     *end = f->what.offset + 1; // an empty one still replaces the segment of its name
     struct segment_reader r;
     struct slice b;
-    segment_reader_init(&r, &(struct segment){.base = f->what.offset, .size = size}, file);
+    segment_reader_init(&r, &(struct segment){.base = f->what.offset, .size = size, .epoch_limit = INT64_MAX},
+                        file);
     vfs_file_unref(file);
     r.compacted = true;
     while (segment_reader_next(&r, &b) != ERR_NOTFOUND)
@@ -223,6 +225,7 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
     if (rc == 0)
         rc = clear_up(fs, dir, &l, &out->changed, msg);
     out->has_gap_limit = l.has_gap_limit;
+    out->has_epoch_limit = l.has_epoch_limit;
     out->has_damage = l.has_damage;
     out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
     out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));

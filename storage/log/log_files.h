@@ -7,8 +7,9 @@
 #include "storage/layout.h"
 #include "storage/vfs.h"
 
-#define LOG_GAP_LIMIT_NAME "gap-limit"   // see log_gaps.c
-#define LOG_DAMAGE_NAME "damaged-ranges" // see log_holes_file.c
+#define LOG_GAP_LIMIT_NAME "gap-limit"     // see log_gaps.c
+#define LOG_DAMAGE_NAME "damaged-ranges"   // see log_holes_file.c
+#define LOG_EPOCH_LIMIT_NAME "epoch-limit" // see log_epochs.c
 // Says that segments were being removed on purpose, from the moment a load clears their traces away until it
 // has rewritten the `checksums` file. Empty.
 #define LOG_UNSETTLED_NAME "checksums-outdated"
@@ -28,12 +29,13 @@ struct log_files {
     unsigned snapshots_count;
     struct log_deleted_file *deleted; // the .log.deleted files that were found
     unsigned deleted_count;
-    bool changed;       // something was removed or renamed: the directory is not synced
-    bool has_gap_limit; // there is a LOG_GAP_LIMIT_NAME
-    bool has_damage;    // there is a LOG_DAMAGE_NAME
-    log_offset retired; // highest segment that retention or compaction was just removing; -1 none,
-                        // INT64_MAX any. If there is one, the caller removes LOG_UNSETTLED_NAME in the end
-    log_offset orphan;  // lowest segment of which only indexes were left; INT64_MAX none
+    bool changed;         // something was removed or renamed: the directory is not synced
+    bool has_gap_limit;   // there is a LOG_GAP_LIMIT_NAME
+    bool has_epoch_limit; // there is a LOG_EPOCH_LIMIT_NAME
+    bool has_damage;      // there is a LOG_DAMAGE_NAME
+    log_offset retired;   // highest segment that retention or compaction was just removing; -1 none,
+                          // INT64_MAX any. If there is one, the caller removes LOG_UNSETTLED_NAME in the end
+    log_offset orphan;    // lowest segment of which only indexes were left; INT64_MAX none
 };
 
 // Lists `dir`; removes .deleted, .cleaned and .tmp files, finishes a complete swap or drops an incomplete one

@@ -78,6 +78,8 @@ void plog_future_copy_state(struct partition_log *future, const struct partition
     epoch_cache_clear(&future->loaded->epochs);
     for (unsigned i = 0; i < epochs->count; i++)
         (void)epoch_cache_assign(&future->loaded->epochs, epochs->list[i].epoch, epochs->list[i].start);
+    if (source->loaded->epoch_limit > future->loaded->epoch_limit) // it applies even if it cannot be stored
+        (void)plog__epoch_limit_set(future, source->loaded->epoch_limit, NULL);
     plog__prefix_copy(future, source);
     future->loaded->purge = source->loaded->purge;
     future->loaded->names_changed++; // makes the flush write it

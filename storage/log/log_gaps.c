@@ -2,52 +2,24 @@
 // Tells offset gaps that compaction left between segments from segments whose end was lost in a crash.
 //
 // Appends leave no gap between segments, and compaction only touches flushed ones. So a log that may have
-// gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME as a line with a decimal number:
-// a gap in front of a segment that starts above the limit is damage. A second line has the first one's
-// checksum.
-#include <stdio.h>
-#include <stdlib.h>
-#include "core/base/mem.h"
+// gaps records a recovery point, the gap limit, in LOG_GAP_LIMIT_NAME: a gap in front of a segment that
+// starts above the limit is damage.
 #include "core/record/batch.h"
-#include "core/record/crc32c.h"
-#include "storage/log/log_files.h"
-#include "storage/log/log_impl.h"
+#include "storage/log/log_holes.h"
 
 // The one gap that an append does leave: a batch too far ahead for the 31-bit offsets of an index starts a
 // segment of its own. The segment before is synced first.
 #define WIDE_GAP_OFFSETS (INT32_MAX / 2)
 
-#define LIMIT_TEXT_BYTES 40
-
-static void format_limit(log_offset limit, char text[LIMIT_TEXT_BYTES])
-{
-    size_t len = (size_t)snprintf(text, LIMIT_TEXT_BYTES, "%lld\n", (long long)limit);
-    (void)snprintf(text + len, LIMIT_TEXT_BYTES - len, "%u\n", crc32c(text, len));
-}
-
 int plog__gap_limit_write(const struct partition_log *log, log_offset limit, bool durable, struct errmsg *msg)
 {
-    char text[LIMIT_TEXT_BYTES];
-    format_limit(limit, text);
-    return plog__replace_file(log, LOG_GAP_LIMIT_NAME, slice_str(text), durable, msg);
+    return plog__write_limit(log, LOG_GAP_LIMIT_NAME, limit, durable, msg);
 }
 
+// If the limit is not known, the end of the load lowers and rewrites it.
 int plog__gap_limit_load(struct partition_log *log, struct errmsg *msg)
 {
-    char *text, expected[LIMIT_TEXT_BYTES];
-    size_t len;
-    int rc = plog__read_file(log, LOG_GAP_LIMIT_NAME, &text, &len, msg);
-    if (rc)
-        return rc;
-    // A crash may leave a part of the file or zeros, which must give no higher limit. If both lines are whole
-    // and disagree, the limit is not known; the end of the load then lowers and rewrites it.
-    log_offset limit = strtoll(text, NULL, 10);
-    format_limit(limit, expected);
-    const char *second = strchr(text, '\n');
-    bool flipped = second && strchr(second + 1, '\n') && strcmp(text, expected) != 0;
-    log->loaded->gap_limit = flipped ? INT64_MAX : limit > 0 ? limit : 0;
-    mem_free(text);
-    return 0;
+    return plog__read_limit(log, LOG_GAP_LIMIT_NAME, &log->loaded->gap_limit, msg);
 }
 
 bool plog__may_be_compacted(const struct partition_log *log)
@@ -92,10 +64,10 @@ int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *
     int rc = lower ? plog__gap_limit_write(log, end, true, msg) : 0;
     if (rc == ERR_NOSPACE && log_dir__give_reserve(log->dir))
         rc = plog__gap_limit_write(log, end, true, msg);
-    return rc;
+    return rc == 0 && l->epoch_limit > end ? plog__epoch_limit_set(log, end, msg) : rc;
 }
 
-bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to, bool sparse)
+bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to)
 {
     log_offset limit = log->loaded->gap_limit, clean = plog__load(&log->clean_offset);
     if (to - from > WIDE_GAP_OFFSETS)
@@ -103,5 +75,60 @@ bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_of
     if (limit >= 0) // Apache Kafka may have used the directory since, and compacted further
         return to <= limit || to <= clean || to <= plog__load(&log->recovery_on_disk);
     // Apache Kafka records no limit, and its followers leave gaps anywhere: any sign of compaction counts.
-    return clean > 0 || sparse || log->config->cleanup_compact;
+    return clean > 0 || log->config->cleanup_compact;
+}
+
+bool plog__gap_is_plausible(const struct partition_log *log, log_offset from, log_offset to, bool sparse)
+{
+    return plog__gap_is_valid(log, from, to) || (sparse && log->loaded->gap_limit < 0);
+}
+
+// ---- logs that other software has compacted ---------------------------------------------------------------
+// Reads the end of the closed segment `i`. One that cannot be read shows no gap.
+static bool ends_in_gap(struct partition_log *log, unsigned i)
+{
+    struct segment_reader r;
+    struct slice b;
+    if (plog__reader_open_plain(&r, log, i, true, NULL) != 0)
+        return false;
+    r.end = plog__segment_end(log, i);
+    r.stop_at_damage = true;
+    segment_reader_seek(&r, r.end - 1);
+    int rc = 0;
+    while (rc == 0)
+        rc = segment_reader_next(&r, &b);
+    bool gap = rc == ERR_NOTFOUND && r.next < r.end;
+    segment_reader_fini(&r);
+    return gap;
+}
+
+static bool is_sparse(struct partition_log *log, unsigned i)
+{
+    struct segment_reader r;
+    struct slice b;
+    if (plog__reader_open(&r, log, i, NULL) != 0)
+        return false;
+    while (!r.sparse && segment_reader_next(&r, &b) != ERR_NOTFOUND)
+        continue;
+    bool sparse = r.sparse;
+    segment_reader_fini(&r);
+    return sparse;
+}
+
+int plog__gaps_find(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    if (log->no_producers || l->gap_limit >= 0 || plog__load(&log->clean_offset) > 0)
+        return 0;
+    bool gap = false, sparse = false;
+    for (unsigned i = 0; i + 1 < l->count && !gap; i++)
+        gap = l->segments[i]->holes_count == 0 && ends_in_gap(log, i);
+    for (unsigned i = 0; i < l->count && gap && !sparse; i++)
+        sparse = is_sparse(log, i);
+    if (!sparse)
+        return 0;
+    l->gap_limit = plog__active(log)->base;
+    l->names_changed++;
+    int rc = plog__gap_limit_write(log, l->gap_limit, true, msg);
+    return rc == ERR_NOSPACE ? 0 : rc;
 }

@@ -45,6 +45,10 @@ void plog__reader_trim(const struct segment_reader *r, struct partition_log *log
 void plog__reader_init(struct segment_reader *r, const struct partition_log *log, unsigned i,
                        struct vfs_file *file);
 int plog__reader_open(struct segment_reader *r, struct partition_log *log, unsigned i, struct errmsg *msg);
+// A reader that believes nothing of what the log knows, and takes any epoch. `indexed`: it may use the index
+// file to seek.
+int plog__reader_open_plain(struct segment_reader *r, struct partition_log *log, unsigned i, bool indexed,
+                            struct errmsg *msg);
 // Leader epoch of the first batch of segment `i`; -1 if there is no such segment or no good one. *confirmed,
 // if given, is set if no second batch has another.
 leader_epoch plog__first_epoch(struct partition_log *log, unsigned i, bool *confirmed);
@@ -73,5 +77,8 @@ int plog__holes_load(struct partition_log *log, const struct log_files *files, b
 int plog__holes_store(struct partition_log *log, struct errmsg *msg);
 // The same under the owner's io_lock alone.
 int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg);
+void plog__hole_format(const struct batch_hole *h, struct strbuf *text); // adds its line of that file
+// Adds such lines to the file, so that the next load looks for these holes.
+int plog__holes_name(const struct partition_log *log, struct slice lines, struct errmsg *msg);
 
 #endif

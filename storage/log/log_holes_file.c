@@ -10,7 +10,7 @@
 #include "storage/log/log_holes.h"
 
 // ---- writing ----------------------------------------------------------------------------------------------
-static void format_hole(const struct batch_hole *h, struct strbuf *text)
+void plog__hole_format(const struct batch_hole *h, struct strbuf *text)
 {
     strbuf_printf(text, "%lld %lld %lld %d\n", (long long)h->from, (long long)h->to, (long long)h->undecided,
                   h->skipped);
@@ -20,11 +20,11 @@ static void format_holes(const struct partition_log *log, struct strbuf *text)
 {
     strbuf_init(text);
     if (log->loaded->patched.to > 0)
-        format_hole(&log->loaded->patched, text);
+        plog__hole_format(&log->loaded->patched, text);
     for (unsigned i = 0; i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
         for (unsigned k = 0; k < s->holes_count; k++)
-            format_hole(&s->holes[k], text);
+            plog__hole_format(&s->holes[k], text);
     }
 }
 
@@ -43,6 +43,22 @@ int plog__holes_store(struct partition_log *log, struct errmsg *msg)
     int rc = write_text(log, &text, msg);
     log->loaded->holes_unstored = rc != 0;
     return rc;
+}
+
+int plog__holes_name(const struct partition_log *log, struct slice lines, struct errmsg *msg)
+{
+    char *data = NULL;
+    size_t len = 0;
+    int rc = plog__read_file(log, LOG_DAMAGE_NAME, &data, &len, msg);
+    if (rc && rc != ERR_NOTFOUND)
+        return rc;
+    struct strbuf text;
+    strbuf_init(&text);
+    strbuf_add_slice(&text, lines);
+    if (rc == 0)
+        strbuf_add_slice(&text, slice_of(data, len));
+    mem_free(data);
+    return write_text(log, &text, msg);
 }
 
 int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
@@ -81,7 +97,7 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
     segment_reader_use_history(&r, &history, plog_recovery_point(log));
     epoch_cache_fini(&history);
     (void)plog__holes_read(log, i, &r, NULL);
-    if (r.next < r.end && (tail_is_suspect || !plog__gap_is_valid(log, r.next, r.end, r.sparse)))
+    if (r.next < r.end && (tail_is_suspect || !plog__gap_is_plausible(log, r.next, r.end, r.sparse)))
         (void)plog__hole_add(log, s, (struct batch_hole){s->size, s->size, r.next, r.end, -1, false});
     segment_reader_fini(&r);
     segment_index_drop(s);

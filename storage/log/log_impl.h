@@ -8,6 +8,7 @@
 #include "core/base/mutex.h"
 #include "storage/format/epoch_cache.h"
 #include "storage/log/log.h"
+#include "storage/log/log_adoption.h"
 #include "storage/log/log_checksums.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir.h"
@@ -68,6 +69,7 @@ struct log_loaded {
 
     log_offset history_below;                      // `epochs` can be relied on below this offset
     log_offset gap_limit;                          // see log_gaps.c; -1 none
+    log_offset epoch_limit;                        // see log_epochs.c; 0 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one
@@ -102,6 +104,7 @@ struct partition_log {
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct list_node link;            // in the directory's list
+    struct log_notes notes;           // until it is loaded
     struct plog_adoption adoption;    // zero unless this process has adopted it
     leader_epoch last_epoch;          // while not loaded: of the manifest
     time_ms rests_until;              // while not loaded: retention takes nothing before; 0 not known
@@ -163,6 +166,13 @@ int plog__read_file(const struct partition_log *log, const char *name, char **ou
                     struct errmsg *msg);
 int plog__replace_file(const struct partition_log *log, const char *name, struct slice bytes, bool durable,
                        struct errmsg *msg);
+// A file that holds one offset and its checksum. Reading gives INT64_MAX if they disagree.
+int plog__read_limit(const struct partition_log *log, const char *name, log_offset *limit,
+                     struct errmsg *msg);
+int plog__write_limit(const struct partition_log *log, const char *name, log_offset limit, bool durable,
+                      struct errmsg *msg);
+// Renames the partition's directory to a stray, and tells the log directory's owner why. No lock.
+int plog__set_directory_aside(const struct partition_log *log, const char *reason, struct errmsg *msg);
 int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg);
 // Replaces one of the files that the next flush syncs by name.
 int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg);
@@ -308,6 +318,14 @@ void plog__note_purge(struct partition_log *log, log_offset below); // 0: nothin
 // ---- leader epochs (log_epochs.c) -------------------------------------------------------------------------
 // During a load: initializes `out` with the file's entries, or with none unless it matches its checksum.
 void plog__read_verified_epochs(const struct partition_log *log, struct epoch_cache *out);
+// Stores the epoch limit durably, and applies it to the segments.
+int plog__epoch_limit_set(struct partition_log *log, log_offset limit, struct errmsg *msg);
+int plog__epoch_limit_load(struct partition_log *log, struct errmsg *msg);
+// Raises the limit if the epoch falls at one of the batches.
+int plog__epochs_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
+                               struct errmsg *msg);
+// An epoch below that of the last batch enters the history only with its own first batch.
+void plog__begin_epoch(struct partition_log *log, leader_epoch epoch, log_offset start);
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
 // Where no checksum guards the epoch file, compares it with the batches on both sides of each epoch's start
@@ -317,6 +335,7 @@ int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg
 // ---- recovery (log_recover.c, log_load.c) -----------------------------------------------------------------
 int plog__recover(struct partition_log *log, log_offset intact_below, struct plog_recovery *report,
                   struct errmsg *msg);
+// ERR_STATE: the directory was copied in (log_adoption.h), and its segments are listed.
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
                      struct plog_recovery *report, struct errmsg *msg);
 
@@ -331,10 +350,14 @@ bool plog__needs_gap_limit(const struct partition_log *log, log_offset next, con
 // Gives the log a gap limit if one of the batches needs it.
 int plog__gaps_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
                              struct mutex *lock, struct errmsg *msg);
-// After a load or truncation: lowers the gap limit and the clean offset to `end`.
+// After a load or truncation: lowers the gap limit, the epoch limit and the clean offset to `end`.
 int plog__gaps_end_at(struct partition_log *log, log_offset end, struct errmsg *msg);
-// May the offsets [from, to) be missing between two segments? `sparse`: there are gaps inside a segment too.
-bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to, bool sparse);
+// At the end of a load: gives the log a gap limit if it has none and other software has compacted it. Slow.
+int plog__gaps_find(struct partition_log *log, struct errmsg *msg);
+// May the offsets [from, to) be missing between two segments?
+bool plog__gap_is_valid(const struct partition_log *log, log_offset from, log_offset to);
+// The same during a load. `sparse`: it has met gaps inside a segment too.
+bool plog__gap_is_plausible(const struct partition_log *log, log_offset from, log_offset to, bool sparse);
 
 // ---- truncation -------------------------------------------------------------------------------------------
 // Whether a truncation at `offset` only cuts the log. Emptying a tiered log at its local start would lose the

@@ -2,6 +2,7 @@
 // Loads a log from its directory. After a clean stop it reads only the tail behind the last index entry.
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
+#include "storage/log/log_keep.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
@@ -94,6 +95,17 @@ static int sync_or_postpone(struct partition_log *log, const char *dir, bool unt
     return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc)) : 0;
 }
 
+// Nothing of what may be read is left. The records were deleted, unless an operator has put them back.
+static int continue_at_start(struct partition_log *log, struct plog_recovery *report, struct errmsg *msg)
+{
+    struct plog_keep keep = {.reason = ASIDE_REPLACED, .now = plog_active_created(log), .dir = log->dir};
+    plog__dir(log, keep.path);
+    log->loaded->history_below = INT64_MAX;
+    int rc = plog__truncate_fully(log, plog_start_offset(log), log->no_producers ? NULL : &keep, msg);
+    report->below_start_bytes = keep.kept_bytes;
+    return rc;
+}
+
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
                      struct plog_recovery *report, struct errmsg *msg)
 {
@@ -113,6 +125,10 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__checksums_load(log, &files, clean, msg);
     if (rc == 0 && files.has_gap_limit)
         rc = plog__gap_limit_load(log, msg);
+    if (rc == 0 && files.has_epoch_limit)
+        rc = plog__epoch_limit_load(log, msg);
+    if (rc == 0 && plog__is_copied_in(log, &files, clean))
+        rc = ERR_STATE;
     struct log_loaded *l = log->loaded;
     l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;
@@ -147,17 +163,17 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     for (unsigned i = 0; i < l->count; i++)
         log->size += l->segments[i]->size;
     log_offset end = plog__load(&log->end), start = plog__load(&log->start);
-    if (end < start) { // nothing of what may be read is left
-        l->history_below = INT64_MAX;
-        return plog_truncate_fully(log, start, msg);
-    }
+    if (end < start)
+        return !report->cut && plog__is_copied_in_below_start(log) ? ERR_STATE
+                                                                   : continue_at_start(log, report, msg);
     if (plog__load(&log->recovery) > end || l->count == 0)
         plog__store(&log->recovery, end);
     if (l->count == 0)
         plog__snapshots_drop_stale(log);
     // The epoch file follows the log start at once, its checkpoint does not: after a crash the start may be
     // an earlier one.
-    if (end > start && (l->epochs.count == 0 || l->epochs.list[0].start > start))
+    log_offset proven_from = start > l->epoch_limit ? start : l->epoch_limit;
+    if (end > proven_from && (l->epochs.count == 0 || l->epochs.list[0].start > proven_from))
         rc = plog__rebuild_epochs(log, l->epochs.count ? l->epochs.list[0].start : end, msg);
     if (rc == 0)
         rc = plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
@@ -169,6 +185,9 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         rc = plog__gaps_end_at(log, end, msg);
+    // Older releases did not record the gaps that Kafka had left, and noted no stamp.
+    if (rc == 0 && (!l->checksums.found || (clean && log->notes.stamp == LOG_STAMP_UNKNOWN)))
+        rc = plog__gaps_find(log, msg);
     bool postponed = false;
     if (rc == 0 && l->patched.to > 0 && l->count)
         rc = plog__rebuild_or_postpone(log, plog__segment_index(log, l->patched.from), &postponed, msg);

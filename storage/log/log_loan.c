@@ -15,6 +15,9 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->recovery, plog__load(&from->recovery));
     plog__store(&to->clean_offset, plog__load(&from->clean_offset));
     plog__store(&to->first_base, plog__load(&from->first_base));
+    to->notes = from->notes;
+    to->adoption = from->adoption;
+    to->on_disk = from->on_disk;
     to->size = from->size;
     to->loaded = from->loaded;
     to->damaged = from->damaged;
@@ -35,7 +38,6 @@ struct partition_log *plog__lend(struct partition_log *log, struct mutex *lock, 
                                        .recovery_on_disk = plog__load(&log->recovery_on_disk),
                                        .last_epoch = log->last_epoch,
                                        .epoch_due = -1,
-                                       .on_disk = log->on_disk,
                                        .future = log->future,
                                        .no_producers = log->no_producers},
                               .lock = lock};
@@ -90,7 +92,9 @@ void plog__rest(struct partition_log *log, struct plog_idle idle)
     if (idle.epoch_due < 0)
         log->last_epoch = epoch_cache_last(&log->loaded->epochs);
     log->epoch_due = idle.epoch_due;
-    log->changed = idle.changed;
+    struct log_notes notes = plog__notes(log);
+    log->changed = idle.changed || (log->notes.stamp != notes.stamp && log->changed);
+    log->notes = notes;
     plog__unload(log);
 }
 

@@ -86,6 +86,7 @@ struct partition_log *plog__new(struct log_dir *dir, const struct plog_open_args
     log->topic_id = args->topic_id;
     log->dir = dir;
     log->config = log_config_ref(args->config);
+    log->notes = LOG_NOTES_NONE;
     log->last_epoch = -1;
     log->epoch_due = -1;
     plog__store(&log->first_base, -1);
@@ -147,12 +148,61 @@ static int check_metadata(struct partition_log *log, bool clean, struct plog_rec
     return 0;
 }
 
+// Nothing says that a copy has reached the disk.
+static int flush_copy(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count; i++) {
+        l->segments[i]->synced = 0;
+        l->segments[i]->index_unsynced = true;
+    }
+    log->metadata_unsynced = log->metadata_written;
+    return plog_flush_all(log, msg);
+}
+
+static void describe_adoption(struct partition_log *log)
+{
+    struct plog_adoption *a = &log->adoption;
+    leader_epoch last = epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1);
+    a->start = plog_start_offset(log);
+    a->end = plog_end_offset(log);
+    a->highest_epoch = last > a->highest_epoch ? last : a->highest_epoch;
+}
+
+// Loads the log's files, or adopts those that are in their place.
+static int load_files(struct partition_log *log, bool clean, log_offset intact_below,
+                      struct plog_recovery *report, struct errmsg *msg)
+{
+    int rc = plog__load_files(log, clean, intact_below, report, msg);
+    if (rc == ERR_STATE && (rc = plog__adopt(log, msg)) == 0) {
+        plog__unload(log);
+        log->loaded = loaded_new();
+        rc = log->on_disk ? plog__load_files(log, false, -1, report, msg) : 0;
+        if (rc == 0)
+            rc = flush_copy(log, msg);
+    }
+    if (rc == 0 && log->adoption.kind != PLOG_NOT_ADOPTED)
+        describe_adoption(log);
+    return rc;
+}
+
+// What the start of the log directory has read about the partition's files.
+static struct log_notes notes_of(const struct log_dir *dir, const struct log_dir_saved *saved, bool clean)
+{
+    if (clean && saved->manifest)
+        return (struct log_notes){saved->stamp, saved->first, saved->end, saved->size, .exact = true};
+    struct log_notes notes = LOG_NOTES_NONE;
+    notes.end = saved->recovery > saved->watermark ? saved->recovery : saved->watermark;
+    notes.unexpected = notes.end < 0 && (dir->has_manifest || dir->was_blank);
+    return notes;
+}
+
 static int load_now(struct partition_log *log, const struct plog_open_args *args,
                     struct plog_recovery *report, struct errmsg *msg)
 {
     log->loaded = loaded_new();
     log->changed = true;
-    return plog__load_files(log, args->clean, args->intact_below, report, msg);
+    return load_files(log, args->clean, args->intact_below, report, msg);
 }
 
 int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct partition_log **out,
@@ -172,6 +222,9 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     int rc = 0;
     if (args->existing) {
         log->on_disk = true;
+        log->notes = notes_of(dir, &saved, args->clean);
+        if (dir->used_by_others && !log->no_producers)
+            log->adoption = (struct plog_adoption){.kind = PLOG_TAKEN_OVER, .highest_epoch = -1};
         plog__store(&log->start, saved.start > 0 ? saved.start : 0);
         plog__store(&log->recovery, saved.recovery > 0 ? saved.recovery : 0);
         plog__store(&log->recovery_on_disk, plog__load(&log->recovery));
@@ -217,8 +270,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
 // Nothing was appended since the epoch began: it begins at the end.
 void plog__begin_epoch_due(struct partition_log *log)
 {
-    if (epoch_cache_assign(&log->loaded->epochs, log->epoch_due, plog__load(&log->end)))
-        log->changed = true;
+    plog__begin_epoch(log, log->epoch_due, plog__load(&log->end));
     log->epoch_due = -1;
 }
 
@@ -230,8 +282,12 @@ static int load_or_restore(struct partition_log *log, bool clean, struct plog_re
     log_offset recovery = plog__load(&log->recovery);
     // Nobody has written since a clean stop: what is missing now was on disk, and may be there again when it
     // is read once more.
-    int rc = plog__load_files(log, clean, clean ? end : -1, report, msg);
+    struct log_notes notes = log->notes;
+    uint64_t size = log->size;
+    int rc = load_files(log, clean, clean ? end : -1, report, msg);
     if (rc) {
+        log->notes = notes;
+        log->size = size;
         plog__unload(log);
         plog__store(&log->start, start);
         plog__store(&log->end, end);
@@ -270,6 +326,11 @@ int plog_load_damaged(struct partition_log *log, struct plog_recovery *report, s
 bool plog_is_loaded(const struct partition_log *log)
 {
     return log->loaded != NULL;
+}
+
+bool plog_is_idle(const struct partition_log *log)
+{
+    return log->on_disk && !log->loaded;
 }
 
 int plog__need_online(struct partition_log *log, struct errmsg *msg)

@@ -10,6 +10,8 @@
 #include "core/record/crc32c.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_salvage.h"
+#include "storage/log/segment_list.h"
 #include "storage/small_file.h"
 
 #define NEW_LOG_BYTES (16U << 10) // its directory and three small files
@@ -42,13 +44,27 @@ static int64_t bytes_to_reserve(const struct partition_log *log)
     return log->config->preallocate ? log->config->segment_bytes : 0;
 }
 
+// A file that someone has put where a segment is about to begin becomes a cutoff file. No lock.
+static int clear_place(const struct segment_place *at, log_offset base, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    struct salvage kept;
+    if (!layout_path(path, at->dir, base, LAYOUT_LOG, LAYOUT_PLAIN) ||
+        at->fs->ops->stat(at->fs, path, &st) != 0 || st.size == 0)
+        return 0;
+    return log_salvage_segment(&(struct salvage_args){.at = at, .base = base, .size = st.size}, &kept, msg);
+}
+
 // No lock.
 static int create_segment(const struct segment_place *at, log_offset base, int64_t reserve, time_ms now,
                           struct segment **out, struct errmsg *msg)
 {
     struct segment *s = segment_new(base);
     struct vfs_file *f;
-    int rc = segment_open(s, at, VFS_CREATE | VFS_TRUNCATE, &f, msg);
+    int rc = segment_open(s, at, VFS_CREATE | VFS_EXCL, &f, msg);
+    if (rc == ERR_EXISTS && (rc = clear_place(at, base, msg)) == 0)
+        rc = segment_open(s, at, VFS_CREATE | VFS_TRUNCATE, &f, msg);
     if (rc) {
         segment_free(s, at->files);
         return rc;
@@ -73,6 +89,14 @@ int plog__new_segment(struct partition_log *log, log_offset base, time_ms now, s
     return rc;
 }
 
+static bool has_segments(const struct segment_place *at)
+{
+    struct segment_list segments;
+    bool found = segment_list_read(at->fs, at->dir, &segments) == 0 && segments.count > 0;
+    segment_list_fini(&segments);
+    return found;
+}
+
 // No lock.
 static int create_dir(const struct partition_log *log, const struct segment_place *at, bool with_id,
                       struct errmsg *msg)
@@ -81,6 +105,12 @@ static int create_dir(const struct partition_log *log, const struct segment_plac
     if (rc)
         return rc;
     rc = log->on_disk ? 0 : at->fs->ops->mkdir(at->fs, at->dir);
+    if (rc == ERR_EXISTS && !log->no_producers && !log->future && has_segments(at)) {
+        rc = plog__set_directory_aside(log, "it was copied in while the broker was running", msg);
+        if (rc)
+            return rc;
+        rc = at->fs->ops->mkdir(at->fs, at->dir);
+    }
     if (rc && rc != ERR_EXISTS)
         return err_set(msg, rc, "cannot create the directory %s: %s", at->dir, err_text(rc));
     if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords

@@ -209,7 +209,7 @@ static int check_gap(const struct partition_log *log, unsigned i, log_offset off
 {
     const struct log_loaded *l = log->loaded;
     if (i + 1 == l->count || log->no_producers || l->gap_limit >= 0 || offset < l->segments[i]->base ||
-        plog__gap_is_valid(log, offset, l->segments[i + 1]->base, false))
+        plog__gap_is_valid(log, offset, l->segments[i + 1]->base))
         return 0;
     return err_set(msg, ERR_CORRUPT, "%s-%d: offsets %lld to %lld are missing after segment %lld", log->topic,
                    (int)log->partition, (long long)offset, (long long)l->segments[i + 1]->base - 1,

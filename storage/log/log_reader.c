@@ -45,6 +45,27 @@ int plog__reader_open(struct segment_reader *r, struct partition_log *log, unsig
     return 0;
 }
 
+int plog__reader_open_plain(struct segment_reader *r, struct partition_log *log, unsigned i, bool indexed,
+                            struct errmsg *msg)
+{
+    struct segment *s = log->loaded->segments[i];
+    struct vfs_file *file;
+    int rc = plog__open(log, s, &file, msg);
+    if (rc)
+        return rc;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    struct segment plain = {.base = s->base, .size = s->size, .epoch_limit = INT64_MAX};
+    plog__place(log, dir, &at);
+    if (indexed)
+        (void)segment_load_offsets(&plain, &at, NULL);
+    segment_reader_init(r, &plain, file);
+    r->compacted = true;
+    segment_index_drop(&plain);
+    vfs_file_unref(file);
+    return 0;
+}
+
 leader_epoch plog__first_epoch(struct partition_log *log, unsigned i, bool *confirmed)
 {
     struct segment_reader r;

@@ -94,7 +94,7 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
     // Such a hole may span offsets that no replica has, which could be neither patched nor passed.
     if (hole->from >= r->durable || (hole->to > r->durable && is_at_the_end(r, s, hole)))
         return false;
-    return hole->pos < hole->end || !plog__gap_is_valid(r->log, hole->from, hole->to, w->sparse);
+    return hole->pos < hole->end || !plog__gap_is_plausible(r->log, hole->from, hole->to, w->sparse);
 }
 
 // Returns false if the log ends at the reader's hole.
@@ -330,7 +330,8 @@ static int recover_segment(struct recovery *r, unsigned i, log_offset intact_bel
     if (rc)
         return rc;
     s->synced = 0;
-    bool gap = i > r->first && s->base > r->next && !plog__gap_is_valid(r->log, r->next, s->base, r->sparse);
+    bool gap =
+        i > r->first && s->base > r->next && !plog__gap_is_plausible(r->log, r->next, s->base, r->sparse);
     bool apart = i > 0 && (s->base < r->next ||
                            gap); // begins inside the one before, or batches between the two are lost
     if (!apart) {

@@ -237,6 +237,12 @@ static unsigned count_expired(const struct retention *r, const struct plog_reten
                                    : count_by_size(r, count_by_time(r, count_by_start(r)));
 }
 
+// Whether the load of an idle log has found other files, so that the owner's offsets are wrong.
+static bool was_replaced(const struct partition_log *log)
+{
+    return log->adoption.kind == PLOG_COPIED_IN || !log->on_disk;
+}
+
 // Leaves the log idle if retention has nothing to take from it, and loaded otherwise.
 static int examine_idle(struct partition_log *log, const struct plog_retention *rules, struct mutex *lock,
                         struct errmsg *msg)
@@ -247,7 +253,7 @@ static int examine_idle(struct partition_log *log, const struct plog_retention *
     int rc = plog__need(r.log, msg);
     bool rests = rc == 0 && count_expired(&r, rules) == 0;
     time_ms until = !rests ? 0 : rules->only_below_start ? RESTS_AS_FOLLOWER : rest_of(&r);
-    if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log)) {
+    if (plog__give_back(log, &loan) && rests && !plog_is_damaged(log) && !was_replaced(log)) {
         plog__rest(log, loan.idle);
         log->rests_until = until;
     }
@@ -265,8 +271,9 @@ int plog_retain_begin(struct partition_log *log, const struct plog_retention *ru
         return plog__need_online(log, msg);
     if (log->loaded && log->loaded->compaction) // else a long pass might never complete
         return 0;
-    int rc = log->loaded ? plog__need_online(log, msg) : examine_idle(log, rules, lock, msg);
-    if (rc || !log->loaded)
+    bool was_idle = !log->loaded;
+    int rc = was_idle ? examine_idle(log, rules, lock, msg) : plog__need_online(log, msg);
+    if (rc || !log->loaded || (was_idle && was_replaced(log)))
         return rc;
     struct retention r = {log, rules->expiry_time, rules->high_watermark, lock, rules};
     unsigned count = count_expired(&r, rules);

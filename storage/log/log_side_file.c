@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Reads and replaces the small files of a partition's directory by name.
 #include <stdio.h>
+#include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
@@ -55,6 +56,41 @@ int plog__save_file(struct partition_log *log, const char *name, struct slice by
     log->loaded->names_changed += rc == 0;
     log->loaded->epochs_written += rc == 0;
     return rc;
+}
+
+// ---- limits -----------------------------------------------------------------------------------------------
+#define LIMIT_TEXT_BYTES 40
+
+// A line with a decimal number, and a second one with the first one's checksum.
+static void format_limit(log_offset limit, char text[LIMIT_TEXT_BYTES])
+{
+    size_t len = (size_t)snprintf(text, LIMIT_TEXT_BYTES, "%lld\n", (long long)limit);
+    (void)snprintf(text + len, LIMIT_TEXT_BYTES - len, "%u\n", crc32c(text, len));
+}
+
+int plog__write_limit(const struct partition_log *log, const char *name, log_offset limit, bool durable,
+                      struct errmsg *msg)
+{
+    char text[LIMIT_TEXT_BYTES];
+    format_limit(limit, text);
+    return plog__replace_file(log, name, slice_str(text), durable, msg);
+}
+
+int plog__read_limit(const struct partition_log *log, const char *name, log_offset *limit, struct errmsg *msg)
+{
+    char *text, expected[LIMIT_TEXT_BYTES];
+    size_t len;
+    int rc = plog__read_file(log, name, &text, &len, msg);
+    if (rc)
+        return rc;
+    // A crash may leave a part of the file or zeros, which must give no higher limit.
+    log_offset found = strtoll(text, NULL, 10);
+    format_limit(found, expected);
+    const char *second = strchr(text, '\n');
+    bool flipped = second && strchr(second + 1, '\n') && strcmp(text, expected) != 0;
+    *limit = flipped ? INT64_MAX : found > 0 ? found : 0;
+    mem_free(text);
+    return 0;
 }
 
 // ---- ahead of a flush -------------------------------------------------------------------------------------

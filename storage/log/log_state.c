@@ -128,6 +128,7 @@ void plog__segment_add(struct partition_log *log, struct segment *s)
         l->cap = l->cap ? l->cap * 2 : 1;
         l->segments = mem_realloc(l->segments, l->cap * sizeof(*l->segments));
     }
+    s->epoch_limit = l->epoch_limit;
     l->segments[l->count++] = s;
 }
 
@@ -137,6 +138,7 @@ void plog__segment_insert(struct partition_log *log, unsigned i, struct segment 
     l->cap = ++l->count;
     l->segments = mem_realloc(l->segments, l->cap * sizeof(struct segment *));
     memmove(l->segments + i + 1, l->segments + i, (l->count - 1 - i) * sizeof(struct segment *));
+    s->epoch_limit = l->epoch_limit;
     l->segments[i] = s;
 }
 
@@ -254,8 +256,8 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
 {
     if (!log->loaded)
         log->epoch_due = epoch;
-    else if (epoch_cache_assign(&log->loaded->epochs, epoch, start))
-        log->changed = true;
+    else
+        plog__begin_epoch(log, epoch, start);
     return plog__need_online(log, msg);
 }
 
@@ -269,7 +271,7 @@ void plog__note_epoch(struct partition_log *log, const uint8_t *batch)
 {
     struct epoch_cache *c = &log->loaded->epochs;
     leader_epoch epoch = batch_leader_epoch(batch);
-    if (epoch < 0) // written before leader epochs were
+    if (epoch < 0 || batch_base_offset(batch) < log->loaded->epoch_limit) // -1: written before epochs were
         return;
     if (epoch != epoch_cache_last(c) || batch_base_offset(batch) < c->list[c->count - 1].start)
         (void)epoch_cache_observe(c, epoch, batch_base_offset(batch));

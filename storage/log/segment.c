@@ -25,7 +25,10 @@ void segment_free(struct segment *s, struct file_cache *files)
 
 struct segment segment_describe(const struct segment *s)
 {
-    struct segment out = {.base = s->base, .size = s->size, .checksums_known = s->checksums_known};
+    struct segment out = {.base = s->base,
+                          .epoch_limit = s->epoch_limit,
+                          .size = s->size,
+                          .checksums_known = s->checksums_known};
     memcpy(out.checksums, s->checksums, sizeof s->checksums);
     return out;
 }

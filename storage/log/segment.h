@@ -36,6 +36,7 @@ struct segment_pin {
 
 struct segment {
     log_offset base;         // first offset that it may hold
+    log_offset epoch_limit;  // the log's: the leader epochs of batches below it prove nothing
     uint64_t size;           // bytes of the .log that count
     uint64_t synced;         // of them on disk
     time_ms created;         // wall clock when it was begun (modification time of the file after a restart)
@@ -79,7 +80,8 @@ void segment_free(struct segment *s, struct file_cache *files); // closes its fi
 struct sparse_index *segment_index_make(struct segment *s);     // an empty one in memory, marked as loaded
 void segment_index_drop(struct segment *s);                     // frees the memory
 void segment_aborted_drop(struct segment *s);
-// Only its base, size and checksums. Never assign a whole segment: other threads change its file slot.
+// Only its base, epoch limit, size and checksums. Never assign a whole segment: other threads change its file
+// slot.
 struct segment segment_describe(const struct segment *s);
 // A copy for use without the log's lock: sizes, checksums and holes, but no index. It shares the open file,
 // because a second handle would refill the page cache behind that one's trust (file_trust.h).

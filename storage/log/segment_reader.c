@@ -20,6 +20,7 @@ static void init(struct segment_reader *r, const struct segment *s, struct vfs_f
                                  .epoch_behind = -1,
                                  .unindexed_from = s->offsets_loaded ? UINT64_MAX : 0,
                                  .base = s->base,
+                                 .epoch_limit = s->epoch_limit,
                                  .may_end_early = s->size_unproven,
                                  .anchored = true,
                                  .holes_count = s->holes_count};
@@ -169,10 +170,16 @@ static enum segment_flaw read_flaw(int rc)
     return rc == ERR_CORRUPT || rc == ERR_NOTFOUND ? FLAW_MISPLACED : FLAW_BYTES;
 }
 
-// A batch that Kafka has converted from v0 or v1 has the epoch -1, and fits anywhere.
+// -1 for a batch that fits anywhere: one below the epoch limit, or one that Kafka has converted from v0 or
+// v1.
+static leader_epoch epoch_of(const struct segment_reader *r, const uint8_t *b)
+{
+    return batch_base_offset(b) < r->epoch_limit ? -1 : batch_leader_epoch(b);
+}
+
 static bool epoch_fits(const struct segment_reader *r, const uint8_t *b, struct verdict *v)
 {
-    leader_epoch epoch = batch_leader_epoch(b), before = v->epoch;
+    leader_epoch epoch = epoch_of(r, b), before = v->epoch;
     log_offset last = batch_last_offset(b);
     leader_epoch known = last < r->history_below ? epoch_cache_at(&r->history, last) : -1;
     v->risen = known < 0 && epoch > before ? before : INT32_MAX;
@@ -394,7 +401,7 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
     r->anchored = true;
     r->pos = r->scan.pos;
     r->next = batch_next_offset(b);
-    if (batch_leader_epoch(b) != -1)
+    if (epoch_of(r, b) != -1)
         r->epoch = batch_leader_epoch(b);
     batch_scan_skip(&r->scan, batch->len);
     return 0;

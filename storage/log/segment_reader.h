@@ -49,7 +49,7 @@ struct segment_reader {
     bool stop_at_damage;       // do not look for the bounds of a hole; the reader is of no use after one
 
     struct batch_scan scan;
-    log_offset base;
+    log_offset base, epoch_limit;
     bool may_end_early;  // bytes behind the batch that reaches `end` may be no part of the segment
     bool anchored;       // `next` is exact; after a seek it is only a lower bound
     uint64_t good_to;    // end of the verified extent

@@ -148,8 +148,8 @@ static void judge_end(struct check *c, struct partition_log *log, struct segment
     struct segment_reader *r = &c->reader;
     r->hole = (struct batch_hole){c->good_to, c->good_to, r->next, r->end, -1, false};
     r->flaw = FLAW_BYTES;
-    c->found = r->next < r->end &&
-               (plog__hole_from(s, r->end - 1) || !plog__gap_is_valid(log, r->next, r->end, r->sparse));
+    c->found =
+        r->next < r->end && (plog__hole_from(s, r->end - 1) || !plog__gap_is_valid(log, r->next, r->end));
     if (!c->found)
         c->out->next = r->end;
     plog__reader_trim(r, log, s);

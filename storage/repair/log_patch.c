@@ -71,6 +71,7 @@ static void describe(struct plog_patch *p, struct partition_log *log, const stru
         log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 && !log->dir->used_by_others;
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;
+    p->epoch_limit = s->epoch_limit;
     p->base = p->separate ? hole->from : s->base;
     p->start = is_behind ? 0 : hole->pos;
     p->log_start = plog_start_offset(log);

@@ -23,7 +23,7 @@ struct plog_patch {
     bool guessed;                          // mending has taken a batch that the bad bytes do not identify
     bool as_written;                       // compaction has not changed this log yet
     int64_t segment_bytes, index_interval; // of the log's configuration
-    log_offset log_start;
+    log_offset log_start, epoch_limit;
     struct epoch_cache history; // a copy of the log's
 
     uint8_t *held;                // the batches, until there is a new file

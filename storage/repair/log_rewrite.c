@@ -311,6 +311,7 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
 int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
 {
     struct segment *fresh = segment_new(p->base);
+    fresh->epoch_limit = p->epoch_limit;
     mark_unindexed(p, p->hole);
     int rc = p->file ? finish_file(p, msg) : close_old(p, msg);
     if (rc == 0)

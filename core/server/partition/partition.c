@@ -30,7 +30,7 @@ struct partition *partition_new(struct broker_env *env, struct uuid topic_id, pa
     p->index = index;
     p->log = log;
     atomic_init(&p->dir, log != NULL ? plog_dir(log) : NULL);
-    atomic_init(&p->hot.unloaded, log != NULL && !plog_is_loaded(log) && plog_end_offset(log) > 0);
+    atomic_init(&p->hot.unloaded, log != NULL && plog_is_idle(log));
     p->rules = topic_rules_ref(rules);
     list_init(&p->watches);
     list_init(&p->acks);
@@ -252,39 +252,70 @@ static int load_damaged(struct partition *p, struct errmsg *why)
     if (err != 0) {
         return err;
     }
-    if (p->env != NULL) {
+    if (p->env != NULL && (r.cut || plog_adoption(p->log).kind != PLOG_COPIED_IN)) {
         log_error(
             p->env->log, "log", "truncated a corrupt log after a clean shutdown",
             "log=%s-%d segment=%lld position=%llu bytes=%llu batches_after=%u kept_as=%s end_offset=%lld",
             plog_topic(p->log), p->index, (long long)r.cut_segment, (unsigned long long)r.cut_pos,
             (unsigned long long)r.cut_bytes, r.batches_after, r.kept_as, (long long)r.end_offset);
     }
-    if (r.end_offset < p->state.log_end) {
-        log_offset lost_end = p->state.log_end;
-        partition_state_truncated(&p->state, r.end_offset);
-        if (p->state.replicas_count == 1) {
-            partition_report_only_loss_locked(p, lost_end);
-        } else {
-            partition_report_loss_locked(p, lost_end);
-        }
-    }
     return 0;
 }
 
-// The oldest segments may have been deleted while the broker was stopped.
-static void adopt_log_start(struct partition *p)
+void partition_log_adoption(struct log_sink *sink, const struct partition_log *log)
 {
-    log_offset start = partition_starts_remotely_locked(p) ? 0 : plog_start_offset(p->log);
-    if (start > p->state.log_start && p->env != NULL) {
+    struct plog_adoption a = plog_adoption(log);
+    bool copied = a.kind == PLOG_COPIED_IN;
+    log_write(sink, copied ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "log",
+              copied ? "adopted a log that was copied in" : "adopted a log that other software has written",
+              "log=%s-%d start_offset=%lld end_offset=%lld epoch=%d set_aside_bytes=%llu", plog_topic(log),
+              plog_partition(log), (long long)a.start, (long long)a.end, a.highest_epoch,
+              (unsigned long long)a.aside_bytes);
+}
+
+// The oldest segments may have been deleted while the broker was stopped.
+static void report_missing_start(struct partition *p, log_offset start)
+{
+    log_offset had = p->state.log_start;
+    start = start < p->state.log_end ? start : p->state.log_end;
+    if (start > had && p->env != NULL) {
         log_warn(p->env->log, "log", "the oldest segments are missing; the log now starts after them",
-                 "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index,
-                 (long long)p->state.log_start, (long long)start);
+                 "log=%s-%d old_start=%lld new_start=%lld", plog_topic(p->log), p->index, (long long)had,
+                 (long long)start);
     }
     if (p->state.role == REPLICA_LEADER || p->state.replicas_count == 1) { // a follower copies them again
-        partition_report_missing_locked(p, p->state.log_start, start);
+        partition_report_missing_locked(p, had, start);
     }
-    if (partition_state_log_start(&p->state, start)) {
-        plog_set_high_watermark(p->log, p->state.high_watermark);
+}
+
+// Until its log is loaded, a partition has the offsets of the manifest. From then on those of the files
+// count.
+static void take_offsets(struct partition *p)
+{
+    bool copied = plog_adoption(p->log).kind == PLOG_COPIED_IN;
+    log_offset start = plog_start_offset(p->log), end = plog_end_offset(p->log), had = p->state.log_end;
+    if (partition_starts_remotely_locked(p) && p->state.log_start < start) {
+        start = p->state.log_start;
+    }
+    report_missing_start(p, start);
+    if (copied || end > had) {
+        partition_state_replaced(&p->state, start, end, p->env != NULL ? node_wall(p->env->node) : 0);
+    } else {
+        partition_state_truncated(&p->state, end);
+        (void)partition_state_log_start(&p->state, start);
+    }
+    plog_set_high_watermark(p->log, p->state.high_watermark);
+    if (end < had && p->state.replicas_count == 1) {
+        partition_report_only_loss_locked(p, had);
+    } else if (end < had) {
+        partition_report_loss_locked(p, had);
+    }
+    if (copied) { // after a crash, the old checkpoints would hide the records again
+        (void)log_dir_checkpoint(plog_dir(p->log), NULL);
+    }
+    if (copied && p->env != NULL) {
+        partition_log_adoption(p->env->log, p->log);
+        p->env->aside_changed = true;
     }
 }
 
@@ -298,7 +329,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
         err = load_damaged(p, why);
     }
     if (err == 0 && partition_needs_load(p)) {
-        adopt_log_start(p);
+        take_offsets(p);
         partition_tier_review_locked(p, NULL);
     }
     if (err != 0 && p->load_error == KE_NONE && p->env != NULL) {
@@ -338,10 +369,17 @@ int16_t partition_load(struct partition *p)
     return error;
 }
 
+bool partition_is_outdated_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return partition_needs_load(p) && plog_is_loaded(p->log) &&
+           (plog_adoption(p->log).kind == PLOG_COPIED_IN || plog_end_offset(p->log) != p->state.log_end);
+}
+
 int16_t partition_know_end_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return plog_is_loaded(p->log) || plog_end_offset(p->log) == 0 ? KE_NONE : partition_load_locked(p);
+    return plog_is_idle(p->log) || partition_is_outdated_locked(p) ? partition_load_locked(p) : KE_NONE;
 }
 
 bool partition_await_flush(struct partition *p, struct partition_ack *ack)

@@ -219,10 +219,10 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
     s.pending = 0;
     int16_t refused = partition_check_locked(p, -1, true);
     if (refused == KE_NONE) {
-        s.next = p->state.log_end;
-        if (!plog_is_loaded(p->log)) {
+        if (!plog_is_loaded(p->log) || partition_is_outdated_locked(p)) {
             s.failed = partition_load_locked(p); // sequences of producers are on disk
         }
+        s.next = p->state.log_end;
     }
     for (struct append_entry *e; (e = *rest) != NULL; *rest = e->next) {
         e->duplicate = e->flush_due = e->acked = false;

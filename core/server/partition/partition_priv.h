@@ -114,6 +114,11 @@ int16_t partition_load_locked(struct partition *p);
 // The same before a client is told where the log ends, which nobody has looked at since a clean stop. A log
 // that never had anything stays as it is.
 int16_t partition_know_end_locked(struct partition *p);
+// Writes the one line that says that a log was adopted.
+void partition_log_adoption(struct log_sink *sink, const struct partition_log *log);
+// Background work has loaded the idle log and found other files. partition_load_locked then corrects the
+// state.
+bool partition_is_outdated_locked(struct partition *p);
 // End offset of the largest epoch at or below `epoch` (KIP-101). False: undefined (the epoch is above all we
 // know, or none is known).
 bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, leader_epoch *found,

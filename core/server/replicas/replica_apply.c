@@ -182,13 +182,15 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
 {
     struct errmsg why = {""};
     // What a crash left without partition.metadata was never flushed, and may be of a topic that is no more.
-    bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0;
+    bool copied = plog_adoption(s->log).kind == PLOG_COPIED_IN;
+    bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0 && !copied;
     if (unknown)
         (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
     if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
         return true;
-    log_warn(m->env->log, "log", "log belongs to an older topic of this name and was set aside",
-             "log=%s reason=%s", s->name, why.text);
+    log_write(m->env->log, copied ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
+              "log belongs to an older topic of this name and was set aside",
+              "log=%s reason=%s. " RESTORE_ADVICE, s->name, why.text);
     return false;
 }
 
@@ -233,9 +235,10 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
     const struct stored_log *own = NULL;
     bool unidentified = false, recreated = false;
     for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
-        if (uuid_is_zero(plog_topic_id(s->log))) { // about to be set aside
+        bool anonymous = uuid_is_zero(plog_topic_id(s->log));
+        if (anonymous && plog_adoption(s->log).kind != PLOG_COPIED_IN) { // about to be set aside
             unidentified = unidentified || plog_end_offset(s->log) > 0;
-        } else if (!uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
+        } else if (!anonymous && !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
             recreated = true; // the checkpoints describe an older topic of this name
         } else if (own == NULL || s->dir == dir) {
             own = s;

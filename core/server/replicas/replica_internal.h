@@ -9,6 +9,9 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_observer.h"
 
+#define RESTORE_ADVICE                                                                                       \
+    "If it is a backup: stop the broker, remove the backup's partition.metadata, and put it in place again"
+
 // The partitions of one topic that this broker has.
 struct topic_replicas {
     struct uuid id;           // topic id

@@ -45,6 +45,14 @@ static void space_changed(void *data, struct log_dir *dir)
     }
 }
 
+static void set_aside(void *data, struct log_dir *dir, const char *name, const char *reason)
+{
+    struct replica_manager *m = data;
+    log_error(m->env->log, "log", "a directory was in the place of a log and was set aside",
+              "dir=%s/%s reason=%s. " RESTORE_ADVICE, log_dir_path(dir), name, reason);
+    atomic_store(&m->env->aside_changed, true);
+}
+
 static bool may_have_tiered_logs(const struct broker_env *env)
 {
     const struct broker_settings *s = env->settings;
@@ -70,6 +78,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .tiering = may_have_tiered_logs(m->env),
                                    .offline = dir_offline,
                                    .space_changed = space_changed,
+                                   .set_aside = set_aside,
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone
     int err = log_dir_open(&opts, &m->dirs[i].dir, msg);

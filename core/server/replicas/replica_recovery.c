@@ -29,9 +29,11 @@ struct dir_recovery {
     struct dir_outcome *outcome; // written by the thread that sets `failed`
     struct found_log *logs;
     size_t count, cap;
-    bool reads_logs;       // some log is not in a manifest
-    atomic_size_t next;    // log to take in this phase
-    atomic_uint recovered; // logs that were scanned
+    bool reads_logs;        // some log is not in a manifest
+    atomic_size_t next;     // log to take in this phase
+    atomic_uint recovered;  // logs that were scanned
+    atomic_uint taken_over; // logs of other software
+    atomic_bool has_copies; // some log was copied in
     atomic_bool failed;
 };
 
@@ -94,8 +96,22 @@ static void report(struct dir_recovery *d, const char *name, const struct plog_r
     if (r->dropped)
         log_error(log, "log", "no space to keep the truncated records", "log=%s end_offset=%lld", name,
                   (long long)r->end_offset);
+    if (r->below_start_bytes > 0)
+        log_warn(log, "log", "the log ended below its start; its records are in cutoff files",
+                 "log=%s bytes=%llu start_offset=%lld", name, (unsigned long long)r->below_start_bytes,
+                 (long long)r->end_offset);
     if (r->metadata_missing)
         log_warn(log, "log", "partition.metadata was missing", "log=%s", name);
+}
+
+static void report_adoption(struct dir_recovery *d, const struct partition_log *log)
+{
+    enum plog_adoption_kind kind = plog_adoption(log).kind;
+    if (kind == PLOG_COPIED_IN)
+        atomic_store(&d->has_copies, true);
+    if (kind == PLOG_COPIED_IN ||
+        (kind == PLOG_TAKEN_OVER && atomic_fetch_add(&d->taken_over, 1) < RECOVERED_LINES_MAX))
+        partition_log_adoption(d->m->env->log, log);
 }
 
 static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
@@ -118,6 +134,8 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
     log_config_unref(args.config);
     if (err == 0 || found.cut) // the next attempt finds no trace of a cut
         report(d, f->name, &found);
+    if (err == 0)
+        report_adoption(d, f->log);
     if (found.cut && found.batches_after > 0)
         f->cut_end = found.end_offset + found.batches_after;
     if (err == 0) {
@@ -179,8 +197,10 @@ static void finish(struct dir_recovery *d, mono_us began)
     mem_free(d->logs);
     if (d->failed)
         return;
-    const char *doubt = log_witness_start(d->dir);
     log_dir_find_losses(d->dir);
+    if (d->has_copies) // after a crash, the old checkpoints would hide their records again
+        (void)log_dir_checkpoint(d->dir, NULL);
+    const char *doubt = log_witness_start(d->dir);
     log_dir_loaded(d->dir);
     if (d->recovered > 0 && doubt)
         log_warn(d->m->env->log, "log", "the last stop may have lost records that were not flushed",

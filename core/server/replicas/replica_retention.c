@@ -116,6 +116,8 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
     unsigned count;
     int err = plog_retain_begin(p->log, &rules, &p->lock, &count, NULL);
     replica_retention_note_kept_locked(m, p, kept_for);
+    if (count == 0 && partition_is_outdated_locked(p))
+        (void)partition_load_locked(p);
     if (count == 0)
         return err != 0 ? err : partition_save_log_start_locked(p);
     // Requests that are served during the renames must see the same start as the log.

@@ -20,7 +20,8 @@ static int load(struct replica_check *c, struct errmsg *msg)
         c->cost += REPLICA_CHECK_LOAD_BYTES;
         err = plog_visit_begin(p->log, &p->lock, &c->visit, msg);
         // Whatever is wrong with the log is handled as at any other load.
-        if (err != 0 || plog_is_damaged(p->log) || plog_start_offset(p->log) != c->visit.start) {
+        if (err != 0 || plog_is_damaged(p->log) || plog_start_offset(p->log) != c->visit.start ||
+            partition_is_outdated_locked(p)) {
             if (err != ERR_OFFLINE)
                 (void)partition_load_locked(p);
             err = plog_is_loaded(p->log) ? 0 : err;

@@ -4,6 +4,7 @@ storage_fixture_lib = static_library('storage_fixture', files('compaction_fixtur
 storage_fixture_dep = declare_dependency(link_with: storage_fixture_lib, dependencies: [storage_dep, record_dep, base_dep])
 
 groups = [
+  'adoption',
   'aside',
   'blocks',
   'compaction',

@@ -1,0 +1,393 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tells a copy from the broker's own files, and derives a log's notes from the copy.
+//
+// A copy whose `checksums` file lists its segments as they are keeps its side files. Of any other only the
+// batches count: they are read once, and the side files are removed, so that the load makes them anew.
+#include "storage/log/log_adoption.h"
+
+#include <stdio.h>
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/log/log_holes.h"
+#include "storage/log/log_salvage.h"
+
+static log_offset higher(log_offset a, log_offset b)
+{
+    return a > b ? a : b;
+}
+
+// ---- noticing a copy --------------------------------------------------------------------------------------
+struct log_notes plog__notes(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    if (!l)
+        return log->notes;
+    return (struct log_notes){.stamp = l->checksums.written,
+                              .first = l->count ? l->segments[0]->base : -1,
+                              .end = plog_end_offset(log),
+                              .size = log->size,
+                              .exact = true};
+}
+
+static const struct checksums_segment *line_of(const struct partition_log *log, const struct segment *s)
+{
+    return checksums_find(&log->loaded->checksums.recorded, s->base);
+}
+
+// Whether `checksums` was written for the segments that are there. It may list more.
+static bool lists_every_segment(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct checksums_segment *line = line_of(log, l->segments[i]);
+        if (!line || line->size != l->segments[i]->size)
+            return false;
+    }
+    return true;
+}
+
+static bool has_file(const struct partition_log *log, const char *name)
+{
+    char dir[LAYOUT_PATH_BYTES], path[LAYOUT_PATH_BYTES];
+    struct vfs *fs = log_dir_fs(log->dir);
+    struct vfs_stat st;
+    plog__dir(log, dir);
+    return !layout_join(path, dir, name) || fs->ops->stat(fs, path, &st) != ERR_NOTFOUND;
+}
+
+// After a clean stop `checksums` lists every segment, and the last one to its end.
+static bool exceeds_list(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct checksums_segment *line = line_of(log, l->segments[i]);
+        if (!line || (i + 1 == l->count && l->segments[i]->size > line->size))
+            return true;
+    }
+    return false;
+}
+
+// The manifests of older releases have no stamp, and the log end takes its place.
+static bool is_other_list(const struct partition_log *log)
+{
+    const struct log_checksums *c = &log->loaded->checksums;
+    if (log->notes.stamp != LOG_STAMP_UNKNOWN)
+        return c->written != log->notes.stamp;
+    return c->recorded.count > 0 && c->recorded.segments[c->recorded.count - 1].end != log->notes.end;
+}
+
+bool plog__is_copied_in(const struct partition_log *log, const struct log_files *files, bool clean)
+{
+    const struct log_loaded *l = log->loaded;
+    const struct log_notes *notes = &log->notes;
+    if (log->no_producers || log->size == 0 || !(notes->exact || notes->unexpected))
+        return false;
+    if (notes->unexpected || (l->segments[0]->base < notes->first && l->segments[0]->size > 0))
+        return true;
+    if (l->checksums.found)
+        return is_other_list(log) || (clean && exceeds_list(log));
+    if (notes->stamp == LOG_STAMP_NONE)
+        return l->count > 1 || l->segments[0]->base != notes->first;
+    bool removed = notes->stamp >= 0 && l->checksums.written == CHECKSUM_UNKNOWN;
+    if (!clean) // on a full disk, a load removes the file that it cannot mark as outdated
+        return removed && files->retired < 0;
+    return log->size > notes->size ||
+           (removed && (log->size < notes->size || !has_file(log, EPOCH_CACHE_NAME)));
+}
+
+// A power failure can leave such a log too, but not a complete one that ends below its recovery point.
+bool plog__is_copied_in_below_start(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    if (log->no_producers || log->size == 0)
+        return false;
+    return log->notes.exact || (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
+                                plog_end_offset(log) < plog__load(&log->recovery_on_disk));
+}
+
+// ---- reading the batches ----------------------------------------------------------------------------------
+struct survey {
+    struct partition_log *log;
+    struct segment_place at;
+    log_offset held_from, held_to; // the offsets that this replica had before
+    log_offset end;                // of the segments that were read
+    leader_epoch epoch, highest;   // of the last batch, and of any; -1 none
+    log_offset last_fall; // base offset of the last batch whose epoch is below the one before; 0 none
+    bool sparse;          // offsets are missing inside a segment
+    log_offset *ends;     // of each segment that was read; mem_alloc
+};
+
+static void note_epoch(struct survey *v, const uint8_t *batch)
+{
+    leader_epoch epoch = batch_leader_epoch(batch);
+    if (epoch < 0)
+        return;
+    if (epoch < v->epoch)
+        v->last_fall = batch_base_offset(batch);
+    v->epoch = epoch;
+    v->highest = epoch > v->highest ? epoch : v->highest;
+}
+
+// Where the reader has passed `*behind`, the name of the next segment.
+struct crossing {
+    bool found;
+    bool inside_batch;
+    uint64_t pos; // of the first batch that ends behind it
+};
+
+// Reads segment `i` whole. A batch counts as crossing `behind` only if the one before or behind confirms its
+// base offset, which no checksum covers.
+static int read_segment(struct survey *v, unsigned i, log_offset behind, struct crossing *crossing,
+                        struct errmsg *msg)
+{
+    struct segment_reader r;
+    int rc = plog__reader_open_plain(&r, v->log, i, false, msg);
+    if (rc)
+        return rc;
+    r.compacted = v->log->loaded->gap_limit >= 0 || !v->log->loaded->checksums.found;
+    r.vouched = r.base;
+    struct crossing first = {0};
+    log_offset end = r.base, end_before = r.base;
+    struct slice b;
+    while ((rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND) {
+        if (rc)
+            continue;
+        log_offset base = batch_base_offset(b.data);
+        if (r.next > behind && !first.found && (r.pos > 0 || base < behind)) {
+            first = (struct crossing){true, base < behind, r.pos};
+            end_before = end;
+        }
+        if (first.found && (base == end || r.pos > first.pos))
+            *crossing = first;
+        note_epoch(v, b.data);
+        end = r.next;
+    }
+    v->ends[i] = first.found && !crossing->found ? end_before : end;
+    v->sparse |= r.sparse;
+    segment_reader_fini(&r);
+    return 0;
+}
+
+// Takes segment `i` out of the log. One with records becomes a cutoff file.
+static int set_aside(struct survey *v, unsigned i, struct errmsg *msg)
+{
+    struct log_loaded *l = v->log->loaded;
+    struct segment *s = l->segments[i];
+    struct salvage kept;
+    struct salvage_args args = {.at = &v->at, .dir = v->log->dir, .base = s->base, .size = s->size};
+    int rc = s->size ? log_salvage_segment(&args, &kept, msg)
+                     : segment_remove_files(s->base, &v->at, LAYOUT_PLAIN, false);
+    if (rc)
+        return s->size ? rc : err_set(msg, rc, "cannot remove an empty segment of %s", v->at.dir);
+    v->log->adoption.aside_bytes += s->size;
+    segment_free(s, v->at.files);
+    l->count--;
+    memmove(l->segments + i, l->segments + i + 1, (l->count - i) * sizeof(struct segment *));
+    return 0;
+}
+
+static int cut_tail(struct survey *v, struct segment *s, uint64_t pos, log_offset next, struct errmsg *msg)
+{
+    struct salvage kept;
+    struct salvage_args args = {
+        .at = &v->at, .dir = v->log->dir, .base = s->base, .pos = pos, .size = s->size, .next = next};
+    int rc = log_salvage_tail(&args, &kept, msg);
+    if (rc == 0) {
+        v->log->adoption.aside_bytes += s->size - pos;
+        s->size = pos;
+    }
+    return rc;
+}
+
+// Copies that were rolled or compacted differently overlap. The later segment takes over if it begins between
+// two batches and goes on behind them; otherwise it is set aside. Sets *settled if there is no overlap.
+static int read_up_to_next(struct survey *v, unsigned i, bool *settled, struct errmsg *msg)
+{
+    const struct log_loaded *l = v->log->loaded;
+    log_offset behind = i + 1 < l->count ? l->segments[i + 1]->base : INT64_MAX;
+    struct crossing crossing = {0}, none = {0};
+    leader_epoch epoch = v->epoch;
+    int rc = read_segment(v, i, behind, &crossing, msg);
+    *settled = !crossing.found;
+    if (rc || *settled)
+        return rc;
+    log_offset last_fall = v->last_fall;
+    rc = read_segment(v, i + 1, INT64_MAX, &none, msg);
+    v->epoch = epoch;
+    v->last_fall = last_fall;
+    if (rc)
+        return rc;
+    if (crossing.inside_batch || v->ends[i + 1] <= v->ends[i])
+        return set_aside(v, i + 1, msg);
+    return cut_tail(v, l->segments[i], crossing.pos, behind, msg);
+}
+
+// An empty segment says nothing of the records around it, and a log cannot end in a gap.
+static int read_segments(struct survey *v, struct errmsg *msg)
+{
+    const struct log_loaded *l = v->log->loaded;
+    int rc = 0;
+    for (unsigned i = l->count; i > 0 && rc == 0; i--)
+        if (l->segments[i - 1]->size == 0)
+            rc = set_aside(v, i - 1, msg);
+    for (unsigned i = 0; i < l->count && rc == 0;) {
+        bool settled;
+        rc = read_up_to_next(v, i, &settled, msg);
+        i += settled;
+    }
+    v->end = v->ends[l->count - 1];
+    return rc;
+}
+
+// ---- gaps -------------------------------------------------------------------------------------------------
+// Whether records are known to belong into the gap [from, to) behind segment `s`: `checksums` lists them, or
+// this replica had them and nothing shows that they were compacted away.
+static bool is_lost(const struct survey *v, const struct segment *s, log_offset from, log_offset to)
+{
+    const struct log_loaded *l = v->log->loaded;
+    const struct checksums *listed = &l->checksums.recorded;
+    const struct checksums_segment *line = line_of(v->log, s);
+    if (line && line->size > s->size)
+        return true;
+    const struct checksums_segment *next = line ? line + 1 : NULL;
+    if (next && next < listed->segments + listed->count && line->size == s->size)
+        return next->base < to;
+    return to > v->held_from && from < v->held_to && to > l->gap_limit && (!v->sparse || line != NULL);
+}
+
+// Lost records become holes, and every other gap is valid from now on.
+static int settle_gaps(struct survey *v, struct errmsg *msg)
+{
+    struct partition_log *log = v->log;
+    struct log_loaded *l = log->loaded;
+    bool has_gaps = v->sparse || l->gap_limit >= 0;
+    struct strbuf lost;
+    strbuf_init(&lost);
+    for (unsigned i = 0; i + 1 < l->count; i++) {
+        struct batch_hole gap = {.from = v->ends[i], .to = l->segments[i + 1]->base, .undecided = -1};
+        if (gap.from >= gap.to)
+            continue;
+        if (is_lost(v, l->segments[i], gap.from, gap.to))
+            plog__hole_format(&gap, &lost);
+        else
+            has_gaps = true;
+    }
+    int rc = lost.len ? plog__holes_name(log, strbuf_slice(&lost), msg) : 0;
+    strbuf_fini(&lost);
+    return rc == 0 && has_gaps ? plog__gap_limit_write(log, v->end, true, msg) : rc;
+}
+
+// ---- the adoption -----------------------------------------------------------------------------------------
+static int remove_side_file(struct partition_log *log, log_offset offset, enum layout_kind kind,
+                            struct errmsg *msg)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "%020lld%s", (long long)offset, layout_suffix[kind]);
+    return plog__remove_file(log, name, msg);
+}
+
+// The snapshot at the first segment stays, because no batch can replace it.
+static int remove_side_files(struct partition_log *log, struct errmsg *msg)
+{
+    static const char *const names[] = {EPOCH_CACHE_NAME, PRODUCER_BATCHES_NAME, CHECKSUMS_NAME};
+    const struct log_loaded *l = log->loaded;
+    int rc = 0;
+    for (unsigned i = 0; i < l->count; i++)
+        for (int k = LAYOUT_INDEX; k <= LAYOUT_TXNINDEX && rc == 0; k++)
+            rc = remove_side_file(log, l->segments[i]->base, (enum layout_kind)k, msg);
+    for (unsigned i = 0; i < l->snapshots_count && rc == 0; i++)
+        if (l->snapshots[i] != l->segments[0]->base || l->snapshots[i] == 0)
+            rc = remove_side_file(log, l->snapshots[i], LAYOUT_SNAPSHOT, msg);
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++)
+        rc = plog__remove_file(log, names[i], msg);
+    return rc;
+}
+
+// A start below the first segment makes the load report the segments in between as lost.
+static log_offset start_of(const struct survey *v, bool is_listed)
+{
+    const struct partition_log *log = v->log;
+    const struct checksums *listed = &log->loaded->checksums.recorded;
+    log_offset first = log->loaded->segments[0]->base, trimmed_to = 0;
+    if (v->held_from < first && first <= v->held_to)
+        return v->held_from;
+    if (listed->count > 0 && (is_listed || listed->segments[0].base == first)) {
+        first = listed->segments[0].base;
+        trimmed_to = listed->start;
+    } else if (first == log->notes.first && has_file(log, EPOCH_CACHE_NAME)) {
+        trimmed_to = plog_start_offset(log); // only `checksums` may have gone
+    }
+    return trimmed_to > first && trimmed_to <= v->end ? trimmed_to : first;
+}
+
+static int derive_notes(struct survey *v, log_offset *start, struct errmsg *msg)
+{
+    struct partition_log *log = v->log;
+    const struct log_loaded *l = log->loaded;
+    if (lists_every_segment(log)) {
+        v->end = line_of(log, plog__active(log))->end;
+        *start = start_of(v, true);
+        return l->gap_limit >= 0 ? plog__gap_limit_write(log, v->end, true, msg) : 0;
+    }
+    int rc = read_segments(v, msg);
+    if (rc)
+        return rc;
+    *start = start_of(v, false);
+    rc = settle_gaps(v, msg);
+    if (rc == 0)
+        rc = plog__epoch_limit_set(log, v->last_fall, msg);
+    return rc ? rc : remove_side_files(log, msg);
+}
+
+// ERR_INVALID: the directory is another topic's, and has been set aside.
+static int check_topic(struct partition_log *log, const char *dir, struct errmsg *msg)
+{
+    struct vfs *fs = log_dir_fs(log->dir);
+    struct uuid found;
+    if (uuid_is_zero(log->topic_id))
+        return 0;
+    int rc = partition_metadata_read(fs, dir, &found, msg);
+    if (rc == ERR_NOTFOUND || rc == ERR_CORRUPT)
+        return partition_metadata_write(fs, dir, log->topic_id, true, msg);
+    if (rc || uuid_equal(found, log->topic_id))
+        return rc;
+    rc = plog__set_directory_aside(log, "its partition.metadata names another topic", msg);
+    return rc ? rc : ERR_INVALID;
+}
+
+int plog__adopt(struct partition_log *log, struct errmsg *msg)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    struct survey v = {.log = log,
+                       .held_from = higher(plog_start_offset(log), log->notes.first),
+                       .held_to = log->notes.end,
+                       .epoch = -1,
+                       .highest = -1};
+    plog__place(log, dir, &v.at);
+    log_offset start = 0;
+    int rc = check_topic(log, dir, msg);
+    if (rc == ERR_INVALID) {
+        log->on_disk = log->metadata_written = false;
+        rc = 0;
+    } else if (rc == 0) {
+        v.held_to = v.held_to > v.held_from ? v.held_to : 0;
+        v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
+        rc = derive_notes(&v, &start, msg);
+        mem_free(v.ends);
+    }
+    if (rc)
+        return rc;
+    log->adoption.kind = log->on_disk ? PLOG_COPIED_IN : PLOG_NOT_ADOPTED;
+    log->adoption.highest_epoch = v.highest;
+    log->notes = LOG_NOTES_NONE;
+    log->changed = true;
+    log->size = 0;
+    plog__store(&log->start, start);
+    plog__store(&log->end, v.end);
+    plog__store(&log->recovery, v.end);
+    plog__store(&log->clean_offset, 0);
+    plog__store(&log->first_base, -1);
+    log_dir__touch(log->dir, false);
+    return 0;
+}
