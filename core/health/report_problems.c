@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-// Looks for problems in a broker's disks, share windows, transactions, tiers and mirrors.
+// Looks for problems in the quorum, and in a broker's disks, share windows, transactions, tiers and mirrors.
 #include "core/health/report_problems.h"
 
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
+#include "core/recovery/founding.h"
 
 static const char *duration_text(struct arena *arena, int64_t ms)
 {
@@ -10,6 +12,33 @@ static const char *duration_text(struct arena *arena, int64_t ms)
     if (seconds < 120)
         return arena_printf(arena, "%lld s", seconds);
     return arena_printf(arena, "%lld min", seconds / 60);
+}
+
+static bool has_voter(const struct kp_describe_quorum_response_partition_data *q, node_id id)
+{
+    for (int32_t i = 0; i < q->current_voters_count; i++)
+        if (q->current_voters[i].replica_id == id)
+            return true;
+    return false;
+}
+
+void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
+                        time_ms now)
+{
+    for (int32_t i = 0; i < q->current_voters_count; i++)
+        if (q->current_voters[i].last_caught_up_timestamp < now - VOTER_BEHIND_MS)
+            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(q->current_voters[i].replica_id), NULL);
+    if (q->current_voters_count >= VOTERS_FOR_A_FAILURE)
+        return;
+    // After a recovery this is an unfinished step. Otherwise it may be meant.
+    bool recovered = q->leader_epoch >= FOUNDING_TERM_JUMP;
+    for (int32_t i = 0; i < q->observers_count; i++) {
+        const struct kp_describe_quorum_response_replica_state *o = &q->observers[i];
+        if (kp_tag_has(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER) &&
+            o->last_fetch_timestamp >= now - VOTER_BEHIND_MS && !has_voter(q, o->replica_id))
+            problems_add(list, recovered ? PROBLEM_TOO_FEW_VOTERS : PROBLEM_CONTROLLER_WITHOUT_VOTE,
+                         OF_NODE(o->replica_id), NULL);
+    }
 }
 
 void problems_of_stats(struct problems *list, const struct kp_describe_broker_stats_response *stats,

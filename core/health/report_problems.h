@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The problems in the figures that brokers report. A broker applies these rules to itself, and the console
-// and kraft-admin apply them to brokers that are too old for DescribeProblems.
+// The problems in the figures that nodes report. A node applies these rules to itself, and the console
+// and kraft-admin apply them to nodes that are too old for DescribeProblems.
 #ifndef KRAFT_HEALTH_REPORT_PROBLEMS_H
 #define KRAFT_HEALTH_REPORT_PROBLEMS_H
 
 #include "core/health/problems.h"
 #include "core/protocol/gen/describe_broker_stats_response.h"
+#include "core/protocol/gen/describe_quorum_response.h"
 #include "core/protocol/gen/describe_tier_response.h"
 #include "core/protocol/mirror_report.h"
 
@@ -20,6 +21,9 @@ static inline bool has_blocked_dead_letters(const struct kp_describe_broker_stat
     return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
 }
 
+// `now` is the leader's time.
+void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
+                        time_ms now);
 // Disks, dead letters, and transactions that have been open for `blocking_ms`.
 void problems_of_stats(struct problems *list, const struct kp_describe_broker_stats_response *stats,
                        int64_t blocking_ms);

@@ -5,29 +5,9 @@
 #include "core/health/image_problems.h"
 #include "core/health/problems_wire.h"
 #include "core/monitor/view.h"
-#include "core/protocol/kraft_tags.h"
-#include "core/recovery/founding.h"
 #include "core/server/server_priv.h"
 
 #define SENTENCES_MAX 4 // of a problem whose findings do not add up; more of them are only counted
-
-static void examine_quorum(struct problems *list, const struct quorum_query *q)
-{
-    for (int32_t i = 0; i < q->state->current_voters_count; i++) {
-        const quorum_replica *voter = &q->state->current_voters[i];
-        if (voter->last_caught_up_timestamp < q->leader_time - VOTER_BEHIND_MS)
-            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(voter->replica_id), NULL);
-    }
-    bool recovered = q->state->leader_epoch >= FOUNDING_TERM_JUMP;
-    for (int32_t i = 0;
-         q->state->current_voters_count < VOTERS_FOR_A_FAILURE && i < q->state->observers_count; i++) {
-        const quorum_replica *o = &q->state->observers[i];
-        if (kp_tag_get(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER).len > 0 &&
-            o->last_fetch_timestamp >= q->leader_time - VOTER_BEHIND_MS)
-            problems_add(list, recovered ? PROBLEM_TOO_FEW_VOTERS : PROBLEM_CONTROLLER_WITHOUT_VOTE,
-                         OF_NODE(o->replica_id), NULL);
-    }
-}
 
 // A broker before 0.4.0 reports only figures.
 static void examine_older_broker(struct problems *list, const struct view *v, const struct report *r)
@@ -43,7 +23,7 @@ static void examine(struct problems *list, const struct view *v)
     const struct round *round = v->round;
     struct server *s = v->monitor->server;
     if (round->quorum.state)
-        examine_quorum(list, &round->quorum);
+        problems_of_quorum(list, round->quorum.state, round->quorum.leader_time);
     else
         problems_add(list, s ? PROBLEM_NO_CONTROLLER : PROBLEM_LOADING, OF_CLUSTER,
                      s ? "this is the last known state" : NULL);

@@ -12,6 +12,7 @@ server_sources += files(
   'election_log.c',
   'fencing_log.c',
   'quorum_change.c',
+  'quorum_replicas.c',
   'quorum_size.c',
   'removal_log.c',
   'voter_replacement.c',

@@ -9,6 +9,7 @@
 #include "core/security/scram.h"
 #include "core/server/active/autopilot_host.h"
 #include "core/server/active/controller_node_priv.h"
+#include "core/server/active/quorum_replicas.h"
 #include "core/server/active/quorum_size.h"
 #include "core/server/liveness/reach.h"
 
@@ -25,10 +26,9 @@ static void examine_voters(struct problems *list, struct controller_node *cn)
 {
     struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
-    time_ms now = node_wall(cn->opts.node);
-    for (const struct quorum_member *m = d->members; m < d->members + d->members_count; m++)
-        if (m->is_voter && m->last_caught_up_ms < now - VOTER_BEHIND_MS)
-            problems_add(list, PROBLEM_VOTER_BEHIND, OF_NODE(m->voter.id), NULL);
+    struct kp_describe_quorum_response_partition_data state = {.leader_epoch = d->term};
+    quorum_list_replicas(cn, d, list->arena, &state);
+    problems_of_quorum(list, &state, node_wall(cn->opts.node));
 }
 
 static void examine_membership(struct problems *list, struct controller_node *cn)

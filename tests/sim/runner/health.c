@@ -81,24 +81,6 @@ static void ask_broker(struct run *r, struct problems *list, struct sim_node *n)
         problems_merge(list, f);
 }
 
-// kraft-admin concludes this from DescribeQuorum.
-static void look_for_idle_controller(struct run *r, struct problems *list)
-{
-    struct sim_node *idle = NULL;
-    unsigned voters = 0;
-    for (unsigned i = 0; r->sim.plan->dynamic && i < plan_nodes(r->sim.plan); i++) {
-        struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
-        if (!(n->roles & SIM_CONTROLLER))
-            continue;
-        if (sim_cluster_member_dir(r->sim.cluster, n->id, &(struct uuid){0}))
-            voters++;
-        else if (answers(r, n) && !n->superseded)
-            idle = n;
-    }
-    if (idle && voters < VOTERS_FOR_A_FAILURE)
-        problems_add(list, PROBLEM_CONTROLLER_WITHOUT_VOTE, OF_NODE(idle->id), NULL);
-}
-
 void run_health(struct run *r, struct problems *list)
 {
     struct sim_node *active = sim_cluster_active(r->sim.cluster);
@@ -107,7 +89,6 @@ void run_health(struct run *r, struct problems *list)
         return;
     }
     problems_of_controller(list, active->server->controller);
-    look_for_idle_controller(r, list);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
         const struct image_broker *b = image_broker(sim_node_image(active), n->id);
