@@ -100,6 +100,9 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
         image_unref(image);
     } else if (!o->follower) {
         start_fetching(o);
+    } else {
+        // A former leader goes on serving the log, but only the active controller lists its observers.
+        controller_channel_follow(o->channel, answer->leader_id);
     }
     // Two processes that register under one node id would overwrite each other for ever.
     if (standing == STANDING_OUTSIDE &&
