@@ -56,3 +56,12 @@ time_ms retention_clock_now(struct retention_clock *c, struct clock_reading own,
         return own.wall - witness > RETENTION_CLOCK_TOLERANCE_MS ? witness : own.wall;
     return own.steady_ms - c->jumped_at_ms >= wait_ms ? own.wall : RETENTION_TIME_NONE;
 }
+
+int64_t retention_clock_lead_ms(struct retention_clock *c, struct clock_reading own)
+{
+    time_ms agreed = retention_clock_now(c, own, 0);
+    for (unsigned i = 0; i < c->count; i++)
+        if (own.steady_ms - c->witnesses[i].reading.steady_ms <= RETENTION_WITNESS_RECENT_MS)
+            return own.wall - agreed;
+    return 0;
+}

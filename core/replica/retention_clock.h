@@ -15,6 +15,7 @@
 #define RETENTION_WITNESSES_MAX 8               // the most recently heard; one that agrees is enough
 #define RETENTION_CLOCK_TOLERANCE_MS 60000      // clocks that differ by less agree
 #define RETENTION_WITNESS_AGE_MS_MAX 86400000LL // so that a slow clock does not outlive its node for ever
+#define RETENTION_WITNESS_RECENT_MS 30000       // a clock may have been set right since an older reading
 #define RETENTION_WITNESS_CONTROLLER (-1)       // whichever controller is active
 #define RETENTION_TIME_NONE 0                   // before every record, so that none expires
 
@@ -39,5 +40,7 @@ void retention_clock_witness(struct retention_clock *c, node_id id, struct clock
 // At most own.wall. RETENTION_TIME_NONE: there is no witness, and the clock has started or jumped within the
 // last `wait_ms`.
 time_ms retention_clock_now(struct retention_clock *c, struct clock_reading own, int64_t wait_ms);
+// How far the own clock is ahead of every witness. 0 if one agrees, or if none has been heard recently.
+int64_t retention_clock_lead_ms(struct retention_clock *c, struct clock_reading own);
 
 #endif

@@ -57,9 +57,9 @@ int64_t replica_retention_clock_lead_ms(struct replica_manager *m)
 {
     mutex_lock(&m->retention->lock);
     struct clock_reading own = reading_of(m, node_wall(m->env->node));
-    time_ms agreed = retention_clock_now(&m->retention->clock, own, 0);
+    int64_t lead_ms = retention_clock_lead_ms(&m->retention->clock, own);
     mutex_unlock(&m->retention->lock);
-    return own.wall - agreed;
+    return lead_ms;
 }
 
 // A topic that keeps records for less than the wait would fill the disk meanwhile, and has less to lose.

@@ -74,6 +74,16 @@ static void a_silent_witness_is_forgotten_after_a_day_or_for_newer_ones(void **s
     assert_int_equal(retention_clock_now(&c, at(DAY + 99, 0), HOUR), at(DAY + 99, -HOUR).wall);
 }
 
+// The witness may have been the wrong one, and may be right by now.
+static void only_a_recent_witness_shows_that_the_clock_is_ahead(void **state)
+{
+    struct retention_clock c;
+    retention_clock_init(&c, at(0, 0));
+    retention_clock_witness(&c, 2, at(0, -HOUR));
+    assert_int_equal(retention_clock_lead_ms(&c, at(RETENTION_WITNESS_RECENT_MS, 0)), HOUR);
+    assert_int_equal(retention_clock_lead_ms(&c, at(RETENTION_WITNESS_RECENT_MS + 1, 0)), 0);
+}
+
 TEST_GROUP("retention_clock")
 {
     const struct CMUnitTest tests[] = {
@@ -82,6 +92,7 @@ TEST_GROUP("retention_clock")
         cmocka_unit_test(a_corrected_witness_replaces_its_earlier_reading),
         cmocka_unit_test(without_a_witness_the_clock_counts_after_running_steadily),
         cmocka_unit_test(a_silent_witness_is_forgotten_after_a_day_or_for_newer_ones),
+        cmocka_unit_test(only_a_recent_witness_shows_that_the_clock_is_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
