@@ -41,6 +41,7 @@ struct sync_round {
     bool thorough;           // also does configs, groups and ACLs
     bool waiting;            // a partition waits for its cut
     bool switching;          // the source waits for this mirror's promotion
+    bool mutual;             // a failback of the source would adopt what this mirror creates
     bool changed;            // topics have changed since `image`, so the next round comes soon
     bool failed;             // something is not copied that must be
     bool aborted;            // the remaining stages are skipped

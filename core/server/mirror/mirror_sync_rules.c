@@ -38,8 +38,9 @@ enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, co
                                        : refuse(why, "the source has lost its copy; to write here again, "
                                                      "promote this mirror by force");
         if (t->source.partitions == 0)
-            return refuse(why, "the source does not list it; check the access rights. If it was deleted "
-                               "there, this is its last copy");
+            return refuse(why,
+                          "the source does not list it; check the access rights. If it was deleted "
+                          "there, this is its last copy: save its records before you delete the topic here");
         if (sync_topic_is_recreated(t))
             return refuse(why, "it was created again at the source" MIRROR_ADVICE_ANEW);
         return t->local.waiting > 0 ? SYNC_HOLD : SYNC_FOLLOW;

@@ -42,6 +42,22 @@ static void fail_source_mirrors(struct sync_task *t, const char *why)
     t->round.aborted = true;
 }
 
+static bool is_open_failback(const struct kp_describe_mirrors_response_mirror *m)
+{
+    return slice_equal_str(mirror_report_setting(m, MIRROR_FAILBACK), "true") &&
+           !slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED));
+}
+
+// One that has not reached its source yet does not know which cluster that is.
+static bool may_adopt_from_here(const struct sync_task *t,
+                                const struct kp_describe_mirrors_response_mirror *m)
+{
+    return is_open_failback(m) &&
+           slice_equal(mirror_report_setting(m, MIRROR_TOPICS), t->round.mirror.topics) &&
+           (m->source_cluster_id.len == 0 ||
+            slice_equal_str(m->source_cluster_id, t->home->broker->settings.cluster_id));
+}
+
 static void take_source_mirrors(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_describe_mirrors_response *in = response;
@@ -49,10 +65,12 @@ static void take_source_mirrors(struct sync_task *t, void *data, const void *res
         fail_source_mirrors(t, sync__error(t, in->error_code, in->error_message));
         return;
     }
-    for (int32_t i = 0; i < in->mirrors_count; i++)
+    for (int32_t i = 0; i < in->mirrors_count; i++) {
+        t->round.mutual |= may_adopt_from_here(t, &in->mirrors[i]);
         for (int32_t j = 0; j < in->mirrors[i].topics_count; j++)
             take_source_topic(t, &in->mirrors[i].topics[j],
                               slice_equal_str(in->mirrors[i].state, mirror_state_name(MIRROR_PROMOTED)));
+    }
 }
 
 // In a planned switch, the source has a mirror of this cluster that makes its topics read-only.
@@ -62,8 +80,7 @@ static void take_fences(struct sync_task *t, void *data, const void *response, i
     for (const struct kp_describe_mirrors_response_mirror *m = in->mirrors;
          m < in->mirrors + in->mirrors_count; m++) {
         if (!slice_equal_str(m->source_cluster_id, t->home->broker->settings.cluster_id) ||
-            !slice_equal_str(mirror_report_setting(m, MIRROR_FAILBACK), "true") ||
-            slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED)))
+            !is_open_failback(m))
             continue;
         t->round.switching = true;
         for (const described_topic *d = m->topics; d < m->topics + m->topics_count; d++) {

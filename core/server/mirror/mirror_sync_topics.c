@@ -316,6 +316,14 @@ static enum sync_action plan(struct sync_task *t, const struct sync_topic *topic
         t->round.failed |= topic->local.ours;
         sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(topic->name), why);
     }
+    // The source would make its original read-only and wait for this mirror's promotion. So in a switch
+    // between two failbacks, only the one that is being promoted creates topics.
+    if (action == SYNC_CREATE && t->round.mutual && t->state != MIRROR_DRAINING) {
+        sync__note(t,
+                   "topic " SLICE_FMT ": both clusters mirror each other; it is copied once one is promoted",
+                   SLICE_ARG(topic->name));
+        return SYNC_IGNORE;
+    }
     bool grows = topic->source.partitions > topic->local.partitions;
     return action == SYNC_FOLLOW && !grows && !t->round.thorough ? SYNC_IGNORE : action;
 }
