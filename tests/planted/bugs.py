@@ -203,6 +203,8 @@ BUGS = [
     Bug('small-isr-is-no-problem', 'core/health/image_problems.c', 'p->isr_count < required_isr(p, min_isr)', 'p->isr_count < 0', MISTAKES),
     Bug('member-without-vote-is-hidden', 'core/server/active/quorum_replicas.c', 'else if (o)', 'else if (false)',
         'tests/sim/runner/sim_run --plan tests/sim/corpus/voter-addition-is-cut-off.plan'),
+    Bug('loss-is-no-problem', 'core/health/image_problems.c', 'examine_losses(list, image);', '(void)examine_losses;',
+        'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'),
     Bug('paused-cleanup-is-no-problem', 'core/health/report_problems.c', 'if (tier->cleanup_paused)', 'if (false)', MISTAKES),
 
     # Invariants

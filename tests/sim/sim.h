@@ -126,6 +126,7 @@ enum sim_admin_kind {
     ADMIN_MIRROR,
     ADMIN_AUTOPILOT,
     ADMIN_CONFIRM_LOSSES,
+    ADMIN_RETRY_LOG_DIRS,
 };
 struct sim_admin {
     enum sim_admin_kind kind;
@@ -253,6 +254,7 @@ struct sim_note {
     struct slice bytes;
     int error;
     bool obeyed;
+    bool *explained; // waiting: set to whether health names a cause
     const char *text;
     const struct sim_admin *admin;
     const struct sim_voters *voters;

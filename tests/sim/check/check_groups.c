@@ -59,14 +59,21 @@ static void record(struct commits *c, const struct sim_note *n)
     MUST((size_t)n->offset == c->count);
 }
 
-// What the coordinator stored before this time may be lost; 0: nothing may.
-static mono_us lost_before_us(const struct commits *c)
+// NULL before the topic exists.
+static struct ledger_partition *offsets_partition(const struct commits *c)
 {
     struct sim_ledger *l = sim_checks_ledger(c->sim->checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++)
         if (strcmp(sim_ledger_at(l, i)->topic, SIM_OFFSETS_TOPIC) == 0)
-            return sim_ledger_at(l, i)->machine_ms * 1000;
-    return 0;
+            return sim_ledger_at(l, i);
+    return NULL;
+}
+
+// What the coordinator stored before this time may be lost; 0: nothing may.
+static mono_us lost_before_us(const struct commits *c)
+{
+    const struct ledger_partition *p = offsets_partition(c);
+    return p ? p->machine_ms * 1000 : 0;
 }
 
 // The newest commit of the partition that was acknowledged before this fetch left; NULL: none.
@@ -75,7 +82,7 @@ static const struct offset_commit *promised(const struct commits *c, const struc
     for (size_t i = c->count; i-- > 0;) {
         const struct offset_commit *x = &c->list[i];
         if (x->partition == fetch->partition && x->acked_us && x->acked_us < fetch->group->sent_us)
-            return x->request.sent_us >= lost_before_us(c) ? x : NULL;
+            return x;
     }
     return NULL;
 }
@@ -93,7 +100,10 @@ static void note_durable(void *state, const struct sim_note *n)
                  n->partition, (long long)n->offset);
     // A commit without an answer may arrive at any later time and overwrite a newer one.
     const struct offset_commit *want = promised(c, n);
-    if (want && (!got || (got->acked_us && got->acked_us < want->request.sent_us)))
+    bool gone = want && (!got || (got->acked_us && got->acked_us < want->request.sent_us));
+    if (gone && want->request.sent_us < lost_before_us(c))
+        sim_ledger_lost(offsets_partition(c), want->request.sent_us / 1000);
+    else if (gone)
         sim_fail(c->sim, DURABLE, "partition %d has offset %lld, but the commit of %td was acknowledged",
                  n->partition, (long long)n->offset, want - c->list + 1);
 }

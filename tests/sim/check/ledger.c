@@ -167,10 +167,16 @@ bool sim_ledger_may_be_lost(const struct ledger_partition *p, const struct ledge
     return !promised && p->machine_ms && p->machine_ms >= slot->since_ms;
 }
 
+void sim_ledger_lost(struct ledger_partition *p, uint64_t since_ms)
+{
+    if (since_ms > p->lost_ms)
+        p->lost_ms = since_ms;
+}
+
 void sim_ledger_check_told(struct sim_ledger *l, const struct ledger_partition *p,
                            const struct ledger_slot *slot)
 {
-    sim_ledger_find(l, p->topic_id, p->partition)->lost = true;
+    sim_ledger_lost(sim_ledger_find(l, p->topic_id, p->partition), slot->since_ms);
     struct ledger_partition without = *p;
     without.disk_ms = 0;
     if (p->told_ms >= p->disk_ms || sim_ledger_may_be_lost(&without, slot))

@@ -52,9 +52,9 @@ struct ledger_partition {
     uint64_t told_ms;    // when a warning or an error told of it, or of a directory, last; 0: never
     uint64_t disk_ms;    // when a disk that holds it was changed last; 0: never
     uint64_t rotted_ms;  // when it first gave wrong bytes; 0: never
-    bool lost;           // a record that was acknowledged or read is gone
+    uint64_t lost_ms;    // of the records that are gone, the newest was there by then; 0: none is gone
+    uint64_t listed_ms;  // when health last said that it may have lost records; 0: never
     bool untraceable;    // a disk was exchanged in a way that no node can tell
-    bool listed;         // the cluster has said that it may have lost records
     bool rotted;         // that disk gives wrong bytes: offset and epoch of a batch have no checksum
     struct sim_node *disk_node;        // whose
     log_offset final_start, final_end; // what the reader of the end saw; -1: nothing
@@ -72,6 +72,8 @@ void sim_ledger_note(struct sim_ledger *l, const struct sim_note *n); // before 
 struct ledger_partition *sim_ledger_find(struct sim_ledger *l, struct uuid topic_id, int32_t partition);
 // The same, made on first use.
 struct ledger_partition *sim_ledger_add(struct sim_ledger *l, const struct image_topic *t, int32_t partition);
+// What was acknowledged or read at that time is gone, and a fault excuses it.
+void sim_ledger_lost(struct ledger_partition *p, uint64_t since_ms);
 void sim_ledger_elected(struct sim_ledger *l, struct ledger_partition *p, leader_epoch epoch,
                         enum replica_damage loss);
 // A deposed leader may still answer from the history that such an election has ended; that proves nothing.

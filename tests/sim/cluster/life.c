@@ -59,6 +59,20 @@ static void on_stopped(void *data)
     world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, finish_stop, n);
 }
 
+static void stop_for_restart(void *data)
+{
+    struct sim_node *n = data;
+    if (n->running)
+        sim_node_stop(n);
+}
+
+// Whoever keeps the node running starts it again.
+static void on_restart(void *data)
+{
+    struct sim_node *n = data;
+    world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, stop_for_restart, n);
+}
+
 static void disk_changed(struct sim_node *n, enum sim_cause cause)
 {
     struct sim_note note = {.kind = NOTE_DISK_CHANGED, .node = n, .client = -1, .cause = cause};
@@ -135,6 +149,7 @@ static void start_server(void *data)
                             .disk_replaced = n->disk_replaced,
                             .running = on_running,
                             .stopped = on_stopped,
+                            .restart = on_restart,
                             .data = n};
     if (err == 0)
         err = server_create(&o, &server, msg);

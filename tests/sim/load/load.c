@@ -50,12 +50,16 @@ void client_tries(struct client *c, struct effort *e, const char *what, const ch
     if (e->since_us == 0 || now - e->last_us > EFFORT_PAUSE_US)
         e->since_us = now;
     e->last_us = now;
+    bool explained = false;
     if (now - e->since_us > EFFORT_PAUSE_US)
         client_note(c, &(struct sim_note){.kind = NOTE_WAITING,
                                           .text = what,
                                           .topic = topic,
                                           .partition = partition,
-                                          .asked_us = e->since_us});
+                                          .asked_us = e->since_us,
+                                          .explained = &explained});
+    if (explained)
+        e->since_us = now;
 }
 
 struct world_host *sim_load_operator_host(const struct sim_load *l)

@@ -63,7 +63,8 @@ extern const struct client_type producer_type, consumer_type, operator_type, gho
 struct effort {
     mono_us since_us, last_us; // of the tries without progress
 };
-// The client is still at it; after a pause the effort begins anew. `topic` may be NULL.
+// The client is still at it. The effort begins anew after a pause, and whenever health names its cause.
+// `topic` may be NULL.
 void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition);
 
 uint64_t client_random(struct client *c);

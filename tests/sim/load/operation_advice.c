@@ -4,6 +4,8 @@
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
+#include "core/protocol/gen/retry_log_dirs_request.h"
+#include "core/protocol/gen/retry_log_dirs_response.h"
 #include "tests/sim/load/operator.h"
 
 // NULL if such an operation is under way.
@@ -66,4 +68,29 @@ void operation_send_confirm_losses(struct operation *op)
     struct kp_confirm_losses_request m = {
         .topic = slice_str(op->admin.topic), .partition_index = -1, .up_to_id = op->admin.offset};
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_CONFIRM_LOSSES, 0, &m, confirmed);
+}
+
+void sim_load_retry_log_dirs(struct sim_load *l, int32_t broker)
+{
+    char key[16];
+    (void)snprintf(key, sizeof key, "%d", broker);
+    struct operation *op = add_once(l, ADMIN_RETRY_LOG_DIRS, NULL, key);
+    if (op)
+        op->admin.broker = broker;
+}
+
+static int retried(struct operation *op, const void *answer)
+{
+    return ((const struct kp_retry_log_dirs_response *)answer)->error_code;
+}
+
+void operation_send_retry_log_dirs(struct operation *op)
+{
+    operation_ask(op, (unsigned)op->admin.broker - 1, KP_API_RETRY_LOG_DIRS, 0,
+                  &(struct kp_retry_log_dirs_request){0}, retried);
+}
+
+void sim_load_delete_topic(struct sim_load *l, const char *topic)
+{
+    (void)add_once(l, ADMIN_DELETE, topic, "");
 }

@@ -43,19 +43,36 @@ void operation_send_mirror(struct operation *op)
         if (p->tiered)
             set(&m, MIRROR_CONFIG_PREFIX "remote.storage.enable", "true");
     }
+    if (op->admin.action == MIRROR_CHANGE)
+        set(&m, MIRROR_EXCLUDE, op->admin.value);
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_ALTER_MIRROR, 0, &m, altered);
 }
 
-void sim_load_alter_mirror(struct sim_load *l, int action, bool failback)
+// NULL if one is under way.
+static struct operation *add_alteration(struct sim_load *l, int action)
 {
     const struct admin_state *state = l->operator_client->state;
     for (const struct operation *op = state->first; op; op = op->next)
         if (op->admin.kind == ADMIN_MIRROR)
-            return;
+            return NULL;
     struct operation *op =
         operation_add(l->operator_client, ADMIN_MIRROR, l->sim->mirror->name[l->sim->site]);
     op->admin.action = (int8_t)action;
-    op->admin.failback = failback;
+    return op;
+}
+
+void sim_load_alter_mirror(struct sim_load *l, int action, bool failback)
+{
+    struct operation *op = add_alteration(l, action);
+    if (op)
+        op->admin.failback = failback;
+}
+
+void sim_load_exclude_from_mirror(struct sim_load *l, const char *pattern)
+{
+    struct operation *op = add_alteration(l, MIRROR_CHANGE);
+    if (op)
+        (void)snprintf(op->admin.value, sizeof op->admin.value, "%s", pattern);
 }
 
 bool client_rests(const struct client *c)

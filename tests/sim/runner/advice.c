@@ -2,11 +2,15 @@
 // The operator of --mistakes: it repairs only what health lists, in the way that the next step says.
 //
 // A problem without a row is one that passes when its fault ends. In other plans, the operator only comes
-// here at the end, to confirm the losses.
+// here at the end, for what the run has left behind.
 #include "core/config/tier_config.h"
 #include "core/controller/autopilot_state.h"
+#include "tests/sim/check/ledger.h"
 #include "tests/sim/cluster/replica.h"
 #include "tests/sim/runner/runner.h"
+
+#define AGAIN_MS 3000    // before a command for the same node is repeated
+#define PATIENCE_MS 5000 // with nothing else left to do, before the operator risks records
 
 static const struct image *image_of(struct run *r)
 {
@@ -34,15 +38,38 @@ static void start_voters(struct run *r, const struct problem_subject *s)
         start(r, sim_cluster_node(r->sim.cluster, i));
 }
 
-// `partitions explain` says to start a replica that is down, and to accept the loss where the last in-sync
-// replica has lost its disk.
-static void explain(struct run *r, const struct problem_subject *s)
+// `partitions explain` says to start the brokers that are down. Returns whether every replica is available.
+static bool start_replicas(struct run *r, const struct image_partition *p)
 {
-    const struct image_partition *p = topic_partition(image_topic_named(image_of(r), s->topic), s->partition);
-    for (int32_t i = 0; i < p->replicas_count; i++)
-        start(r, sim_broker(&r->sim, partition_replicas(p)[i]));
-    if (p->leader == LEADER_NONE)
-        run_elect_where_disks_are_lost(r);
+    bool available = true;
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        const struct image_broker *b = image_broker(image_of(r), partition_replicas(p)[i]);
+        if (!image_broker_active(b))
+            start(r, sim_broker(&r->sim, partition_replicas(p)[i]));
+        available &=
+            image_broker_active(b) && (unsigned)b->log_dirs_count == sim_broker(&r->sim, b->id)->dirs_count;
+    }
+    return available;
+}
+
+static void bring_replicas_back(struct run *r, const struct problem_subject *s)
+{
+    (void)start_replicas(r, topic_partition(image_topic_named(image_of(r), s->topic), s->partition));
+}
+
+// Its last resort is an unclean election, to which only the loss of a disk may force the operator.
+static void bring_partition_back(struct run *r, const struct problem_subject *s)
+{
+    const struct image_topic *t = image_topic_named(image_of(r), s->topic);
+    if (!start_replicas(r, topic_partition(t, s->partition)))
+        r->leaderless_ms = run_now_ms(r);
+    if (run_now_ms(r) < r->leaderless_ms + PATIENCE_MS)
+        return;
+    const struct ledger_partition *p = sim_ledger_add(sim_checks_ledger(r->sim.checks), t, s->partition);
+    if (!replica_set_lost_a_disk(&p->replicas))
+        sim_fail(&r->sim, "advice-is-followed", "%s-%d needs an unclean election, but has lost no disk",
+                 p->topic, p->partition);
+    sim_load_elect_unclean(r->sim.load, p->topic, p->partition);
 }
 
 static void confirm_losses(struct run *r, const struct problem_subject *s)
@@ -53,15 +80,39 @@ static void confirm_losses(struct run *r, const struct problem_subject *s)
     sim_load_confirm_losses(r->sim.load, topic, image_offset(image_of(r)));
 }
 
+static bool is_time_to_ask(struct run *r, struct sim_node *n)
+{
+    struct run_node *x = run_node_of(r, n);
+    if (x->asked_ms != 0 && run_now_ms(r) < x->asked_ms + AGAIN_MS)
+        return false;
+    x->asked_ms = run_now_ms(r);
+    return true;
+}
+
 static void retry_dirs(struct run *r, const struct problem_subject *s)
 {
-    run_retry_offline_dir(r, sim_broker(&r->sim, s->node));
+    struct sim_node *n = sim_broker(&r->sim, s->node);
+    if (n->stopping || !is_time_to_ask(r, n))
+        return;
+    run_node_of(r, n)->stop_down_ms = 1; // it restarts in place
+    sim_load_retry_log_dirs(r->sim.load, s->node);
 }
 
 static void add_voter(struct run *r, const struct problem_subject *s)
 {
-    run_rejoin(r, sim_broker(&r->sim, s->node));
-    run_node_of(r, sim_broker(&r->sim, s->node))->joins = false; // health reminds the operator
+    struct sim_node *n = sim_broker(&r->sim, s->node);
+    if (is_time_to_ask(r, n))
+        sim_load_operate(r->sim.load,
+                         &(struct plan_event){.kind = PLAN_VOTER_ADD, .node = (int)n->index, .other = -1});
+}
+
+static void set_clocks(struct run *r, const struct problem_subject *s)
+{
+    for (unsigned i = 0; r->sim.quiet && i < sim_cluster_count(r->sim.cluster); i++) {
+        struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
+        world_clock_jump(n->host, -run_node_of(r, n)->jumped_ms);
+        run_node_of(r, n)->jumped_ms = 0;
+    }
 }
 
 static void remove_throttle(struct run *r, const struct problem_subject *s)
@@ -87,9 +138,9 @@ static const struct {
     void (*follow)(struct run *r, const struct problem_subject *s);
 } actions[PROBLEMS] = {
     [PROBLEM_NO_CONTROLLER] = {"start voters", start_voters},
-    [PROBLEM_OFFLINE_PARTITIONS] = {"partitions explain", explain},
-    [PROBLEM_UNDER_MIN_ISR] = {"partitions explain", explain},
-    [PROBLEM_UNDER_REPLICATED] = {"partitions explain", explain},
+    [PROBLEM_OFFLINE_PARTITIONS] = {"partitions explain", bring_partition_back},
+    [PROBLEM_UNDER_MIN_ISR] = {"partitions explain", bring_replicas_back},
+    [PROBLEM_UNDER_REPLICATED] = {"partitions explain", bring_replicas_back},
     [PROBLEM_RECORDS_LOST] = {"losses confirm", confirm_losses},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},
@@ -97,21 +148,30 @@ static const struct {
     [PROBLEM_VOTER_BEHIND] = {"start it", start_node},
     [PROBLEM_CONTROLLER_WITHOUT_VOTE] = {"quorum add", add_voter},
     [PROBLEM_AUTOPILOT_PAUSED] = {"autopilot resume", resume_autopilot},
+    [PROBLEM_CLOCK_AHEAD] = {"set the clocks right", set_clocks},
     [PROBLEM_TINY_THROTTLE] = {"remove its replication throttle", remove_throttle},
     [PROBLEM_CLEANUP_PAUSED] = {"cleanup resume", resume_cleanup},
 };
 
 void run_follow_advice(struct run *r)
 {
+    if (!r->faults_over)
+        r->leaderless_ms = run_now_ms(r);
     if (run_now_ms(r) < r->distracted_ms && !r->faults_over)
         return;
     struct arena arena;
     arena_init(&arena);
     struct problems list = {.arena = &arena};
     run_health(r, &list);
+    bool offline = false;
     for (const struct finding *f = list.first; f; f = f->next) {
         ptrdiff_t problem = f->type - problem_types;
-        if (!actions[problem].follow || (!r->sim.plan->mistakes && problem != PROBLEM_RECORDS_LOST))
+        offline |= problem == PROBLEM_OFFLINE_PARTITIONS;
+        if (!r->sim.plan->mistakes && !run_truth_is_due(r, f))
+            continue;
+        if (f->subject.mirror.len > 0)
+            run_follow_mirror_advice(r, f);
+        if (!actions[problem].follow)
             continue;
         if (!strstr(f->type->next_step, actions[problem].words))
             sim_fail(&r->sim, "advice-is-followed",
@@ -121,5 +181,7 @@ void run_follow_advice(struct run *r)
             sim_cluster_active(r->sim.cluster)) // it may just have been restarted
             actions[problem].follow(r, &f->subject);
     }
+    if (!offline)
+        r->leaderless_ms = run_now_ms(r);
     arena_fini(&arena);
 }

@@ -144,7 +144,7 @@ static void ask(struct run *r, struct sim_node *n, enum plan_kind kind)
     sim_load_operate(r->sim.load, &e);
 }
 
-void run_rejoin(struct run *r, struct sim_node *n)
+static void rejoin(struct run *r, struct sim_node *n)
 {
     struct membership m = membership_of(r, n);
     if (!m.known || !n->server || n->superseded)
@@ -229,7 +229,7 @@ static void look_for_registration(struct run *r, struct sim_node *n)
 
 // A running broker with a directory that has gone offline, which only a restart takes back into use. In the
 // end the operator hears of it from the controllers.
-void run_retry_offline_dir(struct run *r, struct sim_node *n)
+static void retry_offline_dir(struct run *r, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
     if (!n->running || n->stopping || sim_node_dirs_offline(n) == 0) {
@@ -250,7 +250,7 @@ void run_retry_offline_dir(struct run *r, struct sim_node *n)
 
 // A partition whose last in-sync replica lost its disk has no leader until the operator accepts the loss.
 // The request names it, because other partitions may only be waiting for a broker or a log directory.
-void run_elect_where_disks_are_lost(struct run *r)
+static void elect_where_disks_are_lost(struct run *r)
 {
     if (!r->faults_over || !plan_is_replicated(r->sim.plan) ||
         !sim_cluster_nodes_are_well(r->sim.cluster, NULL)) {
@@ -276,7 +276,7 @@ void run_repair_tick(struct run *r)
         run_follow_advice(r);
         return;
     }
-    run_elect_where_disks_are_lost(r);
+    elect_where_disks_are_lost(r);
     run_loss_tick(r);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
@@ -289,11 +289,11 @@ void run_repair_tick(struct run *r)
         if (x->replace)
             replace(r, n);
         else if (x->joins || (r->faults_over && r->sim.plan->dynamic && (n->roles & SIM_CONTROLLER)))
-            run_rejoin(r, n);
+            rejoin(r, n);
         look_for_refused(r, n);
         look_for_stranger(r, n);
         look_for_registration(r, n);
-        run_retry_offline_dir(r, n);
+        retry_offline_dir(r, n);
     }
 }
 

@@ -122,10 +122,12 @@ struct run {
     uint64_t leaderless_ms;      // since when the operator waits before unclean elections
     uint64_t distracted_ms;      // until then the operator does not look at health
     mono_us health_us;           // when health was last asked on behalf of a waiting client
-    mono_us cause_us;            // and when it last named a cause
-    struct run_voters voters;    // PLAN_BREAK
-    bool promises_lost;          // PLAN_BREAK: no majority of the voters has all that was promised
-    unsigned reports;            // PLAN_BREAK: by members that were hit, since all were whole
+    bool stops_all;              // it then listed a cause that may hold up any client
+    char stopped[RUN_REASON_BYTES]; // and these partitions, each after ", "
+    uint64_t advised_ms;            // when the operator last changed a mirror on health's advice
+    struct run_voters voters;       // PLAN_BREAK
+    bool promises_lost;             // PLAN_BREAK: no majority of the voters has all that was promised
+    unsigned reports;               // PLAN_BREAK: by members that were hit, since all were whole
 };
 static inline struct run *run_of(struct sim *s)
 {
@@ -157,13 +159,9 @@ void run_start_all(struct run *r); // everything that is down and wanted
 // repair.c: disks that are lost, by turns, and the operator's work after it.
 bool run_voters_whole(struct run *r, const struct sim_node *but, const char **why_not);
 void run_disk_lost(struct run *r, struct sim_node *n); // was a voter: it has to become one again
-// For what repair.c and advice.c both do. Call them at every tick for which the reason holds.
-void run_rejoin(struct run *r, struct sim_node *n);            // makes a controller a voter
-void run_retry_offline_dir(struct run *r, struct sim_node *n); // restarts the broker after a while
-void run_elect_where_disks_are_lost(struct run *r);            // once all nodes are well
-void run_repair_tick(struct run *r);                           // now and then
-void run_copies_go(struct run *r);          // nodes with a copy of another one's disk end for good
-const char *run_repair_open(struct run *r); // what is still to be done; NULL: nothing
+void run_repair_tick(struct run *r);                   // now and then
+void run_copies_go(struct run *r);                     // nodes with a copy of another one's disk end for good
+const char *run_repair_open(struct run *r);            // what is still to be done; NULL: nothing
 // health.c: what `kraft-admin health` would print. Asking changes nothing in the world.
 void run_health(struct run *r, struct problems *list);
 void run_health_hurry(struct run *r);                   // the brokers examine themselves now
@@ -171,6 +169,7 @@ bool run_health_is_newer(struct run *r, mono_us since); // all of them have done
 void run_health_free(struct run *r);
 // truth.c: holds that to what happens.
 void run_truth_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
+bool run_truth_is_due(struct run *r, const struct finding *f);   // the run has given it a lasting cause
 const char *run_truth_remains(struct run *r); // a problem that a well cluster must not have; NULL: none
 void run_truth_see_losses(struct run *r);     // before any is confirmed
 void run_truth_check_losses(struct run *r);   // after the last read
@@ -179,6 +178,7 @@ void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n);
 const char *run_mistake_open(struct run *r);
 // advice.c: the operator runs health and follows each next step.
 void run_follow_advice(struct run *r);
+void run_follow_mirror_advice(struct run *r, const struct finding *f); // mirror_advice.c
 // damage.c: single files that are damaged.
 void run_damage_prepare(struct run *r, const struct plan_event *e); // before the run
 void run_damage(struct run *r, const struct plan_event *e,

@@ -268,19 +268,27 @@ static bool store_is_settled(struct run *r, const char **why_not)
     return *why_not == NULL;
 }
 
-// What was found while the faults lasted has its time to go.
+// What was found while the faults lasted has its time to go. A repair may cause a problem on the other site.
 static void become_healthy(struct run *r)
 {
     uint64_t until = run_now_ms(r) + HEALTHY_MS;
     mono_us since = world_now(r->sim.world);
-    const char *problem = "a broker does not examine itself";
-    run_truth_check_losses(r);
-    run_health_hurry(r);
-    while (!run_health_is_newer(r, since) || (problem = run_truth_remains(r))) {
+    for (struct run *x = r; x; x = x->standby) {
+        run_truth_check_losses(x);
+        run_health_hurry(x);
+    }
+    for (struct run *x = r; x;) {
+        const char *problem =
+            run_health_is_newer(x, since) ? run_truth_remains(x) : "a broker does not examine itself";
+        if (!problem) {
+            x = x->standby;
+            continue;
+        }
         if (run_now_ms(r) >= until)
-            sim_fail(&r->sim, "health-clears", "%d ms after all was well: %s", HEALTHY_MS, problem);
-        run_follow_advice(r);
+            sim_fail(&x->sim, "health-clears", "%d ms after all was well: %s", HEALTHY_MS, problem);
+        run_follow_advice(x);
         run_to(r, run_now_ms(r) + 20);
+        x = r;
     }
 }
 
@@ -333,9 +341,10 @@ static void end(struct run *r)
     become_well(r);
     for (struct run *x = r; x; x = x->standby)
         sim_checks_at_end(x->sim.checks);
-    for (struct run *x = r; x; x = x->standby)
-        become_healthy(x);
+    become_healthy(r);
     settle(r, s->plan->settle_ms, load_is_idle);
+    if (s->mirror) // what the operator has deleted is copied anew
+        settle(r, s->plan->settle_ms, all_is_well);
 }
 
 // ---- rest -----------------------------------------------------------------------------------------------

@@ -140,6 +140,7 @@ static const char *const admin_words[] = {
     [ADMIN_MIRROR] = "mirror",
     [ADMIN_AUTOPILOT] = "autopilot",
     [ADMIN_CONFIRM_LOSSES] = "confirm-losses",
+    [ADMIN_RETRY_LOG_DIRS] = "retry-log-dirs",
 };
 
 static void add_partition(struct line *b, const struct sim_note *n)

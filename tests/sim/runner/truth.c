@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Holds `health` to the truth.
 //
-//     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops clients is listed
-//     loss-is-listed         a record that is gone, however excusably, is listed, and nothing is without a
-//     fault health-clears          once all is well, only what is still true is listed
+//     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed
+//     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault
+//     health-clears          once all is well, the next steps remove every problem that can be removed
 #include "core/controller/losses.h"
-#include "tests/sim/check/ledger.h"
+#include "core/server/health/node_problems.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/replica.h"
-#include "tests/sim/mirror.h"
 #include "tests/sim/runner/runner.h"
 #include "tests/sim/world/world_priv.h"
 
@@ -16,11 +16,56 @@
 #define LIST_BYTES 1024
 
 // A broker that is down or a replica that lags stops nobody by itself.
-static bool is_cause(struct run *r, const struct finding *f)
+static bool stops_clients(const struct finding *f)
 {
-    enum problem problem = (enum problem)(f->type - problem_types);
-    return (f->type->severity == SEVERITY_CRITICAL && problem != PROBLEM_RECORDS_LOST) ||
-           problem == PROBLEM_BROKER_UNREACHABLE || problem == PROBLEM_BROKEN_LINK;
+    switch (f->type - problem_types) {
+    case PROBLEM_RECORDS_LOST: // these are about the past, or about the next restart
+    case PROBLEM_KEY_STORE_REFUSED:
+    case PROBLEM_NODE_LOGIN_LOST:
+    case PROBLEM_VOTER_NOT_SUPER_USER:
+    case PROBLEM_QUORUM_SHRUNK:
+    case PROBLEM_CLONED_CONTROLLER:
+        return false;
+    case PROBLEM_BROKER_UNREACHABLE:
+    case PROBLEM_BROKEN_LINK:
+        return true;
+    default:
+        return f->type->severity == SEVERITY_CRITICAL;
+    }
+}
+
+// A problem that names all its partitions stops only their clients, unless coordinators or transactions
+// depend on one of them.
+static void look_for_causes(struct run *r)
+{
+    struct node *was = world_enter_none(r->sim.world);
+    struct arena arena;
+    arena_init(&arena);
+    struct problems list = {.arena = &arena};
+    run_health(r, &list);
+    const char *stopped = "";
+    r->stops_all = false;
+    for (const struct finding *f = list.first; f; f = f->next) {
+        if (!stops_clients(f))
+            continue;
+        r->stops_all |= f->subject.topic.len == 0 || f->count > PROBLEM_DETAILS_MAX;
+        stopped = arena_printf(&arena, "%s, %s", stopped, f->detail);
+    }
+    r->stops_all |= strstr(stopped, ", __") || strstr(stopped, ", " PLAN_TXN_TOPIC_NAME "-") ||
+                    strlen(stopped) >= sizeof r->stopped;
+    (void)snprintf(r->stopped, sizeof r->stopped, "%s", stopped);
+    arena_fini(&arena);
+    world_leave(r->sim.world, was);
+}
+
+static bool is_stopped(const struct run *r, const char *topic, int32_t partition)
+{
+    char name[64];
+    int len = snprintf(name, sizeof name, ", %s-%d", topic, partition);
+    for (const char *at = r->stopped; (at = strstr(at, name)); at++)
+        if (strchr(" ,:", at[len])) // or the end
+            return true;
+    return false;
 }
 
 // Writes the findings that `counts` selects, or all. Returns whether there is one.
@@ -49,10 +94,10 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     char text[LIST_BYTES];
     if (now >= r->health_us + ASK_US) {
         r->health_us = now;
-        if (listed(r, is_cause, text))
-            r->cause_us = now;
+        look_for_causes(r);
     }
-    if (now < n->asked_us + STUCK_US || now < r->cause_us + STUCK_US)
+    *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition));
+    if (*n->explained || now < n->asked_us + STUCK_US)
         return;
     char partition[48] = "";
     if (n->topic)
@@ -78,6 +123,17 @@ static bool may_have_lost_records(const struct run *r)
     return plan_has_event(s->plan, PLAN_RECOVER) || (s->plan->mistakes && s->counts[PLAN_ELECT] > 0);
 }
 
+static int64_t count_losses_in_health(struct run *r, struct arena *arena)
+{
+    struct problems list = {.arena = arena};
+    problems_of_controller(&list, sim_cluster_active(r->sim.cluster)->server->controller);
+    for (const struct finding *f = list.first; f; f = f->next)
+        if (f->type == &problem_types[PROBLEM_RECORDS_LOST])
+            return f->count;
+    return 0;
+}
+
+// Health names only the first partitions; its next step lists them all.
 void run_truth_see_losses(struct run *r)
 {
     const struct image *image = sim_node_image(sim_cluster_active(r->sim.cluster));
@@ -85,15 +141,21 @@ void run_truth_see_losses(struct run *r)
     arena_init(&arena);
     int32_t count = 0;
     const struct record_loss *losses = losses_list(image, &arena, &count);
+    int64_t partitions = 0;
     for (int32_t i = 0; i < count; i++) {
         struct ledger_partition *p = sim_ledger_add(
             sim_checks_ledger(r->sim.checks), image_topic(image, losses[i].topic_id), losses[i].partition);
-        p->listed = true;
+        partitions += i == 0 || !uuid_equal(losses[i - 1].topic_id, p->topic_id) ||
+                      losses[i - 1].partition != p->partition;
+        p->listed_ms = world_now(r->sim.world) / 1000;
         if (!may_have_lost_records(r))
             sim_fail(&r->sim, "loss-is-listed",
                      "%s-%d is listed for " SLICE_FMT ", but no fault has cost a record", p->topic,
                      p->partition, SLICE_ARG(losses[i].cause));
     }
+    if (count_losses_in_health(r, &arena) != partitions)
+        sim_fail(&r->sim, "loss-is-listed", "%lld partitions have losses, and health counts %lld",
+                 (long long)partitions, (long long)count_losses_in_health(r, &arena));
     arena_fini(&arena);
 }
 
@@ -106,9 +168,10 @@ void run_truth_check_losses(struct run *r)
         const struct ledger_partition *p = sim_ledger_at(ledger, i);
         const struct image_partition *now = image_partition(image, p->topic_id, p->partition);
         // One without a leader is listed as offline, and its records may yet return.
-        if (p->lost && !p->listed && !p->untraceable && now && now->leader != LEADER_NONE)
-            sim_fail(&r->sim, "loss-is-listed", "%s-%d has lost records, and health has never listed that",
-                     p->topic, p->partition);
+        if (p->lost_ms > p->listed_ms && !p->untraceable && now && now->leader != LEADER_NONE)
+            sim_fail(&r->sim, "loss-is-listed",
+                     "%s-%d has lost records, and health has not listed it since they were written", p->topic,
+                     p->partition);
     }
 }
 
@@ -124,25 +187,46 @@ static bool has_lost_its_only_disk(struct run *r, const struct problem_subject *
     return x->old || x->rotted || partition_replicas(p)[0] > (broker_id)plan_nodes(r->sim.plan);
 }
 
-static bool is_untrue(struct run *r, const struct finding *f)
+bool run_truth_is_due(struct run *r, const struct finding *f)
+{
+    switch (f->type - problem_types) {
+    case PROBLEM_RECORDS_LOST:
+    case PROBLEM_MIRROR_STOPPED: // mirror_advice.c compares these two with both sites
+    case PROBLEM_MIRROR_SYNC:
+        return true;
+    case PROBLEM_AUTOPILOT_PAUSED: // by cancelling its plan
+        return plan_has_event(r->sim.plan, PLAN_REBALANCE);
+    case PROBLEM_CLEANUP_PAUSED:
+        return r->recovery != NULL;
+    case PROBLEM_CLOCK_AHEAD:
+        return r->sim.counts[PLAN_CLOCK_JUMP] > 0;
+    default:
+        return false;
+    }
+}
+
+// It has stayed writable after a promotion.
+static bool old_source_is_ahead(struct run *r)
+{
+    for (struct mirror_pair p = {.sim = &r->sim}; mirror_pair_next(&p);) {
+        const struct partition *source = p.source ? sim_leader_of(r->sim.peer, p.source) : NULL;
+        if (source && p.state.fork_offset >= 0 && source->state.log_end > p.state.fork_offset)
+            return r->sim.mirror->was_forced || r->sim.mirror->was_unfenced;
+    }
+    return false;
+}
+
+// The others are true, and the simulated operator cannot take their next steps.
+static bool must_go(struct run *r, const struct finding *f)
 {
     switch (f->type - problem_types) {
     case PROBLEM_SINGLE_REPLICA:
         return false;
-    case PROBLEM_AUTOPILOT_PAUSED: // by cancelling its plan
-        return !plan_has_event(r->sim.plan, PLAN_REBALANCE);
     case PROBLEM_OFFLINE_PARTITIONS:
     case PROBLEM_UNREADABLE_RECORDS:
         return !has_lost_its_only_disk(r, &f->subject);
-    case PROBLEM_CLEANUP_PAUSED: // by the recovery
-        return !r->recovery;
-    case PROBLEM_CLOCK_AHEAD: // jumps are never undone
-        return r->sim.counts[PLAN_CLOCK_JUMP] == 0;
-    case PROBLEM_MIRROR_RETRYING: // its source lacks a topic that was deleted on either site
-    case PROBLEM_MIRROR_SYNC:
-        return !plan_has_event(r->sim.plan, PLAN_TOPIC_DELETE);
-    case PROBLEM_MIRROR_SOURCE_AHEAD: // the old source has stayed writable
-        return !r->sim.mirror->was_forced && !r->sim.mirror->was_unfenced;
+    case PROBLEM_MIRROR_SOURCE_AHEAD:
+        return !old_source_is_ahead(r);
     case PROBLEM_TRANSACTION_HANGING:
         return !r->sim.transactions_damaged;
     default:
@@ -153,5 +237,5 @@ static bool is_untrue(struct run *r, const struct finding *f)
 const char *run_truth_remains(struct run *r)
 {
     static char text[LIST_BYTES];
-    return listed(r, is_untrue, text) ? text : NULL;
+    return listed(r, must_go, text) ? text : NULL;
 }
