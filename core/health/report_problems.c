@@ -4,7 +4,6 @@
 
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/recovery/founding.h"
 
 static const char *duration_text(struct arena *arena, int64_t ms)
 {
@@ -23,7 +22,7 @@ static bool has_voter(const struct kp_describe_quorum_response_partition_data *q
 }
 
 void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
-                        time_ms now)
+                        time_ms now, bool recovered)
 {
     for (int32_t i = 0; i < q->current_voters_count; i++)
         if (q->current_voters[i].last_caught_up_timestamp < now - VOTER_BEHIND_MS)
@@ -31,7 +30,6 @@ void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_r
     if (q->current_voters_count >= VOTERS_FOR_A_FAILURE)
         return;
     // After a recovery this is an unfinished step. Otherwise it may be meant.
-    bool recovered = q->leader_epoch >= FOUNDING_TERM_JUMP;
     for (int32_t i = 0; i < q->observers_count; i++) {
         const struct kp_describe_quorum_response_replica_state *o = &q->observers[i];
         if (kp_tag_has(&o->unknown_tags, KP_TAG_CONTROLLER_LISTENER) &&

@@ -21,9 +21,9 @@ static inline bool has_blocked_dead_letters(const struct kp_describe_broker_stat
     return w->dead_letter_error_code != 0 && w->dead_letters_pending > 0;
 }
 
-// `now` is the leader's time.
+// `now` is the leader's time. `recovered`: the quorum was founded anew after a disaster.
 void problems_of_quorum(struct problems *list, const struct kp_describe_quorum_response_partition_data *q,
-                        time_ms now);
+                        time_ms now, bool recovered);
 // Disks, dead letters, and transactions that have been open for `blocking_ms`.
 void problems_of_stats(struct problems *list, const struct kp_describe_broker_stats_response *stats,
                        int64_t blocking_ms);

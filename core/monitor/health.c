@@ -5,6 +5,7 @@
 #include "core/health/image_problems.h"
 #include "core/health/problems_wire.h"
 #include "core/monitor/view.h"
+#include "core/recovery/founding.h"
 #include "core/server/server_priv.h"
 
 #define SENTENCES_MAX 4 // of a problem whose findings do not add up; more of them are only counted
@@ -23,7 +24,8 @@ static void examine(struct problems *list, const struct view *v)
     const struct round *round = v->round;
     struct server *s = v->monitor->server;
     if (round->quorum.state)
-        problems_of_quorum(list, round->quorum.state, round->quorum.leader_time);
+        problems_of_quorum(list, round->quorum.state, round->quorum.leader_time,
+                           round->quorum.state->leader_epoch >= FOUNDING_TERM_JUMP);
     else
         problems_add(list, s ? PROBLEM_NO_CONTROLLER : PROBLEM_LOADING, OF_CLUSTER,
                      s ? "this is the last known state" : NULL);

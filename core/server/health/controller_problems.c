@@ -5,6 +5,7 @@
 #include "core/controller/lockout.h"
 #include "core/health/image_problems.h"
 #include "core/health/report_problems.h"
+#include "core/recovery/founding.h"
 #include "core/security/audit.h"
 #include "core/security/scram.h"
 #include "core/server/active/autopilot_host.h"
@@ -26,9 +27,9 @@ static void examine_voters(struct problems *list, struct controller_node *cn)
 {
     struct quorum_description *d = arena_alloc(list->arena, sizeof *d);
     quorum_describe(controller_node_quorum(cn), d);
-    struct kp_describe_quorum_response_partition_data state = {.leader_epoch = d->term};
+    struct kp_describe_quorum_response_partition_data state = {0};
     quorum_list_replicas(cn, d, list->arena, &state);
-    problems_of_quorum(list, &state, node_wall(cn->opts.node));
+    problems_of_quorum(list, &state, node_wall(cn->opts.node), d->term >= FOUNDING_TERM_JUMP);
 }
 
 static void examine_membership(struct problems *list, struct controller_node *cn)
