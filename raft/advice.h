@@ -11,6 +11,11 @@
     "If the other voters are a majority, follow 'Replace a controller' (operations.md); if "                 \
     "not, " ADVICE_RECOVER
 
+// For a format with the metadata directory and the cluster id.
+#define ADVICE_IDENTIFY                                                                                      \
+    "%s holds a metadata log but has no meta.properties, and formatting would lose it. Put that file back, " \
+    "or run kraft-format identify --config FILE --cluster-id %s, which keeps all records"
+
 #define ADVICE_ALONE "This is the only voter, so no other can send the log: " ADVICE_RECOVER
 
 #endif

@@ -79,3 +79,18 @@ int raft_format_check_place(struct vfs *fs, const char *const *log_dirs, uint32_
     }
     return 0;
 }
+
+static int find_log(void *data, const char *name, bool is_dir)
+{
+    size_t n = strlen(name);
+    bool log = !is_dir && ((n == 24 && strcmp(name + 20, ".log") == 0) || strcmp(name, "quorum-state") == 0);
+    return log ? ERR_EXISTS : 0;
+}
+
+bool raft_format_has_log(struct vfs *fs, const char *log_dir)
+{
+    char *dir = path_join(log_dir, "__cluster_metadata-0");
+    bool found = fs->ops->list(fs, dir, find_log, NULL) == ERR_EXISTS;
+    mem_free(dir);
+    return found;
+}

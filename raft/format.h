@@ -29,6 +29,9 @@ int raft_make_directory(struct vfs *fs, const char *dir, struct errmsg *msg);
 // True when `dir` holds a bootstrap checkpoint or any metadata log.
 bool raft_format_exists(struct vfs *fs, const char *dir);
 
+// Whether a server has stored metadata in this log directory, which formatting would lose. Blocks.
+bool raft_format_has_log(struct vfs *fs, const char *log_dir);
+
 // Is the metadata log of a controller where it is looked for? ERR_EXISTS: one lies in another of its log
 // directories, because log.dirs or metadata.log.dir has changed; the controller would begin an empty one, and
 // with it a cluster without topics. Blocks.

@@ -16,7 +16,7 @@ static uint32_t handicap_of(const struct quorum *q, node_id node, bool is_full)
 
 static uint32_t own_handicap(const struct quorum *q)
 {
-    return handicap_of(q, q->opts.id, quorum__is_full(q));
+    return handicap_of(q, q->opts.id, quorum_disk_is_full(q));
 }
 
 // Only a leader is told how much space the others have.
@@ -72,7 +72,7 @@ void quorum__hand_over_tick(struct quorum *q)
     const struct peer *successor = better_voter(q, handicap);
     if (!successor || quorum_transfer_leadership(q, successor->node_id) != 0)
         return;
-    const char *disk = quorum__is_full(q) ? "disk_full" : "disk_hangs";
+    const char *disk = quorum_disk_is_full(q) ? "disk_full" : "disk_hangs";
     log_warn(q->log, "raft", "this controller cannot do its job, handing over to another voter",
              "successor=%d reason=%s", (int)successor->node_id,
              handicap & QUORUM_HANDICAP_DISK ? disk : "broken_links");

@@ -10,7 +10,7 @@ log_offset quorum_next_offset(const struct quorum *q)
     return q->log_store->end;
 }
 
-bool quorum__is_full(const struct quorum *q)
+bool quorum_disk_is_full(const struct quorum *q)
 {
     return q->free_bytes < q->opts.reserve_bytes || atomic_load(&q->log_store->waiting_space);
 }
@@ -25,7 +25,7 @@ bool quorum_has_space(struct quorum *q)
 {
     uint32_t voters = 0, short_of = 0;
     const struct voter_set *set = quorum__voters(q);
-    if (quorum__is_full(q))
+    if (quorum_disk_is_full(q))
         return false;
     for (uint32_t i = 0; set && i < set->count; i++) {
         if (set->servers[i].role != RAFT_VOTER)

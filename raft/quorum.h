@@ -135,8 +135,10 @@ void quorum_destroy(struct quorum *q); // after `stopped` (or right after a fail
 // ---------------------------------------------------------------------------------------------------
 struct image *quorum_image(struct quorum *q);  // newest committed image, a new reference of the caller's
 bool quorum_is_active(const struct quorum *q); // leads, and its barrier was applied
-bool quorum_has_space(struct quorum *q);       // of a leader: false while proposals get ERR_NOSPACE
-node_id quorum_leader(const struct quorum *q); // -1 none known
+bool quorum_files_are_damaged(const struct quorum *q); // or deleted, and not replaced yet
+bool quorum_disk_is_full(const struct quorum *q);      // this member's has less than the reserve
+bool quorum_has_space(struct quorum *q);               // of a leader: false while proposals get ERR_NOSPACE
+node_id quorum_leader(const struct quorum *q);         // -1 none known
 // Whether the last published image holds all that the current leader is known to have committed.
 bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member

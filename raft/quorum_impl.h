@@ -161,6 +161,13 @@ struct hand_over {
     mono_us needed_at;   // when a candidate last had a shorter log than this member
 };
 
+// presence.c
+struct file_presence {
+    mono_us look_at;   // the next time
+    bool saw_snapshot; // the newest one had a file at some look
+    bool lacks_state;  // the files of term and vote are gone, and cannot be written
+};
+
 struct quorum {
     struct quorum_opts opts; // with texts copied
     char *dir;               // opts.dir
@@ -220,6 +227,7 @@ struct quorum {
     bool snapshot_wanted;          // the threshold is set to 1
     mono_us snapshot_not_before;   // pause after one that failed
     log_offset damaged; // log or snapshots below this offset have damage on the disk; 0: none is known
+    struct file_presence presence;
     struct snapshot_take take;
     struct snapshot_look look;
     struct snapshot_fetch fetch;
@@ -313,6 +321,7 @@ void quorum__note_space(struct quorum *q);
 
 // ---- raft_io.c, raft_fsm.c ----
 void quorum__io_init(struct quorum *q);
+int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct errmsg *msg);
 void quorum__store_state(struct quorum *q, const struct quorum_state *s); // or stops the node
 void quorum__tick(struct quorum *q);                                      // inside a bracket
 void quorum__fsm_init(struct quorum *q);
@@ -341,7 +350,6 @@ int quorum__serve_snapshot(struct quorum *q, struct link *l, const struct wire_s
 void quorum__proposals_settle(struct quorum *q); // after each bracket
 // Submits a batch of ours (raft_malloc, taken). 0: `cb` comes later; ERR_NOTLEADER, ERR_NOSPACE: it does not.
 int quorum__submit_batch(struct quorum *q, uint8_t *batch, size_t size, quorum_propose_cb cb, void *data);
-bool quorum__is_full(const struct quorum *q); // the disk has less than the reserve
 bool quorum__peer_is_full(const struct quorum *q, const struct peer *p);
 void quorum__barrier(struct quorum *q); // own barrier of a new term (rule 23)
 void quorum__change_settle(struct quorum *q);
@@ -369,6 +377,9 @@ void quorum__small_from_positions(const struct quorum *q, struct raft_message *m
 // These return false if the message is malformed or contradicts what is committed.
 bool quorum__append_from_positions(const struct quorum *q, struct wire_append *w);
 bool quorum__offer_from_positions(const struct quorum *q, struct wire_install *offer); // may be repeated
+
+// ---- presence.c ----
+void quorum__presence_tick(struct quorum *q);
 
 // ---- take_over.c ----
 void quorum__announce_commit(struct quorum *q);

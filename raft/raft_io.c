@@ -70,13 +70,17 @@ static void vote_identity(struct quorum *q, raft_id id, struct quorum_state *s)
         s->voted_directory = UUID_ZERO;
 }
 
+int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct errmsg *msg)
+{
+    // A voter that has missed the upgrade can vote for one that was added after it.
+    bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
+    return quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, msg);
+}
+
 void quorum__store_state(struct quorum *q, const struct quorum_state *s)
 {
     struct errmsg msg = {{0}};
-    // A voter that has missed the upgrade can vote for one that was added after it.
-    bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
-    int err = quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, &msg);
-    if (err)
+    if (quorum__write_state(q, s, &msg) != 0)
         node_stop(q->opts.node, "term and vote could not be written: %s", msg.text);
     q->state = *s;
 }
@@ -505,6 +509,7 @@ static void tick_fire(struct node_timer *t)
         return;
     returning_report(q);
     quorum__hand_over_tick(q);
+    quorum__presence_tick(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
     kafka_voters_tick(q);

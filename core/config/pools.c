@@ -25,8 +25,9 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
                          "Tests whether a busy disk still responds."},
     [POOL_CLEANER] = {"cleaner", 16, "", "Compacts logs."},
     [POOL_LOG_MOVE] = {"log-move", 1, "", "Moves logs between directories."},
-    [POOL_SCRUBBER] = {"scrubber", 1, "",
-                       "Checks logs for damage, in the background and for `partitions verify`."},
+    [POOL_SCRUBBER] =
+        {"scrubber", 1, "",
+         "Checks logs for damage and deleted files, in the background and for `partitions verify`."},
     [POOL_VERIFY] = {"verify", 1, "", "Checks suspected ranges, which readers may be waiting for."},
     [POOL_REPAIR] = {"repair", 4, "", "[Repairs](repair.md) damaged logs."},
     [POOL_REALIGN] = {"realign", 8, "",
@@ -55,5 +56,6 @@ const struct pool_spec pool_specs[POOL_KINDS] = {
     [POOL_KERBEROS] = {"kerberos", 1, "per listener", "Fetches the node's tickets from the KDC."},
     [POOL_LOGIN] = {"login", 2, "", "Checks Kerberos tickets, and derives the keys of delegation tokens."},
     [POOL_TLS] = {"tls", 1, "", "Reloads key stores and trust stores."},
+    [POOL_NEXT_START] = {"next-start", 1, "", "Repeats the checks of a start when one of its files changes."},
     [POOL_LOOKUP] = {"lookup", 1, "", "Resolves the host names in connection limits."},
 };

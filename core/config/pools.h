@@ -45,6 +45,7 @@ enum pool_kind {
     POOL_KERBEROS,
     POOL_LOGIN,
     POOL_TLS,
+    POOL_NEXT_START,
     POOL_LOOKUP,
     POOL_KINDS
 };

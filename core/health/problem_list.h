@@ -35,6 +35,30 @@ PROBLEM(RECORDS_LOST, "records_lost", CRITICAL, "partitions",
     "1 partition has, or may have, lost records", "{count} partitions have, or may have, lost records",
     "'kraft-admin losses' says what is lost and how to replay what was set aside; then run "
     "'kraft-admin losses confirm {topic}'")
+PROBLEM(FILES_DELETED, "files_deleted", CRITICAL, "disks",
+    "a replica on broker {node} has deleted files, whose records last only until a restart",
+    "{count} replicas have deleted files, whose records last only until a restart",
+    "do not restart the broker; it writes the files back once their disk is mounted and has room, which "
+    "'kraft-admin log-dirs --broker {node}' shows")
+PROBLEM(DIRECTORY_GONE, "directory_gone", CRITICAL, "disks",
+    "the directory of a replica on broker {node} is gone", "the directories of {count} replicas are gone",
+    "put it back. If it is gone for good, restart the broker, which then copies the replica again or lists the "
+    "loss; 'kraft-admin partitions explain {topic} {partition}' shows the other replicas")
+PROBLEM(METADATA_FILES_DAMAGED, "metadata_files_damaged", CRITICAL, "quorum",
+    "files of the metadata log of controller {node} are deleted or damaged",
+    "files of the metadata log of {count} controllers are deleted or damaged",
+    "do not restart the controller; it writes them anew from its memory once their disk is mounted and has room")
+PROBLEM(NEXT_START_FAILS, "next_start_fails", CRITICAL, "brokers",
+    "node {node} would fail at its next start", "{count} nodes would fail at their next start",
+    "correct the file before the node restarts; the node checks it again by itself")
+PROBLEM(BATCH_LIMIT_TOO_LOW, "batch_limit_too_low", CRITICAL, "partitions",
+    "1 topic refuses every write, because no batch fits its max.message.bytes",
+    "{count} topics refuse every write, because no batch fits their max.message.bytes",
+    "raise or delete that config, or message.max.bytes of the brokers; both are in bytes, and "
+    "'kraft-admin configs describe {topic} --all --key max.message.bytes' shows where it is set")
+PROBLEM(HIDDEN_PROBLEMS, "hidden_problems", CRITICAL, "brokers",
+    "there are critical problems that this user may not see", "there are critical problems that this user may not see",
+    "have a user with Describe on the cluster check its health")
 PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
     "a disk of broker {node} has failed", "{count} disks have failed",
     "repair or replace the disk, then run 'kraft-admin log-dirs retry --broker {node}'")
@@ -156,6 +180,10 @@ PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
+PROBLEM(STANDBY_DISK_FULL, "standby_disk_full", WARNING, "quorum",
+    "the disk of standby controller {node} is full, so it cannot take over",
+    "the disks of {count} standby controllers are full, so they cannot take over",
+    "free space beside the metadata log, but delete none of its files")
 PROBLEM(CERTIFICATE_EXPIRING, "certificate_expiring", WARNING, "brokers",
     "a certificate of node {node} expires within two weeks", "{count} certificates expire within two weeks",
     "put a new one in the key store, which the node reloads by itself")

@@ -277,6 +277,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
     for (int use = 0; use < BUDGET_USES; use++)
         b->budget[use] = &s->budget.shares[use];
     b->tls = s->opts.tls;
+    b->start_check = s->opts.start_check;
     b->peer_security = &s->to_brokers;
     b->env.ops = server_broker_ops();
     b->ops_data = s;

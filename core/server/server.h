@@ -16,6 +16,7 @@ struct image;
 struct log_sink;
 struct server;
 struct server_config;
+struct start_check;
 struct tls_provider;
 struct vfs;
 
@@ -24,6 +25,7 @@ struct server_opts {
     struct vfs *fs;                     // disk
     struct log_sink *log;               // may be NULL
     struct tls_provider *tls;           // NULL if no listener uses TLS
+    struct start_check *start_check;    // may be NULL
     const struct sasl_system *sasl;     // may be NULL without OAUTHBEARER and JAAS files
     const struct server_config *config; // outlives the server
     unsigned cores;                     // that the process may use; 0 = 1

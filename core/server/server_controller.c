@@ -63,6 +63,7 @@ static void on_leader(void *data, node_id leader, leader_epoch epoch)
     if (s->registrations)
         controller_channel_follow(s->registrations, leader);
     server_note_leader(s, leader, epoch);
+    problem_watch_note_leader(&s->controller_watch);
 }
 
 // ---- the end --------------------------------------------------------------------------------------------
@@ -210,6 +211,7 @@ void server_controller_start(struct server *s)
                                          c->auto_rebalance ? c->rebalance_check_seconds * 1000 : 0,
                                      .unclean_interval_ms = UNCLEAN_INTERVAL_MS,
                                      .tls = c->is_broker ? NULL : s->opts.tls,
+                                     .start_check = c->is_broker ? NULL : s->opts.start_check,
                                      .on_image = on_image,
                                      .quick_fencing_ms = c->quick_fencing_ms,
                                      .on_leader = on_leader,
@@ -232,6 +234,7 @@ void server_controller_start(struct server *s)
     server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
     register_controller(s);
     server_observer_start(s);
-    problem_watch_controller(&s->controller_watch, s->controller_loop, s->controller, s->log);
+    problem_watch_controller(&s->controller_watch, s->controller_loop, s->controller, s->registrations,
+                             s->log);
     atomic_store(&s->controller_accepts, true);
 }

@@ -7,6 +7,7 @@
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_sync_point.h"
 #include "storage/log/log_witness.h"
+#include "storage/log/log_presence.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/small_file.h"
 
@@ -355,7 +356,8 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
     err_prefix(&reason, "%s-%d: %s", log->topic, (int)log->partition, what);
     if (rc == ERR_NOSPACE)
         log_dir__note_full(log->dir);
-    else if (rc != ERR_BUSY) // no descriptor left: nothing is wrong with the disk
+    // Without a descriptor, or after somebody has deleted the partition, nothing is wrong with the disk.
+    else if (rc != ERR_BUSY && (rc != ERR_NOTFOUND || !plog__directory_was_deleted(log)))
         log_dir_offline(log->dir, "%s", reason.text);
     return err_set(msg, rc, "%s", reason.text);
 }

@@ -31,6 +31,7 @@ storage_sources += files(
   'log_origin.c',
   'log_prefix.c',
   'log_prepare.c',
+  'log_presence.c',
   'log_producers.c',
   'log_purge.c',
   'log_read.c',

@@ -11,7 +11,7 @@ struct format_command {
     int (*run)(struct args *args); // returns an enum format_exit
 };
 
-extern const struct format_command adopt_command;
+extern const struct format_command adopt_command, format_identify_command;
 
 // Reads --config, which is required, and --override into `o`. Returns FORMAT_OK, or FORMAT_USAGE after
 // printing the error.

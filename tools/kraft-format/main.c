@@ -111,6 +111,7 @@ static const struct format_command random_uuid = {
 static const struct format_command *const commands[] = {
     &format,
     &info,
+    &format_identify_command,
     &adopt_command,
     &format_recover_command,
     &format_rejoin_command,

@@ -10,6 +10,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "raft/advice.h"
 #include "raft/format.h"
 #include "storage/format/meta_properties.h"
 #include "tools/kraft-format/format.h"
@@ -183,13 +184,6 @@ static int make_voters(struct work *w, struct errmsg *msg)
 
 // ---- what is there
 
-static int has_log(void *data, const char *name, bool is_dir)
-{
-    size_t n = strlen(name);
-    bool log = !is_dir && ((n == 24 && strcmp(name + 20, ".log") == 0) || strcmp(name, "quorum-state") == 0);
-    return log ? ERR_EXISTS : 0;
-}
-
 static int look(struct work *w, struct errmsg *msg)
 {
     const struct server_config *c = w->c;
@@ -231,16 +225,8 @@ static int look(struct work *w, struct errmsg *msg)
                            w->dirs->dirs[i].path);
         }
     }
-    char *log = path_join(c->metadata_log_dir, METADATA_DIR);
-    if (w->metadata->state == META_DIR_EMPTY && w->fs->ops->list(w->fs, log, has_log, NULL) == ERR_EXISTS) {
-        rc = err_set(
-            msg, ERR_EXISTS,
-            "%s holds a metadata log, but %s has no meta.properties: formatting would lose it. "
-            "Restore meta.properties. Move the directory away only if the other voters are a majority, or "
-            "if the whole cluster is no longer wanted",
-            log, c->metadata_log_dir);
-    }
-    mem_free(log);
+    if (w->metadata->state == META_DIR_EMPTY && raft_format_has_log(w->fs, c->metadata_log_dir))
+        rc = err_set(msg, ERR_EXISTS, ADVICE_IDENTIFY, c->metadata_log_dir, w->o->cluster_id);
     return rc || !c->is_controller
                ? rc
                : raft_format_check_place(w->fs, c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);

@@ -24,7 +24,6 @@
 #include "net/certificates.h"
 #include "net/net.h"
 #include "net/sasl/posix.h"
-#include "raft/format.h"
 #include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/health.h"
@@ -32,8 +31,10 @@
 #include "tools/kraft-server/join.h"
 #include "tools/kraft-server/listener_names.h"
 #include "tools/kraft-server/log_lines.h"
+#include "tools/kraft-server/next_start.h"
 #include "tools/kraft-server/options.h"
 #include "tools/kraft-server/permissions.h"
+#include "tools/kraft-server/start_checks.h"
 #include "tools/kraft-server/systemd.h"
 #include "tools/kraft-server/tiering.h"
 #include "tools/kraft-server/unformatted.h"
@@ -66,6 +67,7 @@ struct program {
     struct node *node;             // the world
     struct server *server;         // the assembly
     struct http http;              // metrics, probes and console
+    struct next_start next_start;  // whether it would fail
     struct node_task reopen;       // of SIGHUP
     struct node_task recovered;    // starts `quorum_wait`
     struct node_timer quorum_wait; // of QUORUM_WAIT_MS
@@ -105,13 +107,11 @@ static int check_config(struct program *p, struct errmsg *msg)
 {
     struct log_sink warnings = {.write = print_warning, .level = LOG_LEVEL_WARN};
     http_warn_if_exposed(p->config, &warnings);
-    int err = certificates_load(p->config, &warnings, &p->tls, msg);
-    certificates_free(p->tls);
+    int err = start_check_secrets(p->config, &warnings, msg);
     if (err == 0)
         err = tiering_open_store(p->config, &warnings, &p->store, msg);
     store_close(p->store);
-    struct server_opts o = {.config = p->config, .log = &warnings, .sasl = sasl_posix()};
-    return err ? err : server_check_sasl(&o, msg);
+    return err;
 }
 
 static int read_config(struct program *p, struct errmsg *msg)
@@ -136,12 +136,8 @@ static int check_dirs(struct program *p, struct errmsg *msg)
     if (err == 0 && join_applies(c, p->dirs))
         return join_cluster(c, p->dirs, msg);
     if (err == 0)
-        err = meta_dirs_check(p->dirs, c->metadata_log_dir, c->id, NULL, msg);
-    if (err == ERR_NOTFOUND)
-        return unformatted_explain(c, p->dirs, msg);
-    if (err == 0 && c->is_controller)
-        err = raft_format_check_place(vfs_posix(), c->log_dirs, c->log_dirs_count, c->metadata_log_dir, msg);
-    return err;
+        err = start_check_directories(c, p->dirs, msg);
+    return err == ERR_NOTFOUND ? unformatted_explain(c, p->dirs, msg) : err;
 }
 
 static struct uuid directory_id(const struct meta_dirs *d, const char *path)
@@ -250,6 +246,7 @@ static int create(struct program *p, struct errmsg *msg)
         err = http_start(&p->http, p->node, c, &p->loggers, p->tls, msg);
     if (err != 0)
         return err;
+    next_start_init(&p->next_start, &p->options, c, p->dirs);
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);
     for (uint32_t i = 0; i < c->log_dirs_count; i++)
         ids[i] = directory_id(p->dirs, c->log_dirs[i]);
@@ -257,6 +254,7 @@ static int create(struct program *p, struct errmsg *msg)
                             .fs = vfs_posix(),
                             .sasl = sasl_posix(),
                             .tls = p->tls,
+                            .start_check = &p->next_start.check,
                             .log = &p->loggers.sink,
                             .config = c,
                             .cores = threads.cores,
@@ -303,6 +301,7 @@ static int run(struct program *p)
     mem_free(p->dirs);
     p->dirs = NULL;
     certificates_watch(p->tls, server_signal_loop(p->server));
+    next_start_watch(&p->next_start, server_signal_loop(p->server));
     p->reopen.run = reopen_task;
     node_on_signal(p->node, SIGHUP, server_signal_loop(p->server), &p->reopen);
     p->recovered = (struct node_task){.run = recovered_task};
@@ -321,6 +320,7 @@ static int run(struct program *p)
     node_shutdown(p->node, FLUSH_MS);
     p->node = NULL;
     server_free(p->server);
+    next_start_fini(&p->next_start);
     store_close(p->store);
     certificates_free(p->tls);
     http_fini(&p->http);

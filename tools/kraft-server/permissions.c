@@ -17,8 +17,9 @@ struct user_name {
 static struct user_name name_of(uid_t uid)
 {
     struct user_name name;
-    const struct passwd *user = getpwuid(uid);
-    if (user)
+    char strings[1024];
+    struct passwd entry, *user;
+    if (getpwuid_r(uid, &entry, strings, sizeof strings, &user) == 0 && user)
         (void)snprintf(name.text, sizeof name.text, "%s", user->pw_name);
     else
         (void)snprintf(name.text, sizeof name.text, "%u", uid);

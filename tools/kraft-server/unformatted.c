@@ -3,6 +3,7 @@
 #include "tools/kraft-server/unformatted.h"
 
 #include "raft/advice.h"
+#include "raft/format.h"
 
 #define FORMAT "kraft-format format --config FILE --cluster-id %s"
 
@@ -10,6 +11,9 @@ int unformatted_explain(const struct server_config *c, const struct meta_dirs *d
 {
     const char *dir = c->metadata_log_dir, *id = dirs->cluster_id[0] ? dirs->cluster_id : "ID";
     bool used = dirs->cluster_id[0] != 0; // another directory of this node is formatted
+    if (raft_format_has_log(vfs_posix(), dir))
+        return err_set(msg, ERR_NOTFOUND, ADVICE_IDENTIFY "%s", dir, id,
+                       used ? "" : ". This node's log and 'kraft-admin cluster' show the id");
     if (!c->is_controller)
         return err_set(msg, ERR_NOTFOUND,
                        "%s is not formatted: mount its disk, or run " FORMAT " --ignore-formatted", dir, id);

@@ -444,6 +444,7 @@ void controller_node_destroy(struct controller_node *cn)
 void controller_node_free(struct controller_node *cn)
 {
     MUST(cn->quorum == NULL);
+    standby_reports_fini(&cn->standby_reports);
     autopilot_host_free(cn->autopilot);
     mem_free(cn);
 }

@@ -3,8 +3,10 @@
 #ifndef KRAFT_SERVER_CONTROLLER_NODE_PRIV_H
 #define KRAFT_SERVER_CONTROLLER_NODE_PRIV_H
 
+#include "core/health/critical_count.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/active/controller_stats.h"
+#include "core/server/active/standby_reports.h"
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
 #define CONTROLLER_OUTSTANDING_BYTES (1024 * 1024) // above this much in flight the queue waits
@@ -82,6 +84,8 @@ struct controller_node {
     log_offset high_watermark;           // as last told to them
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
+    struct standby_reports standby_reports;
+    struct critical_count critical;
     unsigned twin_calls; // ObserveQuorum requests in a row that came under this node's own identity
     mono_us twin_called; // the last of them
     bool stopping;       // shutdown has begun

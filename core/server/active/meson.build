@@ -15,5 +15,6 @@ server_sources += files(
   'quorum_replicas.c',
   'quorum_size.c',
   'removal_log.c',
+  'standby_reports.c',
   'voter_replacement.c',
 )

@@ -15,6 +15,7 @@
 #include "core/base/types.h"
 #include "core/base/uuid.h"
 #include "core/config/thread_plan.h"
+#include "core/health/critical_count.h"
 #include "core/server/partition/broker_env.h"
 #include "core/server/partition/outage.h"
 #include "core/server/replicas/partition_cache.h"
@@ -69,6 +70,7 @@ struct broker {
     // For connections to the inter-broker listener; NULL: plaintext.
     const struct dial_security *peer_security;
     const struct dial_security *mirror_security; // for each of config->mirror_credentials
+    struct start_check *start_check;             // may be NULL
     struct tls_provider *tls;                    // the node's certificates; may be NULL
     struct mirror_service *mirrors;              // copies the topics of other clusters
     void *ops_data;                              // the assembly's own
@@ -95,7 +97,8 @@ struct broker {
     const struct image *image;                // newest published image; one reference
     _Atomic broker_epoch epoch;    // of our registration; -1 before. Written by the lifecycle, read anywhere
     atomic_bool heartbeats_denied; // the last one lacked the right; the same
-    const struct scram_login *own_logins;              // one for each enum node_listener_kind; may be NULL
+    const struct scram_login *own_logins; // one for each enum node_listener_kind; may be NULL
+    struct critical_count critical;
     _Atomic(const struct scram_login *) failing_login; // an own one that matches no credential; NULL: none
     struct creation_failures creation_failures;
 

@@ -3,12 +3,44 @@
 #include "core/server/health/node_problems.h"
 
 #include "core/config/resolve.h"
+#include "core/record/batch.h"
 #include "core/server/broker/replica_sample.h"
 #include "core/server/controller_client/internal_topics.h"
+#include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_outages.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
+#include "core/server/upkeep/file_watch.h"
+
+#define SMALLEST_BATCH_BYTES (BATCH_HEADER_BYTES + 7) // with one record that has no key and no value
+
+struct file_examination {
+    struct problems *list;
+    const struct image *image;
+    broker_id broker;
+};
+
+static void add_deleted_files(void *data, struct uuid id, partition_id index, enum plog_files files)
+{
+    const struct file_examination *e = data;
+    const struct image_topic *t = image_topic(e->image, id);
+    if (t)
+        problems_add_partition(e->list,
+                               files == PLOG_FILES_OPEN ? PROBLEM_FILES_DELETED : PROBLEM_DIRECTORY_GONE,
+                               e->broker, topic_name(t), index);
+}
+
+static void examine_batch_limit(struct problems *list, struct broker *b, const struct image *image,
+                                struct problem_subject s)
+{
+    struct config_chain chain =
+        image_configs(image, b->settings.config, b->settings.id, CONFIG_RESOURCE_TOPIC, s.topic);
+    long long limit = config_resolve_long(&chain, CONFIG_KIND_TOPIC, "max.message.bytes");
+    if (limit < SMALLEST_BATCH_BYTES)
+        problems_add(list, PROBLEM_BATCH_LIMIT_TOO_LOW, s, SLICE_FMT " (%lld bytes)", SLICE_ARG(s.topic),
+                     limit);
+}
 
 static void examine_damage(struct problems *list, struct broker *b, const struct image *image)
 {
@@ -55,11 +87,15 @@ static void examine_leaders(struct problems *list, struct broker *b, const struc
 {
     int64_t transaction_ms_max = config_resolve_long(&(struct config_chain){.file = b->settings.config},
                                                      CONFIG_KIND_BROKER, "transaction.max.timeout.ms");
+    const struct image_topic *last = NULL; // the partitions of a topic come in a row
     for (struct image_walk w = {0}; image_walk_next(image, IMAGE_SET_LEADER, b->settings.id, &w);) {
         struct uuid id = topic_id(w.topic);
         struct partition *p = replica_manager_find(b->replicas, &id, w.index);
         struct problem_subject subject = {
             .node = b->settings.id, .topic = topic_name(w.topic), .partition = w.index};
+        if (w.topic != last)
+            examine_batch_limit(list, b, image, subject);
+        last = w.topic;
         if (p)
             add_outages(list, subject, partition_review_outages(p, transaction_ms_max));
         partition_unref(p);
@@ -78,8 +114,9 @@ static void examine_internal_topics(struct problems *list, struct broker *b, con
 void problems_of_broker(struct problems *list, struct broker *b, const struct image *image)
 {
     examine_damage(list, b, image);
+    file_watch_list(b->replicas, add_deleted_files, &(struct file_examination){list, image, b->settings.id});
     examine_access(list, b, image);
-    problems_of_certificates(list, b->tls, b->settings.id, node_wall(b->node));
+    problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;
     if (lead_seconds > 0)
         problems_add(list, PROBLEM_CLOCK_AHEAD, OF_NODE(b->settings.id), "by %lld s", lead_seconds);

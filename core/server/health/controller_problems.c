@@ -94,17 +94,26 @@ static void examine_autopilot(struct problems *list, struct controller_node *cn)
                          SLICE_ARG(last->waits[i].message));
 }
 
+void problems_of_controller_itself(struct problems *list, struct controller_node *cn)
+{
+    node_id self = cn->opts.controller->id;
+    problems_of_setup(list, cn->opts.tls, cn->opts.start_check, self, node_wall(cn->opts.node));
+    if (quorum_files_are_damaged(cn->quorum))
+        problems_add(list, PROBLEM_METADATA_FILES_DAMAGED, OF_NODE(self), NULL);
+    if (quorum_is_active(cn->quorum) && !quorum_has_space(cn->quorum))
+        problems_add(list, PROBLEM_METADATA_DISK_FULL, OF_NODE(self), NULL);
+    else if (quorum_disk_is_full(cn->quorum))
+        problems_add(list, PROBLEM_STANDBY_DISK_FULL, OF_NODE(self), NULL);
+}
+
 void problems_of_controller(struct problems *list, struct controller_node *cn)
 {
     if (cn->opts.reach)
         problems_of_links(list, cn->opts.reach, node_now(cn->opts.loop));
     examine_membership(list, cn);
-    node_id self = cn->opts.controller->id;
-    problems_of_certificates(list, cn->opts.tls, self, node_wall(cn->opts.node));
+    problems_of_controller_itself(list, cn);
     if (!quorum_is_active(cn->quorum))
         return;
-    if (!quorum_has_space(cn->quorum))
-        problems_add(list, PROBLEM_METADATA_DISK_FULL, OF_NODE(self), NULL);
     problems_of_image(list, image_visible(controller_node_image(cn)),
                       cn->opts.controller->min_insync_replicas);
     examine_voters(list, cn);

@@ -2,9 +2,10 @@
 server_sources += files(
   'broker_problems.c',
   'broker_stats.c',
-  'certificate_problems.c',
   'client_census.c',
   'controller_problems.c',
   'problem_watch.c',
+  'setup_problems.c',
+  'standby_reporter.c',
   'tier_report.c',
 )

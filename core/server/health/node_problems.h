@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_NODE_PROBLEMS_H
 
 #include "core/health/problems.h"
+#include "core/health/start_check.h"
 #include "core/security/tls_provider.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/broker/broker.h"
@@ -12,12 +13,15 @@
 void problems_of_broker(struct problems *list, struct broker *b, const struct image *image);
 // On the controller loop. The active controller adds those of the whole cluster.
 void problems_of_controller(struct problems *list, struct controller_node *cn);
+// The part of those that no other node can see.
+void problems_of_controller_itself(struct problems *list, struct controller_node *cn);
 // The links between nodes that this node knows to be broken. Any thread.
 void problems_of_links(struct problems *list, struct reach *reach, mono_us now);
 // Adds that the node's password does not open that SCRAM credential.
 void problem_of_login(struct problems *list, const struct image *image, node_id node, int8_t mechanism,
                       struct slice user);
-// Those of the node's certificates; `tls` may be NULL. Any thread.
-void problems_of_certificates(struct problems *list, struct tls_provider *tls, node_id self, time_ms now);
+// Those of the node's certificates and of its next start; `tls` and `start` may be NULL. Any thread.
+void problems_of_setup(struct problems *list, struct tls_provider *tls, struct start_check *start,
+                       node_id self, time_ms now);
 
 #endif

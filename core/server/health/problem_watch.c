@@ -51,6 +51,7 @@ static void examine_controller_cb(struct node_timer *t)
     arena_init(&arena);
     struct problems list = {.arena = &arena};
     problems_of_controller(&list, w->controller);
+    standby_reporter_send(&w->reporter);
     examined_cb(w, &list);
     arena_fini(&arena);
 }
@@ -65,13 +66,20 @@ void problem_watch_broker(struct problem_watch *w, struct node_loop *loop, struc
 }
 
 void problem_watch_controller(struct problem_watch *w, struct node_loop *loop, struct controller_node *cn,
-                              struct log_sink *log)
+                              struct controller_channel *channel, struct log_sink *log)
 {
     w->loop = loop;
     w->log = log;
     w->controller = cn;
+    w->reporter = (struct standby_reporter){.controller = cn, .channel = channel};
     w->timer.fire = examine_controller_cb;
     pause_watch(w);
+}
+
+void problem_watch_note_leader(struct problem_watch *w)
+{
+    if (w->controller && !w->stopped)
+        standby_reporter_send(&w->reporter);
 }
 
 void problem_watch_stop(struct problem_watch *w)

@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_PROBLEM_WATCH_H
 
 #include "core/server/health/node_problems.h"
+#include "core/server/health/standby_reporter.h"
 
 #define PROBLEM_WATCH_MS 5000 // between two examinations
 
@@ -13,6 +14,7 @@ struct problem_watch {
     struct log_sink *log;
     struct broker *broker;
     struct controller_node *controller;
+    struct standby_reporter reporter; // with `controller`
     struct node_timer timer;
     bool stopped;
     _Atomic int64_t counts[PROBLEMS]; // at the last examination; any thread may read them
@@ -21,7 +23,8 @@ struct problem_watch {
 // All on `loop`. A watch may be stopped before it was started, and more than once; it then stays stopped.
 void problem_watch_broker(struct problem_watch *w, struct node_loop *loop, struct broker *b);
 void problem_watch_controller(struct problem_watch *w, struct node_loop *loop, struct controller_node *cn,
-                              struct log_sink *log);
+                              struct controller_channel *channel, struct log_sink *log);
+void problem_watch_note_leader(struct problem_watch *w); // a new active controller has no report yet
 void problem_watch_stop(struct problem_watch *w);
 
 #endif

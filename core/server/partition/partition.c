@@ -78,6 +78,7 @@ void partition_unref(struct partition *p)
     if (p->log != NULL) {
         plog_drop(p->log);
     }
+    plog_presence_fini(&p->presence);
     topic_rules_unref(p->rules);
     traffic_release(p->hot.traffic);
     partition_state_fini(&p->state);

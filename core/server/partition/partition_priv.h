@@ -9,6 +9,7 @@
 #include "core/server/partition/outage.h"
 #include "core/server/partition/partition.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_presence.h"
 
 // Committed records that a replica has lost (partition_loss.h).
 struct partition_loss {
@@ -83,6 +84,8 @@ struct partition {
     struct partition_meter meter;     // its traffic
     struct damage_state damage;       // see partition_damage.h
     struct partition_outages outages; // as leader
+    struct plog_presence presence;    // belongs to the thread of upkeep/file_watch.h
+    _Atomic enum plog_files files;    // what that has found; read without the lock
     struct partition_tier *tier;      // see partition_tier.h; NULL unless it is tiered
     struct partition_mirror *mirror;  // see partition_mirror.h; NULL unless it is or was mirrored
 };

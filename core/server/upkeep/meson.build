@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'cleaner.c',
+  'file_watch.c',
   'local_retention.c',
   'log_move.c',
   'log_mover.c',

@@ -4,6 +4,7 @@
 
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/upkeep/file_watch.h"
 
 // Errors: ERR_NOTFOUND, ERR_OFFLINE, or those of a load.
 static int load(struct replica_check *c, struct errmsg *msg)
@@ -36,6 +37,10 @@ int16_t replica_check_step(struct replica_check *c, struct plog_check_args args,
                            struct plog_check_result *out, struct errmsg *msg)
 {
     args.spare_cache = true;
+    // A check reads by name, and would take a deleted file for damage even while it is open.
+    if (!c->reviewed && file_watch_review(c->partition, msg) != PLOG_FILES_PRESENT)
+        return KE_KAFKA_STORAGE_ERROR;
+    c->reviewed = true;
     int err = load(c, msg);
     if (err == ERR_NOTFOUND)
         return KE_UNKNOWN_TOPIC_OR_PARTITION;

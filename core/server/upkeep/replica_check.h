@@ -17,6 +17,7 @@
 struct replica_check {
     struct partition *partition; // one reference
     struct plog_visit visit;     // zero unless this check has loaded the log
+    bool reviewed;               // its files were found present (file_watch.h)
     uint64_t cost;               // bytes read plus the charge for loading; the caller may reset it
 };
 

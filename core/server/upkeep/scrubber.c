@@ -24,6 +24,7 @@
 #include "core/config/pools.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/image_configs.h"
+#include "core/server/upkeep/file_watch.h"
 #include "core/server/upkeep/replica_check.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/upkeep/upkeep.h"
@@ -42,9 +43,10 @@ struct scrubber {
     struct task_class class; // of `task` alone
     struct task task;
     struct throttle throttle;
-    mono_us started;     // of the task
-    int64_t interval_ms; // kraft.log.scrub.interval.ms
-    uint64_t step_bytes; // for the next step
+    struct file_watch files; // shares the thread, and runs even if the scrubber is switched off
+    mono_us started;         // of the task
+    int64_t interval_ms;     // kraft.log.scrub.interval.ms
+    uint64_t step_bytes;     // for the next step
 
     struct scrub_checkpoint at; // the position
     bool restored;              // the checkpoint has been read
@@ -336,6 +338,7 @@ struct scrubber *scrubber_create(struct replica_manager *m)
                                         .step = step,
                                         .pool = pool_create(m->env->node, POOL_SCRUBBER),
                                         .throttle = &s->throttle});
+    file_watch_init(&s->files, m, s->class.pool);
     s->at.partition = -1;
     s->stats.progress = 1;
     throttle_init(&s->throttle);
@@ -347,12 +350,14 @@ void scrubber_start(struct scrubber *s)
 {
     s->started = s->saved = node_now(s->manager->env->scheduler->loop);
     task_wake_after(&s->class, &s->task, IDLE_CHECK_MS);
+    file_watch_start(&s->files);
 }
 
 void scrubber_destroy(struct scrubber *s)
 {
     save(s);
     partition_unref(s->check.partition); // a log that is still loaded is closed like any other
+    file_watch_fini(&s->files);
     mem_free(s->topics);
     throttle_fini(&s->throttle);
     mutex_fini(&s->lock);

@@ -58,7 +58,9 @@ def test_an_older_controller_and_its_broker_are_still_checked(cluster):
     old.program = previous / 'kraft-server'
     new = monitoring.enable(add_broker(cluster, old, 2))
     brokers = replicated.Brokers([old.start(), new.start()])
-    assert health(new)['healthy'] and health(old)['healthy']
+    for report in health(new), health(old):
+        assert report['healthy'] and not report['complete']
+        assert [(row['check'], row.get('node')) for row in report['not_checked']] == [('broker_problems', 1), ('controller_problems', None)]
 
     for node in brokers.nodes:
         verifying.fill(brokers, f'on-{node.id}', [node.id])
@@ -66,3 +68,13 @@ def test_an_older_controller_and_its_broker_are_still_checked(cluster):
     for node in brokers.nodes:
         assert [(problem['problem'], problem['node']) for problem in health(node)['problems']] == [('unreadable_records', 1), ('unreadable_records', 2)]
     until('the console', lambda: '2 replicas are damaged and have no good copy' in monitoring.problems(new))
+
+
+def test_older_brokers_cannot_vouch_for_a_new_controller(cluster):
+    controller = cluster.add(1, roles='controller')
+    controller.format(cluster.cluster_id, '--standalone')
+    old = add_broker(cluster, controller.start(), 2)
+    old.program = releases.release_tools(releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server'
+    shown = kraft.admin(old.start().address, 'health').stdout
+    assert shown.startswith('healthy as far as checked: ') and 'not checked: lost records' in shown
+    assert not health(old)['complete']

@@ -5,6 +5,8 @@
 // single controller) is only reported, unless --strict is given; otherwise such a cluster could never be
 // restarted.
 #include "core/controller/restart_risk.h"
+#include "core/health/problems_wire.h"
+#include "core/protocol/gen/describe_problems_request.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -82,6 +84,34 @@ static json_t *check_quorum(struct admin *a, struct verdict *v, const struct quo
                      admin_numbers_json(q->caught_up.ids, q->caught_up.count), "needed", needed);
 }
 
+static bool is_worse_after_restart(const struct problem_type *type)
+{
+    static const enum problem problems[] = {PROBLEM_FILES_DELETED, PROBLEM_METADATA_FILES_DAMAGED,
+                                            PROBLEM_NEXT_START_FAILS};
+    for (size_t i = 0; i < sizeof problems / sizeof *problems; i++)
+        if (type == &problem_types[problems[i]])
+            return true;
+    return false;
+}
+
+// A node that is too old, or does not answer, has no such problem to tell.
+static void check_problems(struct admin *a, struct verdict *v, const struct inventory_broker *broker,
+                           bool is_voter)
+{
+    struct problems found = {.arena = &a->arena};
+    struct kp_describe_problems_response r;
+    if (broker && !broker->info.fenced &&
+        admin_call_node(a, v->node, KP_API_DESCRIBE_PROBLEMS, -1,
+                        &(struct kp_describe_problems_request){.cluster = false}, &r) == 0)
+        problems_take_response(&found, &r);
+    if (is_voter && admin_call(a, KP_API_DESCRIBE_PROBLEMS,
+                               &(struct kp_describe_problems_request){.cluster = true}, &r) == 0)
+        problems_take_response(&found, &r);
+    for (const struct finding *f = found.first; f; f = f->next)
+        if (f->subject.node == v->node && is_worse_after_restart(f->type))
+            (void)add_reason(v, f->type->code, true, finding_message(f, &a->arena));
+}
+
 int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out)
 {
     struct verdict v = {.node = node, .strict = args_flag(&a->args, "strict")};
@@ -102,6 +132,7 @@ int brokers_restart_verdict(struct admin *a, broker_id node, json_t **out)
     v.margin = (int32_t)margin;
     v.reasons = json_array();
     json_t *voters = check_quorum(a, &v, &quorum);
+    check_problems(a, &v, inventory_broker(&inv, v.node), broker_list_has(quorum.voters, v.node));
     for (enum restart_risk risk = 0; risk < RISK_NONE; risk++)
         check_partitions(a, &v, &inv, risk);
     *out = json_pack("{s:i, s:b, s:o, s:o}", "broker", v.node, "can_restart", !v.blocked, "reasons",

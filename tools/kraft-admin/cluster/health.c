@@ -2,8 +2,8 @@
 // kraft-admin health: one verdict on the controllers, brokers, disks and partitions.
 //
 // It lists the problems that the nodes report, and those that a client can see by itself. The latter are all
-// that there is for Apache Kafka and for Kraft before 0.4.0. A check that the user lacks the rights for is
-// reported as not made.
+// that there is for Apache Kafka and for Kraft before 0.4.0. What it cannot look at, for want of a right or
+// because a node is too old, it lists as not checked. That does not change the exit status.
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
 #include "core/protocol/gen/describe_broker_stats_request.h"
@@ -35,6 +35,7 @@ struct health {
     json_t *report;        // of the last check; NULL if no server answered
     bool may_describe;     // the user may describe the cluster
     broker_id relay;       // has answered DescribeProblems in this check; -1: none has
+    bool has_kraft;        // a broker of any release of Kraft has answered in this check
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
     int64_t asked_ms;      // when the active controller was last asked
@@ -49,6 +50,15 @@ static void set_number(struct health *h, const char *key, int64_t value)
 static const char *topic_text(struct health *h, struct slice name)
 {
     return arena_printf(&h->a->arena, SLICE_FMT, SLICE_ARG(name));
+}
+
+// `node`: -1 none.
+static void leave_unchecked(struct health *h, const char *check, node_id node, const char *message)
+{
+    json_t *row = json_pack("{s:s, s:s}", "check", check, "message", message);
+    if (node >= 0)
+        json_object_set_new(row, "node", json_integer(node));
+    json_array_append_new(json_object_get(h->report, "not_checked"), row);
 }
 
 // Brokers wait for a controller, so a quick failure more likely means that the broker is stopping.
@@ -118,9 +128,16 @@ static void ask_controller(struct health *h)
     int rc = admin_call(h->a, KP_API_DESCRIBE_PROBLEMS, &q, &r);
     if (rc == ERR_UNSUPPORTED && h->relay >= 0) // an older broker cannot forward it
         rc = admin_call_node(h->a, h->relay, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
-    if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION))
+    if (rc == ERR_UNSUPPORTED || (rc == 0 && r.error_code == KE_UNSUPPORTED_VERSION)) {
+        if (h->has_kraft) // a cluster of Apache Kafka has no more to tell
+            leave_unchecked(
+                h, "controller_problems", -1,
+                rc ? "lost records and what else the controllers know, because no broker runs 0.4.0 or later"
+                   : "lost records and what else the controllers know, because the active one does not run "
+                     "0.4.0 or later");
         return;
-    if (rc != 0 || r.error_code)
+    }
+    if (rc != 0 || (r.error_code && r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED))
         miss_controller(h, rc ? h->a->err.text : kafka_error_name(r.error_code));
     problems_take_response(&h->found, &r);
 }
@@ -161,15 +178,30 @@ static int ask_older_broker(struct health *h, broker_id id, int16_t *error)
     return 0;
 }
 
+static int check_older_broker(struct health *h, broker_id id, int16_t *error)
+{
+    struct kclient_conn *conn;
+    int rc = kclient_node(h->a->client, id, &conn, &h->a->err);
+    if (rc == 0 && kclient_version(conn, KP_API_DESCRIBE_REPLICAS, -1) >= 0) {
+        h->has_kraft = true;
+        leave_unchecked(
+            h, "broker_problems", id,
+            arena_printf(&h->a->arena, "most problems of broker %d, which runs a release before 0.4.0", id));
+    }
+    return rc == 0 && h->may_describe ? ask_older_broker(h, id, error) : rc;
+}
+
 static int ask_broker(struct health *h, broker_id id, int16_t *error)
 {
     const struct kp_describe_problems_request q = {.cluster = false};
     struct kp_describe_problems_response r;
     int rc = admin_call_node(h->a, id, KP_API_DESCRIBE_PROBLEMS, -1, &q, &r);
     if (rc != 0)
-        return rc == ERR_UNSUPPORTED ? ask_older_broker(h, id, error) : rc;
+        return rc == ERR_UNSUPPORTED ? check_older_broker(h, id, error) : rc;
     h->relay = id;
-    *error = r.error_code;
+    h->has_kraft = true;
+    if (r.error_code != KE_CLUSTER_AUTHORIZATION_FAILED)
+        *error = r.error_code;
     problems_take_response(&h->found, &r);
     return 0;
 }
@@ -177,9 +209,8 @@ static int ask_broker(struct health *h, broker_id id, int16_t *error)
 // Returns whether the broker answers.
 static bool check_broker(struct health *h, broker_id id)
 {
-    struct kclient_conn *conn;
     int16_t error = KE_NONE;
-    int rc = h->may_describe ? ask_broker(h, id, &error) : kclient_node(h->a->client, id, &conn, &h->a->err);
+    int rc = ask_broker(h, id, &error);
     if (rc != 0 || error != KE_NONE)
         problems_add(&h->found, PROBLEM_BROKER_UNREACHABLE, OF_NODE(id), "%s",
                      rc ? h->a->err.text : kafka_error_name(error));
@@ -284,6 +315,7 @@ static int survey(struct health *h)
     json_decref(h->report);
     h->report = NULL;
     h->is_in_doubt = false;
+    h->has_kraft = false;
     h->relay = -1;
     int status = admin_connect(a);
     if (status != ADMIN_OK || (status = admin_metadata(a, NULL, &m)) != ADMIN_OK)
@@ -293,11 +325,16 @@ static int survey(struct health *h)
         return admin_failed(a, rc);
     if (cluster.error_code)
         return admin_refusal(a, SLICE_LIT("cluster"), cluster.error_code, cluster.error_message);
-    h->report = json_pack("{s:b, s:o, s:n, s:[], s:[]}", "healthy", false, "cluster_id",
-                          admin_text(cluster.cluster_id), "controller", "problems", "warnings");
+    h->report =
+        json_pack("{s:b, s:o, s:n, s:[], s:[], s:[]}", "healthy", false, "cluster_id",
+                  admin_text(cluster.cluster_id), "controller", "problems", "warnings", "not_checked");
     json_object_clear(h->moving);
     h->found = (struct problems){.arena = &a->arena};
     bool has_controller = check_quorum(h);
+    if (!h->may_describe)
+        leave_unchecked(
+            h, "details", -1,
+            "controllers, disks and the details of other problems, which need Describe on the cluster");
     check_links(h, &cluster);
     check_partitions(h, &m);
     json_t *mirrors = h->may_describe ? mirror_check_health(a, &h->found) : NULL;
@@ -305,10 +342,10 @@ static int survey(struct health *h)
         json_object_set_new(h->report, "mirrors", mirrors);
     // What the nodes repeat of the findings above is left out.
     check_brokers(h, &cluster);
-    if (has_controller)
+    if (has_controller || !h->may_describe)
         ask_controller(h);
     report_problems(h);
-    json_object_set_new(h->report, "complete", json_boolean(h->may_describe));
+    json_object_set_new(h->report, "complete", json_boolean(!field_at(h->report, "not_checked", 0)));
     return ADMIN_OK;
 }
 
@@ -328,23 +365,27 @@ static enum waiting_outcome check(struct admin *a, void *data, int *status)
     return first ? WAITING_AGAIN : WAITING_DONE;
 }
 
+#define TOTALS                                                                                               \
+    "{brokers_up} of {brokers} broker{brokers#} up, {partitions} partition{partitions#}, active controller " \
+    "{controller|unknown}"
+
 static void print_report(struct admin *a, json_t *report)
 {
-    static const struct view verdict = {
-        .line = "{healthy?healthy:not healthy}: {brokers_up} of {brokers} broker{brokers#} up, "
-                "{partitions} partition{partitions#}, active controller {controller|unknown}"};
+    static const struct view verdict = {.line = "{healthy?healthy:not healthy}: " TOTALS};
+    static const struct view partial_verdict = {
+        .line = "{healthy?healthy as far as checked:not healthy}: " TOTALS};
+    static const struct view unchecked = {.line = "  not checked: {message}"};
     static const struct view problem = {.line = "  {severity}: {message}\n    next: {next}"};
     static const struct view mirror = {
         .line = "  mirror {mirror}: {state}, lag {lag_records|unknown} ({lag_ms} ms)"};
-    (void)admin_print(a, json_incref(report), &verdict);
+    bool complete = json_is_true(json_object_get(report, "complete"));
+    (void)admin_print(a, json_incref(report), complete ? &verdict : &partial_verdict);
     if (!a->json) {
         view_print(&mirror, json_object_get(report, "mirrors"), stdout);
         view_print(&problem, json_object_get(report, "problems"), stdout);
         view_print(&problem, json_object_get(report, "warnings"), stdout);
+        view_print(&unchecked, json_object_get(report, "not_checked"), stdout);
     }
-    if (!json_is_true(json_object_get(report, "complete")))
-        (void)admin_refused(a, "warning: checking controllers and disks needs Describe on the cluster; "
-                               "lost and damaged records were not looked for either");
 }
 
 static int health(struct admin *a)
@@ -379,7 +420,8 @@ const struct admin_verb health_verbs[] = {
       .purpose = "check the controllers, brokers, disks and partitions",
       .options = options,
       .flags = ADMIN_OFFLINE,
-      .details = "Exits with 0 if the cluster is healthy, 1 if it is not, and 3 if no server answers.",
+      .details = "Exits with 0 if the cluster is healthy, 1 if it is not, and 3 if no server answers. If it "
+                 "could not check everything, it says \"healthy as far as checked\" and lists the rest.",
       .example = "kraft-admin health --wait 2m --brokers 3"},
      health},
     {.run = NULL},

@@ -8,6 +8,7 @@
 #include "core/protocol/gen/describe_losses_request.h"
 #include "core/protocol/gen/describe_losses_response.h"
 #include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/storage/loss_sources.h"
 
 typedef struct kp_describe_losses_response_loss listed_loss;
 
@@ -126,16 +127,14 @@ static const char *scope_of(struct admin *a, const struct listing *l)
     return arena_printf(&a->arena, "%s --partition %d", topic, l->request.partition_index);
 }
 
-static void print_next_steps(struct admin *a, const struct listing *l)
+static void print_next_steps(struct admin *a, const struct listing *l, const json_t *rows)
 {
     (void)putchar('\n');
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
         if (has_cause(l, causes[i].name))
             (void)printf("%s: %s\n", causes[i].name, causes[i].meaning);
-    (void)printf("\nA replica that still has such records sets them aside when it runs again, and\n"
-                 "'kraft-admin log-dirs' lists them. To put them back, run this on that broker's machine:\n"
-                 "  kraft-admin replay --topic TOPIC --partition N LOG_DIR/TOPIC-N/FILE.cutoff\n"
-                 "To take these losses off the list:\n"
+    loss_sources_print(rows);
+    (void)printf("Afterwards, to take these losses off the list:\n"
                  "  kraft-admin losses confirm %s --up-to %lld\n",
                  scope_of(a, l), (long long)highest_id(l));
 }
@@ -146,9 +145,12 @@ static int list(struct admin *a)
     int status = find_losses(a, &l);
     if (status != ADMIN_OK)
         return status;
-    status = admin_print(a, rows_json(&l), &table);
+    json_t *rows = rows_json(&l);
+    loss_sources_add(a, rows);
+    status = admin_print(a, json_incref(rows), &table);
     if (!a->json && l.response.losses_count > 0)
-        print_next_steps(a, &l);
+        print_next_steps(a, &l, rows);
+    json_decref(rows);
     return status;
 }
 

@@ -2,6 +2,7 @@
 // DescribeProblems (Kraft only): what is wrong with this node, or with the cluster.
 #include "core/health/problems_wire.h"
 #include "core/protocol/gen/describe_problems_request.h"
+#include "core/server/active/controller_node_priv.h"
 #include "core/server/api/api.h"
 #include "core/server/controller_client/forward.h"
 #include "core/server/health/broker_stats.h"
@@ -32,30 +33,106 @@ static void forwarded_cb(struct request *rq, int16_t error, struct slice answer,
         refuse(rq, (enum kafka_error)error);
 }
 
-void api_describe_problems(struct request *rq)
+// These two return whether the node must answer for itself.
+static bool is_for_broker(struct request *rq)
 {
     const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
     if (!in || !request_has_room(rq, 2, rq->frame.len)) // for the Envelope, and its copy on the way out
-        return;
-    if (in->cluster)
+        return false;
+    bool forwards = in->cluster;
+    if (forwards)
         forward_bytes(request_broker(rq)->forwarder, rq, rq->frame, forwarded_cb, NULL);
-    else if (!broker_stats_examine(request_broker(rq), rq->loop->loop, rq, reply))
+    return !forwards;
+}
+
+static bool is_for_controller(struct request *rq)
+{
+    const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
+    if (!in)
+        return false;
+    if (!in->cluster || quorum_is_active(controller_node_quorum(rq->listener->controller_node)))
+        return true;
+    if (rq->embedded_cb)
+        request_embedded_refuse(rq);
+    refuse(rq, KE_NOT_CONTROLLER);
+    return false;
+}
+
+static struct problems examine_controller(struct request *rq)
+{
+    struct controller_node *cn = rq->listener->controller_node;
+    struct problems list = {.arena = &rq->arena};
+    problems_of_controller(&list, cn);
+    if (quorum_is_active(cn->quorum))
+        standby_reports_list(&cn->standby_reports, cn->opts.controller->id, node_now(cn->opts.loop), &list);
+    return list;
+}
+
+void api_describe_problems(struct request *rq)
+{
+    if (is_for_broker(rq) && !broker_stats_examine(request_broker(rq), rq->loop->loop, rq, reply))
         refuse(rq, KE_BROKER_NOT_AVAILABLE);
 }
 
 void api_describe_problems_on_controller(struct request *rq)
 {
-    const struct kp_describe_problems_request *in = REQUEST_DECODE(rq, describe_problems_request);
-    struct controller_node *cn = rq->listener->controller_node;
-    struct problems list = {.arena = &rq->arena};
-    if (!in)
+    if (!is_for_controller(rq))
         return;
-    if (in->cluster && !quorum_is_active(controller_node_quorum(cn))) {
-        if (rq->embedded_cb)
-            request_embedded_refuse(rq);
-        refuse(rq, KE_NOT_CONTROLLER);
-        return;
-    }
-    problems_of_controller(&list, cn);
+    struct problems list = examine_controller(rq);
     reply(rq, &list);
+}
+
+// ---- without Describe on the cluster --------------------------------------------------------------------
+
+static int64_t count_critical(const struct problems *list)
+{
+    int64_t count = 0;
+    for (const struct finding *f = list->first; f; f = f->next)
+        count += f->type->severity == SEVERITY_CRITICAL;
+    return count;
+}
+
+static void deny_with_count(struct request *rq, int64_t count)
+{
+    struct problems list = {.arena = &rq->arena};
+    if (count > 0)
+        problems_add(&list, PROBLEM_HIDDEN_PROBLEMS, OF_CLUSTER, NULL);
+    struct kp_describe_problems_response out = problems_to_response(&list);
+    out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
+    REQUEST_REPLY(rq, describe_problems_response, &out);
+}
+
+static void counted_cb(void *request, struct problems *list)
+{
+    struct request *rq = request;
+    struct critical_count *critical = &request_broker(rq)->critical;
+    critical->count = count_critical(list);
+    deny_with_count(rq, critical->count);
+}
+
+static void deny_on_broker(struct request *rq)
+{
+    struct broker *b = request_broker(rq);
+    if (!critical_count_renew(&b->critical, node_clock(b->node)) ||
+        !broker_stats_examine(b, rq->loop->loop, rq, counted_cb))
+        deny_with_count(rq, b->critical.count);
+}
+
+static void deny_on_controller(struct request *rq)
+{
+    struct controller_node *cn = rq->listener->controller_node;
+    if (critical_count_renew(&cn->critical, node_clock(cn->opts.node))) {
+        struct problems list = examine_controller(rq);
+        cn->critical.count = count_critical(&list);
+    }
+    deny_with_count(rq, cn->critical.count);
+}
+
+void api_describe_problems_deny(struct request *rq)
+{
+    bool on_controller = rq->listener->controller;
+    if (on_controller && is_for_controller(rq))
+        deny_on_controller(rq);
+    else if (!on_controller && is_for_broker(rq))
+        deny_on_broker(rq);
 }

@@ -21,6 +21,7 @@ server_sources += files(
   'api_envelope.c',
   'api_manage_set_aside.c',
   'api_report_logs.c',
+  'api_report_problems.c',
   'api_retry_log_dirs.c',
   'api_unregister_broker.c',
   'api_update_features.c',

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Problems of files that somebody has deleted or edited under a running node, and of settings that stop writes."""
+import json
+import os
+import re
+import shutil
+from pathlib import Path
+
+import guarded
+import kraft
+import quorum
+import replicated
+import sasl
+import test_losses
+import verifying
+import wire
+from cases_disks import node_on_a_small_disk
+from problem_cases import case
+from test_full_disk import Disk
+
+
+def restart_blockers(through, node):
+    done = kraft.admin(through.address, 'brokers', 'can-restart', str(node.id), '--output', 'json', check=False)
+    return [reason['risk'] for reason in json.loads(done.stdout)['reasons'] if reason['blocking']]
+
+
+@case('files_deleted')
+def segment_deleted_on_a_full_disk(cluster, operator, stack):
+    node, disk = node_on_a_small_disk(cluster, stack)
+    replicated.Brokers([node]).produce('t', wire.batch())
+    segment, = Path(disk.path, 'data', 't-0').glob('*.log')
+    records, ballast = segment.read_bytes(), disk.fill()
+    segment.unlink()
+    assert 'cannot be written back: the disk has no room' in verifying.verify(node).stdout
+    assert operator.sees(node).endswith(': t-0')
+    assert restart_blockers(node, node) == ['files_deleted']
+    operator.follows()
+    os.remove(ballast)
+    kraft.wait_for('the segment', segment.exists)
+    assert segment.read_bytes() == records
+
+
+@case('directory_gone', slow=False)
+def directory_of_an_idle_log_moved_away(cluster, operator, tmp_path):
+    node, _ = test_losses.one_node(cluster)
+    node.stop()
+    node.start()
+    shutil.move(Path(node.data, 't-0'), tmp_path)
+    assert verifying.verify(node).returncode == 1
+    assert operator.sees(node).endswith(': t-0')
+    operator.follows()
+    shutil.move(tmp_path / 't-0', node.data)
+    assert verifying.verify(node).returncode == 0
+
+
+@case('metadata_files_damaged')
+def metadata_disk_taken_away(cluster, operator):
+    node, _ = test_losses.one_node(cluster)
+    metadata = Path(cluster.root, 'metadata')
+    away = metadata.rename(Path(cluster.root, 'away'))
+    operator.sees(node)
+    assert 'metadata_files_damaged' in restart_blockers(node, node)
+    operator.follows()
+    away.rename(metadata)
+
+
+@case('next_start_fails')
+def identity_deleted(cluster, operator):
+    node = cluster.single()
+    identity = Path(node.data, 'meta.properties')
+    identity.unlink()
+    lines, = re.findall(r'meta.properties is gone; its lines were (.*)', operator.sees(node))
+    assert restart_blockers(node, node) == ['next_start_fails']
+    operator.follows()
+    identity.write_text(lines.replace(' ', '\n'))
+
+
+@case('next_start_fails')
+def mistyped_file_of_a_standby_controller(cluster, operator):
+    controllers, (broker,) = quorum.build(cluster, controllers=2)
+    kraft.start_all(cluster.nodes)
+    standby, = (node for node in controllers if node.id != quorum.leader_of(broker))
+    with open(standby.config, 'a') as config:
+        config.write('log.retention.ms=7d\n')
+    assert re.match(f'node {standby.id} would fail .*Invalid value 7d for configuration log.retention.ms', operator.sees(broker))
+    assert restart_blockers(broker, standby) == ['next_start_fails']
+    operator.follows()
+    standby.write_config()
+
+
+@case('standby_disk_full')
+def full_disk_of_a_standby_controller(cluster, operator, stack):
+    disk = Disk('tmpfs')
+    stack.callback(disk.remove)
+    controllers, (broker,) = quorum.build(cluster)
+    standby = controllers[-1]
+    standby.extra = {'log.dirs': shutil.move(standby.data, disk.path)}
+    standby.write_config()
+    kraft.start_all([*controllers[:-1], broker])
+    standby.start()
+    ballast = disk.fill(leave=1 << 20)
+    assert f'controller {standby.id} is full' in operator.sees(broker)
+    operator.follows()
+    os.remove(ballast)
+
+
+@case('batch_limit_too_low', slow=False)
+def limit_of_batches_without_its_unit(cluster, operator):
+    node, _ = test_losses.one_node(cluster)
+    kraft.admin(node.address, 'topics', 'create', 'least', '--config', 'max.message.bytes=68')
+    kraft.admin(node.address, 'configs', 'alter', '--all-brokers', '--set', 'message.max.bytes=67', '--yes')
+    assert operator.sees(node).endswith(': t (67 bytes)')
+    with wire.Client(node.port) as client:
+        assert [client.produce(topic, wire.batch([b'']))[0] == wire.NONE for topic in ('t', 'least')] == [False, True]
+    assert '67' in operator.follows()
+    kraft.admin(node.address, 'configs', 'alter', '--all-brokers', '--delete', 'message.max.bytes', '--yes')
+
+
+@case('hidden_problems', slow=False)
+def loss_seen_by_a_user_without_rights(cluster, operator, tmp_path):
+    guard = guarded.Node(cluster, ['monitor'])
+    node, login = guard.server, ('--command-config', sasl.client_file(tmp_path / 'monitor.properties', 'PLAIN', 'monitor', 'password'))
+    entrance = kraft.Node(cluster.root, node.id, port=guard.ports['broker'])
+    shown = kraft.admin(entrance.address, 'health', *login).stdout
+    assert shown.startswith('healthy as far as checked: ') and '\n  not checked: ' in shown
+    report = json.loads(kraft.admin(entrance.address, 'health', '--output', 'json', *login).stdout)
+    assert (report['complete'], [row['check'] for row in report['not_checked']]) == (False, ['details'])
+
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('secret', [[1]])
+    brokers.produce('secret', wire.batch())
+    node.stop()
+    shutil.rmtree(Path(node.data, 'secret-0'))
+    node.start()
+    operator.sees(entrance, *login)
+    assert 'secret' not in json.dumps(operator.problems())
+    operator.follows()
+    assert 'secret-0' in kraft.admin(node.address, 'health', check=False).stdout
+    kraft.admin(node.address, 'losses', 'confirm', 'secret')

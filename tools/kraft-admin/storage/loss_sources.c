@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// Matches what the brokers have set aside with the losses, and makes the command that replays each item.
+#include "tools/kraft-admin/storage/loss_sources.h"
+
+#include "core/base/strbuf.h"
+#include "core/protocol/gen/describe_cluster_request.h"
+#include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/manage_set_aside_request.h"
+#include "core/protocol/gen/manage_set_aside_response.h"
+
+typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
+typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
+
+// "TOPIC-N" of "TOPIC-N/FILE" or "TOPIC-N.ID-stray".
+static struct slice partition_of(const aside_item *item, bool is_stray)
+{
+    size_t len = item->name.len;
+    while (len > 0 && item->name.data[len - 1] != (is_stray ? '.' : '/'))
+        len--;
+    return slice_of(item->name.data, len > 0 ? len - 1 : 0);
+}
+
+static void add_quoted(struct strbuf *out, struct slice text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.data[i] == '\'')
+            strbuf_add_str(out, "'\\''");
+        else
+            strbuf_add_char(out, text.data[i] < ' ' || text.data[i] == 0x7f ? '?' : (char)text.data[i]);
+    }
+}
+
+static json_t *source_json(const json_t *loss, broker_id broker, const aside_dir *d, const aside_item *item)
+{
+    struct strbuf command = {0};
+    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld '",
+                  json_string_value(json_object_get(loss, "topic")),
+                  (long long)json_integer_value(json_object_get(loss, "partition")));
+    add_quoted(&command, d->path);
+    strbuf_add_char(&command, '/');
+    add_quoted(&command, item->name);
+    strbuf_add_str(&command, slice_equal_str(item->reason, "stray") ? "'/*.log" : "'");
+    json_t *row =
+        json_pack("{s:i, s:o, s:o, s:o, s:I, s:o}", "broker", broker, "directory", admin_text(d->path),
+                  "name", admin_text(item->name), "reason", admin_text(item->reason), "bytes",
+                  (json_int_t)item->bytes, "replay", admin_text(strbuf_slice(&command)));
+    strbuf_fini(&command);
+    return row;
+}
+
+// `by_name` has the first loss of each partition.
+static void add_directory(json_t *by_name, broker_id broker, const aside_dir *d)
+{
+    for (int32_t i = 0; i < d->items_count; i++) {
+        const aside_item *item = &d->items[i];
+        struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
+        const json_t *loss =
+            name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
+        if (loss && item->bytes > 0)
+            (void)json_array_append_new(json_object_get(loss, "set_aside"),
+                                        source_json(loss, broker, d, item));
+    }
+}
+
+static void ask_brokers(struct admin *a, json_t *by_name)
+{
+    const struct kp_describe_cluster_request q = {.endpoint_type = 1};
+    const struct kp_manage_set_aside_request all = {0};
+    struct kp_describe_cluster_response cluster;
+    if (kclient_refresh(a->client, &a->err) != 0 || admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster) != 0)
+        return;
+    for (int32_t i = 0; i < cluster.brokers_count; i++) {
+        broker_id id = cluster.brokers[i].broker_id;
+        struct kp_manage_set_aside_response r;
+        if (admin_call_node(a, id, KP_API_MANAGE_SET_ASIDE, -1, &all, &r) != 0)
+            continue;
+        for (int32_t k = 0; k < r.dirs_count; k++)
+            add_directory(by_name, id, &r.dirs[k]);
+    }
+}
+
+void loss_sources_add(struct admin *a, json_t *losses)
+{
+    json_t *by_name = json_object();
+    for (size_t i = json_array_size(losses); i-- > 0;) {
+        json_t *loss = json_array_get(losses, i);
+        const char *name =
+            arena_printf(&a->arena, "%s-%lld", json_string_value(json_object_get(loss, "topic")),
+                         (long long)json_integer_value(json_object_get(loss, "partition")));
+        (void)json_object_set_new(loss, "set_aside", json_array());
+        (void)json_object_set(by_name, name, loss);
+    }
+    if (json_object_size(by_name) > 0)
+        ask_brokers(a, by_name);
+    json_decref(by_name);
+}
+
+void loss_sources_print(const json_t *losses)
+{
+    static const struct view view = {.line = "  # broker {broker}: {reason}, {bytes/size}\n  {replay}"};
+    json_t *all = json_array();
+    for (size_t i = 0; i < json_array_size(losses); i++)
+        (void)json_array_extend(all, json_object_get(json_array_get(losses, i), "set_aside"));
+    if (json_array_size(all) > 0) {
+        (void)printf(
+            "\nThese files may still have the records, so do not delete them. To put the records back,\n"
+            "run the command on that broker's machine, for one copy only (--dry-run counts them):\n");
+        view_print(&view, all, stdout);
+    } else {
+        (void)printf(
+            "\nNo running broker has set aside records of these partitions. If a broker is down, or a\n"
+            "disk was unmounted, swapped or left out of log.dirs, bring it back as it is. This command\n"
+            "then prints the 'kraft-admin replay' that puts its records back.\n");
+    }
+    json_decref(all);
+}

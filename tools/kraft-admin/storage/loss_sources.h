@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// Where the records of a loss may still be: the cutoff files and stray directories of its partition.
+#ifndef KRAFT_TOOLS_ADMIN_LOSS_SOURCES_H
+#define KRAFT_TOOLS_ADMIN_LOSS_SOURCES_H
+
+#include "tools/kraft-admin/session/admin.h"
+
+// Asks the brokers, and gives each of the `losses` (rows with "topic" and "partition") the key "set_aside".
+// Prints nothing and cannot fail; a broker that does not answer is left out.
+void loss_sources_add(struct admin *a, json_t *losses);
+void loss_sources_print(const json_t *losses); // how to get the records back
+
+#endif
