@@ -83,7 +83,7 @@ BUGS = [
 
     # Raft terms
     Bug('raft-term-not-stored', 'raft/raft_io.c',
-        'quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, &msg)', '0', RAFT_WILD),
+        'quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, msg)', '0', RAFT_WILD),
     Bug('raft-term-unbounded', 'raft/message.c', 't > TERM_MAX ||', '', RAFT_STRANGERS),
     Bug('raft-entry-term-unchecked', 'raft/raft_receive.c', 'e->epoch < epoch || (raft_term)e->epoch > w->term || e->epoch == 0', 'false', RAFT_STRANGERS),
     Bug('raft-old-append-answered', 'raft/raft_receive.c', 'w.prev_index == 0 && w.term < q->raft.current_term', 'false', RAFT_STRANGERS),
