@@ -20,6 +20,11 @@ uint64_t hash_bytes_seeded(const void *data, size_t len, uint64_t seed)
     return XXH3_64bits_withSeed(len ? data : "", len, seed);
 }
 
+uint64_t hash_pair(const void *data, size_t len, uint64_t number)
+{
+    return hash_bytes_seeded(data, len, hash_u64(number));
+}
+
 __attribute__((flatten)) struct hash128 hash128_seeded(const void *data, size_t len, uint64_t seed)
 {
     XXH128_hash_t h = XXH3_128bits_withSeed(len ? data : "", len, seed);

@@ -6,7 +6,10 @@
 #include "core/base/slice.h"
 
 uint64_t hash_bytes(const void *data, size_t len); // xxHash3, seed 0: the same on every machine
+// The seed must be random or itself a hash. It is no second field: a small difference between two seeds can
+// cancel one between two short inputs.
 uint64_t hash_bytes_seeded(const void *data, size_t len, uint64_t seed);
+uint64_t hash_pair(const void *data, size_t len, uint64_t number); // of some bytes together with a number
 // Wide enough to stand for the bytes themselves.
 struct hash128 {
     uint64_t low, high;

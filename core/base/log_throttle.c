@@ -40,7 +40,7 @@ static uint64_t hash_of(const struct log_line *line)
                          ? hash_bytes(line->fields, strcspn(line->fields, " ")) % PRINCIPAL_SHARES
                          : 0;
     return hash_bytes_seeded(line->message, strlen(line->message),
-                             hash_bytes_seeded(line->component, strlen(line->component), share));
+                             hash_pair(line->component, strlen(line->component), share));
 }
 
 static struct log_kind *kind_of(struct log_throttle *t, const struct log_line *line, mono_us now)

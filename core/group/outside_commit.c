@@ -38,7 +38,7 @@ int16_t group_commit_from_outside(struct shard *s, struct shard_call *call,
     const struct group *g = group_find(s, in->group_id);
     if (error != KE_NONE || !g)
         return error;
-    report->era = hash_bytes_seeded(g->id.data, g->id.len, (uint64_t)g->changed_at);
+    report->era = hash_pair(g->id.data, g->id.len, (uint64_t)g->changed_at);
     const struct offset_move *move = report->moves;
     for (int32_t i = 0; i < out->topics_count; i++) {
         for (int32_t j = 0; j < out->topics[i].partitions_count; j++, move++) {

@@ -43,7 +43,7 @@ static struct uuid key_of(const struct image_topic *topic, struct slice group)
     uint64_t halves[2];
     memcpy(halves, &key, sizeof halves);
     for (unsigned i = 0; !slice_is_null(group) && i < 2; i++)
-        halves[i] ^= hash_bytes_seeded(group.data, group.len, i);
+        halves[i] ^= hash_pair(group.data, group.len, i);
     memcpy(&key, halves, sizeof key);
     return key;
 }

@@ -115,7 +115,7 @@ const struct table_type table_members = {
 
 static uint64_t partition_key(struct uuid topic, partition_id index)
 {
-    return hash_bytes_seeded(&topic, sizeof topic, (uint64_t)index);
+    return hash_pair(&topic, sizeof topic, (uint64_t)index);
 }
 
 static void map_owners(const group_stats *g, struct hmap *owners)

@@ -48,6 +48,20 @@ static void our_own_hashes_are_fixed(void **state)
     assert_true(hash_u64(1) != hash_u64(2));
 }
 
+// With the number as the seed, many of these are equal.
+static void a_number_never_cancels_a_letter(void **state)
+{
+    for (size_t len = 1; len <= 17; len++) {
+        for (size_t at = 0; at < len; at++) {
+            char one[17] = {0};
+            char other[17] = {0};
+            other[at] = 3;
+            for (uint64_t numbers = 0; numbers < 256; numbers++)
+                assert_true(hash_pair(one, len, numbers / 16) != hash_pair(other, len, numbers % 16));
+        }
+    }
+}
+
 TEST_GROUP("hash")
 {
     const struct CMUnitTest tests[] = {
@@ -55,6 +69,7 @@ TEST_GROUP("hash")
         cmocka_unit_test(string_hash_is_javas),
         cmocka_unit_test(malformed_text_hashes_without_reading_past_its_end),
         cmocka_unit_test(our_own_hashes_are_fixed),
+        cmocka_unit_test(a_number_never_cancels_a_letter),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
