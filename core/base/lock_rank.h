@@ -23,6 +23,7 @@
     X(LOCK_PARTITION, "a partition") \
     X(LOCK_LOG_LOAN, "the loan of an idle log") \
     X(LOCK_LOG_DIR_WRITER, "a log directory's checkpoint writer") \
+    X(LOCK_LOG_DIR_SYNCED, "the sync of a log directory's sync notes") \
     X(LOCK_LOG_DIR, "a log directory") \
     X(LOCK_REPLICAS, "the table of replicas") \
     X(LOCK_REMOTE_CACHE_NAMES, "the names of the remote cache's files") \

@@ -287,7 +287,8 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
                                                                                           : LOSS_LOG_LOST;
     if (leader != t->last_leader && !last)
         return LOSS_UNCLEAN_ELECTION;
-    return LOSS_UNCLEAN_SHUTDOWN;
+    bool is_whole = own && last && last->all_synced && !is_short && compare_position(t, own, last) >= 0;
+    return is_whole ? NULL : LOSS_UNCLEAN_SHUTDOWN;
 }
 
 bool best_log_may_lose(const struct partition_change *b, broker_id leader, struct record_loss *out)

@@ -279,7 +279,8 @@ static void give_up_leaders(struct controller *c, broker_id id, struct record_li
 static void retire_predecessor(struct controller *c, const struct kp_broker_registration_request *in,
                                const struct image_broker *old, struct record_list *records)
 {
-    bool clean = old && in->previous_broker_epoch == old->epoch;
+    bool clean = old && (same_dirs(old, in) ? controller__kept_all_records(in, old)
+                                            : in->previous_broker_epoch == old->epoch);
     struct stage stage;
     controller__stage_begin(c, &stage, records);
     if (clean && !old->fenced && !controller_session_of(c->sessions, old->id, old->epoch)->contacted)
@@ -318,10 +319,12 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
             return;
         }
     }
+    bool promises_hold = controller__promises_hold(in, old);
     registration_record(c, in, old, records);
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
     session->heard = c->now;
+    session->promises_hold |= promises_hold;
     struct kp_topic_defaults defaults = {.num_partitions = c->opts->num_partitions,
                                          .replication_factor = c->opts->replication_factor};
     kp_tag_add_topic_defaults(&out->unknown_tags, defaults, c->arena);

@@ -93,6 +93,7 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
     const struct log_answer *old = log_survey_answer(survey, broker->id);
     if (!old || old->registration != broker->epoch)
         controller_session_of(c->sessions, broker->id, broker->epoch)->answered = c->now;
+    bool promises_hold = controller_session_of(c->sessions, broker->id, broker->epoch)->promises_hold;
     struct log_answer answer = {.broker = broker->id,
                                 .registration = broker->epoch,
                                 .received = c->now,
@@ -101,6 +102,7 @@ static void take_answer(struct controller *c, const struct image_broker *broker,
                                 .high_watermark = in->high_watermark,
                                 .former_end = in->former_end,
                                 .exact_former_end = in->exact_former_end,
+                                .all_synced = in->all_synced && promises_hold,
                                 .damaged = in->damaged_offsets};
     read_epochs(in, &answer);
     log_survey_put(survey, &answer);
@@ -137,13 +139,18 @@ static void list_wanted(struct controller *c, const struct image_broker *broker,
     }
 }
 
-// Each decision starts from the same image, so a request may change a partition only once.
-static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid topic, partition_id index)
+static struct slice partition_key(struct controller *c, struct uuid topic, partition_id index)
 {
     uint8_t *key = arena_alloc(c->arena, sizeof topic + sizeof index);
     memcpy(key, &topic, sizeof topic);
     memcpy(key + sizeof topic, &index, sizeof index);
-    return controller__seen(seen, slice_of(key, sizeof topic + sizeof index));
+    return slice_of(key, sizeof topic + sizeof index);
+}
+
+// Each decision starts from the same image, so a request may change a partition only once.
+static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid topic, partition_id index)
+{
+    return controller__seen(seen, partition_key(c, topic, index));
 }
 
 void controller_report_logs(struct controller *c, const struct kp_report_logs_request *in,
@@ -234,20 +241,63 @@ static bool was_never_unfenced(const struct image_broker *b)
     return b->fenced && (b->fence_reason == FENCE_NONE || b->fence_reason == FENCE_RESTARTED);
 }
 
+// The oldest registration that can vouch for a directory. One that was never unfenced has acknowledged
+// nothing, but what the one before it had not flushed may have gone with it.
+static broker_epoch last_writer_of(const struct image_broker *old)
+{
+    return old && !was_never_unfenced(old) ? old->epoch : 0;
+}
+
+// A process that was stopped while it registered may not have learned its epoch, and hands on the one before.
+bool controller__kept_all_records(const struct kp_broker_registration_request *in,
+                                  const struct image_broker *old)
+{
+    if (in->previous_broker_epoch == old->epoch)
+        return true;
+    struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
+    return in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
+           was_never_unfenced(old) && !slice_is_null(marks) && !is_old_copy(marks, UUID_ZERO, old->epoch);
+}
+
+bool controller__promises_hold(const struct kp_broker_registration_request *in,
+                               const struct image_broker *old)
+{
+    struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
+    bool hold = rest.len > 0;
+    for (struct kp_synced_log log; hold && kp_tag_next_synced_log(&rest, &log);)
+        hold = log.promised_by >= last_writer_of(old);
+    return hold;
+}
+
+// Adds the partitions whose logs had synced all that they acknowledged.
+static void list_synced(struct controller *c, const struct kp_broker_registration_request *in,
+                        struct hmap *synced)
+{
+    struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
+    struct kp_synced_log log;
+    for (unsigned n = 0; n < KP_SYNCED_LOGS_MAX && kp_tag_next_synced_log(&rest, &log); n++)
+        (void)controller__seen(synced, partition_key(c, log.topic_id, log.partition));
+}
+
 void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
                                 const struct image_broker *old, struct record_list *records)
 {
     broker_epoch previous = old ? old->epoch : 0;
     if (in->previous_broker_epoch >= previous)
         return;
-    // Such a process wrote nothing, but what the one before it had not flushed may have gone with it.
-    broker_epoch last_writer = old && was_never_unfenced(old) ? 0 : previous;
+    broker_epoch last_writer = last_writer_of(old);
+    struct hmap synced;
+    hmap_init_for_peers(&synced, HMAP_SLICE);
+    if (controller__promises_hold(in, old))
+        list_synced(c, in, &synced);
     struct slice marks = kp_tag_get(&in->unknown_tags, KP_TAG_CLEAN_MARKS);
     struct image_walk w = {0};
     while (records->count + 1 < CONTROLLER_RECORDS_MAX &&
            image_walk_next(c->image, IMAGE_SET_REPLICA, in->broker_id, &w)) {
         struct uuid dir = partition_directory_of(w.partition, in->broker_id);
         if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, last_writer))
+            continue;
+        if (hmap_get(&synced, partition_key(c, topic_id(w.topic), w.index)))
             continue;
         bool is_copy = is_old_copy(marks, dir, previous);
         struct record_loss loss = controller__loss(
@@ -256,4 +306,5 @@ void controller__note_only_logs(struct controller *c, const struct kp_broker_reg
         if (!loss_find(c->image, loss.topic_id, loss.partition, loss.cause, &noted) || noted.id < previous)
             controller__note_loss(c, loss, records);
     }
+    hmap_fini(&synced);
 }

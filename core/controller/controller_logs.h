@@ -22,4 +22,11 @@ void controller__mark_returned_logs(struct controller *c, const struct kp_broker
 void controller__note_only_logs(struct controller *c, const struct kp_broker_registration_request *in,
                                 const struct image_broker *old, struct record_list *records);
 
+// Whether a new process on the same directories is known to have all that registration `old` had.
+bool controller__kept_all_records(const struct kp_broker_registration_request *in,
+                                  const struct image_broker *old);
+// Whether the logs that it lists as synced are those of the last process that served, and no older copies.
+bool controller__promises_hold(const struct kp_broker_registration_request *in,
+                               const struct image_broker *old);
+
 #endif

@@ -26,6 +26,7 @@ struct log_answer {
     log_offset high_watermark; // as far as the replica knows
     log_offset former_end;     // where the log ended before a loss; 0 unknown
     bool exact_former_end;     // no crash can have hidden later records
+    bool all_synced;           // its last crash cannot have taken an acknowledged record
     int64_t damaged;           // offsets in damaged ranges
     int32_t epochs_count;      // 0: the log has no records
     struct {

@@ -186,6 +186,36 @@ bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *
     return true;
 }
 
+// KP_TAG_SYNCED_LOGS, a list:
+//   0  uuid   topic id
+//   16 int32  partition
+//   20 int64  broker epoch
+#define SYNCED_LOG_BYTES 28
+
+void kp_tag_add_synced_logs(struct kp_unknown_tags *tags, const struct kp_synced_log *logs, size_t count,
+                            struct arena *arena)
+{
+    if (count == 0)
+        return;
+    uint8_t *entry = add_value(tags, KP_TAG_SYNCED_LOGS, count * SYNCED_LOG_BYTES, arena);
+    for (size_t i = 0; i < count; i++, entry += SYNCED_LOG_BYTES) {
+        memcpy(entry, &logs[i].topic_id, sizeof(struct uuid));
+        bytes_store_be32(entry + 16, (uint32_t)logs[i].partition);
+        bytes_store_be64(entry + 20, (uint64_t)logs[i].promised_by);
+    }
+}
+
+bool kp_tag_next_synced_log(struct slice *rest, struct kp_synced_log *out)
+{
+    const uint8_t *entry = take_entry(rest, SYNCED_LOG_BYTES);
+    if (entry == NULL)
+        return false;
+    memcpy(&out->topic_id, entry, sizeof(struct uuid));
+    out->partition = (partition_id)bytes_load_be32(entry + 16);
+    out->promised_by = (broker_epoch)bytes_load_be64(entry + 20);
+    return true;
+}
+
 // KP_TAG_TOPIC_DEFAULTS. A value of another length counts as absent.
 //   0  int32  num.partitions
 //   4  int32  default.replication.factor

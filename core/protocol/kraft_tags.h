@@ -132,6 +132,19 @@ void kp_tag_add_clean_marks(struct kp_unknown_tags *tags, const struct uuid *dir
                             size_t count, struct arena *arena);
 bool kp_tag_next_clean_mark(struct slice *rest, struct uuid *dir, broker_epoch *epoch);
 
+// Registration request: the logs that had synced all that they acknowledged under registration `promised_by`
+// (storage/log/log_synced.h). The reader works in the same way.
+#define KP_TAG_SYNCED_LOGS 10060
+#define KP_SYNCED_LOGS_MAX 10000 // bounds the request; further logs count as not synced
+struct kp_synced_log {
+    struct uuid topic_id;
+    partition_id partition;
+    broker_epoch promised_by;
+};
+void kp_tag_add_synced_logs(struct kp_unknown_tags *tags, const struct kp_synced_log *logs, size_t count,
+                            struct arena *arena);
+bool kp_tag_next_synced_log(struct slice *rest, struct kp_synced_log *out);
+
 // Registration response: the controller's defaults for topics. The reader returns false if they are not told.
 #define KP_TAG_TOPIC_DEFAULTS 10001
 struct kp_topic_defaults {

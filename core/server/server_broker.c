@@ -5,6 +5,7 @@
 // The first image that reaches the data path is one that holds this process's own registration: whatever was
 // in the metadata log before it is known then, so that no partition on disk is taken for stray and none is
 // missed.
+#include "core/protocol/kraft_tags.h"
 #include "core/server/upkeep/upkeep.h"
 #include "core/server/server_priv.h"
 
@@ -25,6 +26,7 @@
 #include "core/server/share/state_service.h"
 #include "storage/layout.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_synced.h"
 #include "storage/log/log_witness.h"
 #include "storage/small_file.h"
 
@@ -411,11 +413,13 @@ static void open_metadata_dir(struct server *s)
     if (s->metadata_dir)
         return;
     s->metadata_files = file_cache_new(METADATA_FILES_MAX);
-    struct log_dir_options o = {
-        .fs = s->opts.fs, .path = s->config->metadata_log_dir, .files = s->metadata_files};
+    struct log_dir_options o = {.fs = s->opts.fs,
+                                .path = s->config->metadata_log_dir,
+                                .id = s->opts.metadata_dir_id,
+                                .files = s->metadata_files,
+                                .metadata_only = true};
     if (log_dir_open(&o, &s->metadata_dir, &msg) != 0)
         node_stop(s->node, "metadata.log.dir cannot be used: %s", msg.text);
-    log_dir_set_id(s->metadata_dir, s->opts.metadata_dir_id);
     s->metadata_dir_owned = true;
 }
 
@@ -468,9 +472,16 @@ static void on_registered(void *data, broker_epoch epoch)
 {
     struct server *s = data;
     atomic_store(&s->broker.epoch, epoch);
-    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
-        if (replica_manager_dir(s->broker.replicas, i))
-            log_witness_set_epoch(replica_manager_dir(s->broker.replicas, i), epoch);
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
+        struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
+        if (d)
+            log_witness_set_epoch(d, epoch);
+    }
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
+        struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
+        if (d)
+            log_synced_set_epoch(d, epoch);
+    }
 }
 
 // A supervisor would start this process again until it meets a restart of the holder, so the directories are
@@ -593,6 +604,35 @@ broker_epoch server_previous_epoch(struct server *s)
     return epoch;
 }
 
+struct synced_logs {
+    struct kp_synced_log *items;
+    size_t count;
+    broker_epoch promised_by; // of the directory that is being listed
+};
+
+static void add_synced_log(void *data, struct uuid topic, partition_id index)
+{
+    struct synced_logs *list = data;
+    if (list->count < KP_SYNCED_LOGS_MAX)
+        list->items[list->count++] = (struct kp_synced_log){topic, index, list->promised_by};
+}
+
+// Tells the controller which logs had synced all that they acknowledged.
+static void tag_synced_logs(void *data, struct kp_unknown_tags *tags, struct arena *arena)
+{
+    struct server *s = data;
+    struct synced_logs list = {.items = mem_calloc(KP_SYNCED_LOGS_MAX, sizeof *list.items)};
+    for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
+        if (!replica_manager_dir_is_online(s->broker.replicas, i))
+            continue;
+        struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
+        list.promised_by = log_synced_promised_by(d);
+        log_synced_each_kept(d, add_synced_log, &list);
+    }
+    kp_tag_add_synced_logs(tags, list.items, list.count, arena);
+    mem_free(list.items);
+}
+
 static void watch_other_brokers(struct server *s)
 {
     struct broker_presence_opts o = {.loop = s->broker_loop,
@@ -649,6 +689,7 @@ void server_broker_start(struct server *s)
                                       .log_dirs_count = dirs_count,
                                       .previous_epoch = server_previous_epoch(s),
                                       .dir_epochs = s->lifecycle_epochs,
+                                      .tag_synced_logs = tag_synced_logs,
                                       .heartbeat_ms = c->broker_heartbeat_ms,
                                       .registration_timeout_ms = c->registration_timeout_ms,
                                       .denied = &s->broker.heartbeats_denied,

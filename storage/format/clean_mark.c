@@ -49,9 +49,9 @@ static bool take_number(struct slice *s, int64_t *out)
     return true;
 }
 
-int clean_mark_parse(struct slice text, broker_epoch *epoch, struct errmsg *msg)
+int clean_mark_parse(struct slice text, struct clean_mark *out, struct errmsg *msg)
 {
-    *epoch = -1;
+    struct clean_mark mark = *out = (struct clean_mark){-1, -1};
     skip_space(&text);
     if (text.len == 0)
         return 0;
@@ -69,18 +69,22 @@ int clean_mark_parse(struct slice text, broker_epoch *epoch, struct errmsg *msg)
             if (value != 0)
                 return err_set(msg, ERR_CORRUPT, "version %lld is not known", (long long)value);
         } else if (slice_equal_str(key, "brokerEpoch")) {
-            *epoch = value;
+            mark.epoch = value;
+        } else if (slice_equal_str(key, "lastEpoch")) {
+            mark.last_epoch = value;
         }
     } while (take(&text, ','));
-    if (!take(&text, '}') || !version_seen) {
-        *epoch = -1;
+    if (!take(&text, '}') || !version_seen)
         return err_set(msg, ERR_CORRUPT, "truncated, or without a version");
-    }
+    *out = mark;
     return 0;
 }
 
-size_t clean_mark_format(broker_epoch epoch, char *buf, size_t size)
+size_t clean_mark_format(struct clean_mark mark, char *buf, size_t size)
 {
-    int n = snprintf(buf, size, "{\"version\":0,\"brokerEpoch\":%lld}", (long long)epoch);
+    int n = mark.epoch < 0 && mark.last_epoch >= 0
+                ? snprintf(buf, size, "{\"version\":0,\"brokerEpoch\":-1,\"lastEpoch\":%lld}",
+                           (long long)mark.last_epoch)
+                : snprintf(buf, size, "{\"version\":0,\"brokerEpoch\":%lld}", (long long)mark.epoch);
     return n > 0 ? (size_t)n : 0;
 }

@@ -27,7 +27,7 @@ static int64_t jitter_of(const struct partition_log *log, const struct segment *
         most = log->config->segment_ms;
     if (most <= 0)
         return 0;
-    uint64_t seed = hash_bytes_seeded(log->topic, strlen(log->topic), (uint64_t)log->partition);
+    uint64_t seed = hash_pair(log->topic, strlen(log->topic), (uint64_t)log->partition);
     return (int64_t)(hash_u64(seed ^ (uint64_t)s->base) % (uint64_t)most);
 }
 
@@ -106,7 +106,8 @@ static bool fits(const struct partition_log *log, const uint8_t *batch, uint64_t
 {
     const struct segment *s = plog__active(log);
     return s && !log->appends_held && !plog__names_are_unproven(log->loaded) &&
-           !plog__checkpoint_is_ahead(log) && !must_roll(log, s, batch, ahead, now);
+           !plog__checkpoint_is_ahead(log) && !log_synced__is_ahead(log) &&
+           !must_roll(log, s, batch, ahead, now);
 }
 
 bool plog_append_is_ready(const struct partition_log *log, const uint8_t *batch, uint64_t ahead, time_ms now)

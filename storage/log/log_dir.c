@@ -38,10 +38,6 @@ struct uuid log_dir_id(const struct log_dir *d)
 {
     return d->id;
 }
-void log_dir_set_id(struct log_dir *d, struct uuid directory_id)
-{
-    d->id = directory_id;
-}
 bool log_dir_was_clean(const struct log_dir *d)
 {
     return d->was_clean;
@@ -61,6 +57,7 @@ struct file_cache *log_dir__files(const struct log_dir *d)
 void log_dir_loaded(struct log_dir *d)
 {
     d->loaded = true;
+    log_synced__drop_unclaimed(d);
 }
 
 // ---- health -----------------------------------------------------------------------------------------------
@@ -304,9 +301,14 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
     if (rc && rc != ERR_NOTFOUND)
         return err_set(msg, rc, "%s", why.text);
     if (rc == 0) {
-        rc = clean_mark_parse(slice_of(text, len), &d->previous, &why);
+        struct clean_mark mark;
+        rc = clean_mark_parse(slice_of(text, len), &mark, &why);
         mem_free(text);
         d->was_clean = rc == 0;
+        d->previous = mark.epoch;
+        d->intact = d->last_epoch = mark.epoch >= 0 ? mark.epoch : mark.last_epoch;
+        if (d->was_clean && !d->metadata_only)
+            log_witness__take_over_mark(d);
         if (rc)
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
         rc = d->fs->ops->unlink(d->fs, path);
@@ -372,6 +374,7 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
 static void dir_free(struct log_dir *d)
 {
     log_witness__close(d);
+    log_synced__close(d);
     if (d->lock)
         vfs_file_unref(d->lock);
     log_dir__map_clear(&d->saved);
@@ -399,7 +402,9 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->fs = opts->fs;
     d->path = mem_strdup(opts->path);
     d->files = opts->files;
-    d->witnessed = -1;
+    d->id = opts->id;
+    d->metadata_only = opts->metadata_only;
+    d->intact = d->last_epoch = -1;
     d->offline = opts->offline;
     d->space_changed = opts->space_changed;
     d->set_aside = opts->set_aside;
@@ -441,6 +446,8 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
         rc = take_manifest(d, &sums, msg);
     if (rc == 0)
         rc = log_dir__read_losses(d, msg);
+    if (rc == 0)
+        rc = log_synced__open(d, msg);
     if (rc) {
         dir_free(d);
         return rc;
@@ -577,15 +584,17 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
         bool clean = rc == 0 && d->loaded && !d->close_failed;
         if (clean)
             rc = write_manifest(d, &sums, msg);
-        char path[LAYOUT_PATH_BYTES], text[64];
+        if (clean && rc == 0)
+            (void)log_synced__unlink(d); // a clean start ignores it anyway
+        char path[LAYOUT_PATH_BYTES], text[96];
         if (clean && rc == 0 && d->in_doubt) {
             log_dir__path(d, LOG_DIR_DOUBT_NAME, path);
             (void)small_file_remove(d->fs, path, NULL);
         }
         if (clean && rc == 0) {
             log_dir__path(d, CLEAN_MARK_NAME, path);
-            size_t n =
-                clean_mark_format(epoch == LOG_DIR_SAME_EPOCH ? d->previous : epoch, text, sizeof(text));
+            struct clean_mark mark = {epoch == LOG_DIR_SAME_EPOCH ? d->previous : epoch, d->last_epoch};
+            size_t n = clean_mark_format(mark, text, sizeof(text));
             rc = small_file_replace(d->fs, path, slice_of(text, n), true, msg);
         }
     }

@@ -24,11 +24,13 @@ struct budget_share;
 struct log_dir_options {
     struct vfs *fs;           // the real disk or a test's
     const char *path;         // the directory; made if missing
+    struct uuid id;           // directory.id of meta.properties; zero if it does not matter
     struct file_cache *files; // descriptors, shared by the node; outlives the directory
     uint64_t reserve_bytes;   // size of the reserve file that is given up on a full disk so that recovery can
                               // run; 0 none
     uint64_t keep_free_bytes; // appends to partitions leave this much free space (ERR_NOSPACE); 0 no limit
     struct budget_share *producers_budget; // memory for producer state; NULL: no limit
+    bool metadata_only;                    // it holds no partitions, and needs no notes about them
     bool tiering;                          // Kafka may have tiered partitions in it (log_foreign.h)
     // Called once, from any thread, when the directory goes offline; may be NULL. Must not call back into
     // storage.
@@ -48,8 +50,6 @@ const char *
 log_dir_warning(const struct log_dir *d); // what was wrong with its files at the start; "" nothing
 struct vfs *log_dir_fs(const struct log_dir *d);
 struct uuid log_dir_id(const struct log_dir *d);
-void log_dir_set_id(struct log_dir *d,
-                    struct uuid directory_id);   // from meta.properties; before other threads use it
 bool log_dir_was_clean(const struct log_dir *d); // .kafka_cleanshutdown was there
 broker_epoch log_dir_previous_epoch(
     const struct log_dir *d); // broker epoch in it; -1 when it was not there (BrokerRegistration)

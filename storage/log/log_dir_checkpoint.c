@@ -241,6 +241,8 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     walk_gone(d, false);
     mutex_unlock(&d->mutex);
     int rc = log_dir__write_losses(d, msg); // first, because the checkpoints may be their only evidence
+    if (rc == 0) // the notes of truncated and deleted logs must not outlast their entries
+        rc = log_synced_sync(d, msg);
     rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, rc, msg);
     rc = write_one(d, CHECKPOINT_HIGH_WATERMARK, &t.watermark, hw, &sums->watermark, rc, msg);
     rc = write_one(d, CHECKPOINT_LOG_START, &t.start, rest, &sums->start, rc, msg);

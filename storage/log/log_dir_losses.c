@@ -132,6 +132,7 @@ void log_dir_find_losses(struct log_dir *d)
 {
     struct hmap open;
     hmap_init(&open, HMAP_SLICE);
+    bool urgent = d->was_blank; // the lock file has erased the evidence, or the next sync note will
     mutex_lock(&d->mutex);
     LIST_FOR_EACH(it, &d->logs)
     {
@@ -141,6 +142,10 @@ void log_dir_find_losses(struct log_dir *d)
             hmap_get(&d->saved, name_of(slice_str(log->topic), log->partition, name));
         if (s)
             (void)hmap_put(&open, slice_str(s->name), log);
+        if (log_synced__found(log) > plog_end_offset(log)) {
+            (void)add(d, slice_str(log->topic), log->partition, log_synced__found(log));
+            urgent = true;
+        }
     }
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&d->saved, &at)) != NULL;) {
@@ -155,7 +160,7 @@ void log_dir_find_losses(struct log_dir *d)
         (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);
     mutex_unlock(&d->mutex);
     hmap_fini(&open);
-    if (d->was_blank) { // the lock file has just erased the evidence; after a failure a checkpoint retries
+    if (urgent) { // after a failure a checkpoint retries
         mutex_lock(&d->writer);
         (void)log_dir__write_losses(d, NULL);
         mutex_unlock(&d->writer);

@@ -197,6 +197,7 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
         if (f->up_to > plog__load(&log->recovery)) {
             plog__store(&log->recovery, f->up_to);
             log_dir__touch(log->dir, false);
+            log_synced__note(log);
         }
         if (plog__load(&log->end) <= f->up_to)
             l->unflushed_since = -1;
@@ -224,7 +225,7 @@ int plog_flush_all(struct partition_log *log, struct errmsg *msg)
         if (rc == 0 && all && plog__load(&log->recovery) == before && f.up_to <= before)
             break; // only names or side files were behind
     }
-    return rc;
+    return rc ? rc : plog__need_online(log, msg); // writing a sync note may have failed
 }
 
 bool plog_flush_promised(const struct partition_log *log, time_ms now)

@@ -125,6 +125,7 @@ void plog_future_release(struct partition_log *future)
     char name[LOG_DIR_NAME_BYTES];
     (void)snprintf(name, sizeof name, "%s-%d", future->topic, future->partition);
     log_witness__remove(future);
+    log_synced__remove(future);
     log_dir__detach(future->dir, future);
     log_dir__note_gone(future->dir, name);
     plog__free(future);

@@ -15,6 +15,7 @@
 #include "storage/log/log_indexes.h"
 #include "storage/log/log_loan.h"
 #include "storage/log/log_purge.h"
+#include "storage/log/log_synced.h"
 #include "storage/log/segment.h"
 #include "storage/format/txn_index.h"
 
@@ -103,6 +104,8 @@ struct partition_log {
     struct log_loan *loan;            // while idle and a thread works on a copy; else NULL
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
+    struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
+    log_offset flushes_each_from;     // the log end when flush.messages last became 1
     struct list_node link;            // in the directory's list
     struct log_notes notes;           // until it is loaded
     struct plog_adoption adoption;    // zero unless this process has adopted it
@@ -112,6 +115,8 @@ struct partition_log {
     _Atomic bool on_disk;             // the partition's directory exists
     _Atomic bool damaged;             // some segment has a hole above the log start (log_holes.h)
     bool appends_held;                // see plog_hold_appends
+    bool has_led;                     // in this process, or in one whose promise it has kept
+    bool kept_promise;                // see log_synced_kept_promise; constant once the log is open
     bool future;                      // a copy that is not complete yet (log_future.h)
     bool no_producers;                // metadata log: no producer ids
     bool changed;                     // differs from what the manifest or the last close said
@@ -257,7 +262,7 @@ static inline bool plog__checkpoint_is_ahead(const struct partition_log *log)
 {
     return plog__load(&log->recovery_on_disk) > plog__load(&log->end) && !log->no_producers;
 }
-// Ends those two states.
+// Ends those two states, and that of log_synced__is_ahead.
 int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 
 // ---- producer snapshots (log_producers.c) -----------------------------------------------------------------

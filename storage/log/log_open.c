@@ -242,8 +242,10 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             }
         } else {
             rc = check_metadata(log, args->clean, report, msg);
-            if (rc == 0)
+            if (rc == 0) {
+                log_synced__claim(log);
                 rc = load_now(log, args, report, msg);
+            }
             if (rc == ERR_NOSPACE &&
                 log_dir__give_reserve(dir)) { // recovery writes: indexes, what it cuts off
                 plog__unload(log);
@@ -263,6 +265,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
         plog__free(log);
         return rc;
     }
+    log_synced__opened(log, report->cut);
     log_dir__attach(dir, log);
     *out = log;
     return 0;
@@ -460,6 +463,7 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
     log_witness__remove(log);
+    log_synced__remove(log);
     log_dir__detach(d, log);
     plog__free(log);
     if (!on_disk)

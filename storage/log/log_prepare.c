@@ -215,6 +215,8 @@ static int lower_saved_recovery_point(struct partition_log *log, struct mutex *l
 int plog__sync_before_append(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     int rc = sync_recovered_names(log, lock, msg);
+    if (rc == 0)
+        rc = log_synced__lower(log, lock, msg);
     return rc ? rc : lower_saved_recovery_point(log, lock, msg);
 }
 
@@ -416,6 +418,8 @@ int plog__roll(struct partition_log *log, log_offset base, time_ms now, struct m
     struct roll r = {.log = log, .base = base};
     plog__place(log, dir, &r.at);
     int rc = sync_recovered_names(log, lock, msg);
+    if (rc == 0)
+        rc = log_synced__lower(log, lock, msg);
     if (rc == 0)
         rc = list_first_segment(log, lock, msg);
     if (rc == 0)

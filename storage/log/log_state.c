@@ -64,7 +64,10 @@ void plog_set_config(struct partition_log *log, struct log_config *config)
     struct log_config *old = log->config;
     log->config = log_config_ref(config);
     log->rests_until = 0;
+    if (old->flush_messages != 1)
+        log->flushes_each_from = plog__load(&log->end);
     log_config_unref(old);
+    log_synced__note(log);
 }
 
 time_ms plog_active_created(const struct partition_log *log)
@@ -258,6 +261,8 @@ int plog_assign_epoch(struct partition_log *log, leader_epoch epoch, log_offset 
         log->epoch_due = epoch;
     else
         plog__begin_epoch(log, epoch, start);
+    log->has_led = true;
+    log_synced__note(log);
     return plog__need_online(log, msg);
 }
 

@@ -10,6 +10,22 @@
 #include "storage/log/log_witness.h"
 #include "storage/small_file.h"
 
+// The process may die in the middle of a truncation, and its notes must not make a loss of that. A note that
+// cannot be written takes the directory offline.
+static int suspend_notes(struct partition_log *log, struct errmsg *msg)
+{
+    log_witness__suspend(log);
+    log_synced__suspend(log);
+    return plog__need_online(log, msg);
+}
+
+static int renew_notes(struct partition_log *log, struct errmsg *msg)
+{
+    log_witness__note(log, epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1));
+    log_synced__note(log);
+    return plog__need_online(log, msg) ? ERR_IO : 0; // ERR_OFFLINE would say that nothing has changed
+}
+
 // Takes the last segment out and unlinks its files. It ends at *end, which becomes its base offset.
 static int drop_last(struct partition_log *log, const struct segment_place *at, struct plog_keep *keep,
                      log_offset *end, struct errmsg *msg)
@@ -146,7 +162,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     bool closed = false;
     l->generation++;
     plog__hints_clear(log);
-    int rc = 0;
+    int rc = suspend_notes(log, msg);
     log_offset last_end = plog__load(&log->end);
     log_offset dropped_from =
         keep ? offset : offset + 1; // a segment that is kept whole is not emptied in place
@@ -177,10 +193,11 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (plog__load(&log->watermark) > end)
         plog__store(&log->watermark, end);
     epoch_cache_truncate_end(&l->epochs, end);
-    log_witness__note(log, epoch_cache_at(&l->epochs, end - 1));
     txn_index_truncate(&l->aborted, end);
     plog__check_invariant(log);
-    rc = plog__snapshots_remove_above(log, end, msg);
+    rc = renew_notes(log, msg);
+    if (rc == 0)
+        rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         forget_cut_holes(log);
     return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
@@ -220,6 +237,8 @@ int plog__truncate_to(struct partition_log *log, log_offset offset, struct plog_
     log_offset old_end = plog__load(&log->end);
     rc = cut_back(log, offset, false, keep, msg);
     bool uncut = log->size == old_size && l->count == old_count && plog__load(&log->end) == old_end;
+    if (rc != 0 && uncut)
+        (void)renew_notes(log, NULL);
     if (rc == ERR_BUSY && uncut)
         return plog__failed(log, rc, msg, "cannot truncate"); // it can be repeated
     if (rc == 0)
@@ -243,6 +262,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         rc = plog_materialize(log, 0, msg);
     if (rc == 0)
         rc = plog__prefix_cut(log, offset, msg);
+    if (rc == 0)
+        rc = suspend_notes(log, msg);
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;
@@ -284,7 +305,6 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         producer_states_clear(l->producers);
     plog__store(&log->start, offset);
     plog__store(&log->end, offset);
-    log_witness__note(log, -1);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
     l->unflushed_since = -1;
@@ -292,7 +312,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     log_dir__touch(log->dir, false);
     plog__check_invariant(log);
     if (!log->on_disk)
-        return 0;
+        return renew_notes(log, msg);
     struct segment *s;
     rc = plog__new_segment(log, offset, created, &s, msg);
     if (rc == 0) {
@@ -307,7 +327,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         else
             plog__note_first(log);
     }
-    return rc ? plog__failed(log, rc, msg, "cannot restart the log") : 0;
+    return rc ? plog__failed(log, rc, msg, "cannot restart the log") : renew_notes(log, msg);
 }
 
 int plog_advance_start(struct partition_log *log, log_offset offset, struct errmsg *msg)

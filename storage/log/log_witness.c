@@ -3,6 +3,7 @@
 #include "storage/log/log_witness.h"
 
 #include <stdio.h>
+#include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "storage/log/log_impl.h"
@@ -40,6 +41,8 @@ static struct witness_table *table_of(struct log_dir *d)
     return memory ? memory->base : NULL;
 }
 
+// Similar names of different topics can have the same key, so only key and topic together identify a log.
+// Release 0.3.0 reads and writes the same table, which is why the key stays as it is.
 static uint64_t key_of(const struct partition_log *log)
 {
     return hash_bytes_seeded(log->topic, strlen(log->topic), (uint64_t)log->partition) | 1;
@@ -51,13 +54,26 @@ static uint64_t topic_of(const struct partition_log *log)
 }
 
 // ---- the previous process ----
+struct keyed_log {
+    const struct partition_log *log;
+    struct keyed_log *next; // with the same key
+};
+
+// The log that a slot was written for; NULL if it is gone. A slot without a topic id needs a key of its own.
+static const struct partition_log *log_of(const struct keyed_log *first, const struct witness_slot *noted)
+{
+    if (noted->topic == 0)
+        return first && !first->next ? first->log : NULL;
+    while (first && topic_of(first->log) != noted->topic)
+        first = first->next;
+    return first ? first->log : NULL;
+}
+
 // Two logs of one topic that have the same leader epoch at an offset have the same records up to it.
 static bool reaches(const struct partition_log *log, const struct witness_slot *noted)
 {
     if (!log)
         return noted->end == 0;
-    if (noted->end > 0 && noted->topic != 0 && noted->topic != topic_of(log))
-        return false;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
@@ -66,27 +82,48 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
 }
 
+static const char *compare_logs(struct log_dir *d, const struct witness_table *t)
+{
+    struct hmap logs;
+    hmap_init(&logs, HMAP_U64);
+    struct arena arena;
+    arena_init(&arena);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct keyed_log *k = arena_alloc(&arena, sizeof *k);
+        k->log = LIST_ENTRY(it, struct partition_log, link);
+        k->next = hmap_put_u64(&logs, key_of(k->log), k);
+    }
+    const char *doubt = NULL;
+    for (const struct witness_slot *s = t->slots; !doubt && s < t->slots + t->count; s++) {
+        const struct partition_log *log = log_of(hmap_get_u64(&logs, s->key), s);
+        if (s->key == 0 || reaches(log, s))
+            continue;
+        doubt = "a log is missing, or differs from what the last process wrote";
+        if (log) {
+            (void)err_set(&d->doubt, ERR_CORRUPT,
+                          "%s-%d is damaged, or differs from what the last process wrote", log->topic,
+                          (int)log->partition);
+            doubt = d->doubt.text;
+        }
+        log_synced__distrust_promises(d);
+    }
+    arena_fini(&arena);
+    hmap_fini(&logs);
+    return doubt;
+}
+
 static const char *check(struct log_dir *d, const struct vfs_memory *memory)
 {
     const struct witness_table *t = memory->base;
     if (t->magic != WITNESS_MAGIC || t->count > SLOTS_MAX || table_bytes(t->count) > memory->size)
         return "the machine or container was restarted";
-    if (t->is_void || d->in_doubt)
+    if (t->is_void || d->in_doubt) {
+        log_synced__distrust_promises(d);
         return "a write or sync had failed";
-    if (t->epoch < 0)
-        return "the last process had not registered";
-    struct hmap logs;
-    hmap_init(&logs, HMAP_U64);
-    LIST_FOR_EACH(it, &d->logs)
-    {
-        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        (void)hmap_put_u64(&logs, key_of(log), log);
     }
-    bool whole = true;
-    for (const struct witness_slot *s = t->slots; whole && s < t->slots + t->count; s++)
-        whole = s->key == 0 || reaches(hmap_get_u64(&logs, s->key), s);
-    hmap_fini(&logs);
-    return whole ? NULL : "a log is damaged, or differs from what the last process wrote";
+    const char *doubt = compare_logs(d, t);
+    return !doubt && t->epoch < 0 ? "the last process had not registered" : doubt;
 }
 
 static leader_epoch last_batch_epoch(const struct partition_log *log)
@@ -94,7 +131,7 @@ static leader_epoch last_batch_epoch(const struct partition_log *log)
     return log->loaded ? epoch_cache_at(&log->loaded->epochs, plog__load(&log->end) - 1) : -1;
 }
 
-const char *log_witness_start(struct log_dir *d)
+static struct vfs_memory *open_table(struct log_dir *d)
 {
     char id[UUID_TEXT_BYTES];
     char name[UUID_TEXT_BYTES + 20];
@@ -108,16 +145,38 @@ const char *log_witness_start(struct log_dir *d)
         memory->remove(memory);
         memory = NULL;
     }
+    return memory;
+}
+
+// A proof that the table holds stays valid between any two of these stores.
+static void empty_table(struct witness_table *t, broker_epoch intact)
+{
+    t->epoch = t->magic == WITNESS_MAGIC && t->epoch == intact ? intact : -1;
+    t->count = 0;
+    t->first_free = 0;
+    t->magic = WITNESS_MAGIC;
+    t->is_void = false;
+    t->epoch = intact;
+}
+
+void log_witness__take_over_mark(struct log_dir *d)
+{
+    d->witness_early = uuid_is_zero(d->id) ? NULL : open_table(d);
+    if (d->witness_early)
+        empty_table(d->witness_early->base, d->intact);
+}
+
+const char *log_witness_start(struct log_dir *d)
+{
+    struct vfs_memory *memory = d->witness_early ? d->witness_early : open_table(d);
+    d->witness_early = NULL;
     if (!memory)
         return d->was_clean ? NULL : "/dev/shm cannot be used";
     struct witness_table *t = memory->base;
     const char *doubt = d->was_clean ? NULL : check(d, memory);
-    d->witnessed = d->was_clean || doubt ? -1 : t->epoch;
-    t->epoch = -1;
-    t->magic = WITNESS_MAGIC;
-    t->first_free = 0;
-    t->count = 0;
-    t->is_void = false;
+    if (!d->was_clean && !doubt)
+        d->intact = d->last_epoch = t->epoch;
+    empty_table(t, d->intact);
     atomic_store(&d->witness, memory);
     if (log_dir__has_failed(d))
         log_witness__void(d);
@@ -125,13 +184,12 @@ const char *log_witness_start(struct log_dir *d)
     {
         log_witness__add(LIST_ENTRY(it, struct partition_log, link));
     }
-    t->epoch = log_witness_intact_epoch(d);
     return doubt;
 }
 
 broker_epoch log_witness_intact_epoch(const struct log_dir *d)
 {
-    return d->was_clean ? d->previous : d->witnessed;
+    return d->intact;
 }
 
 // ---- this process
@@ -139,6 +197,7 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d)
 void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch)
 {
     struct witness_table *t = table_of(d);
+    d->last_epoch = epoch;
     if (t)
         t->epoch = epoch;
 }
@@ -188,14 +247,25 @@ void log_witness__note(struct partition_log *log, leader_epoch last)
 {
     if (!log->witness)
         return;
-    atomic_store_explicit(&log->witness->topic, topic_of(log), memory_order_release);
-    atomic_store_explicit(&log->witness->end, plog__load(&log->end), memory_order_release);
-    atomic_store_explicit(&log->witness->epoch, last, memory_order_release);
+    struct witness_slot *s = log->witness;
+    if (atomic_load_explicit(&s->epoch, memory_order_relaxed) != last) // the old end is not in that epoch
+        log_witness__suspend(log);
+    atomic_store_explicit(&s->topic, topic_of(log), memory_order_release);
+    atomic_store_explicit(&s->epoch, last, memory_order_release);
+    atomic_store_explicit(&s->end, plog__load(&log->end), memory_order_release);
+}
+
+void log_witness__suspend(struct partition_log *log)
+{
+    if (log->witness)
+        atomic_store_explicit(&log->witness->end, 0, memory_order_release);
 }
 
 void log_witness__close(struct log_dir *d)
 {
     struct vfs_memory *memory = atomic_exchange(&d->witness, NULL);
+    if (!memory)
+        memory = d->witness_early;
     if (memory)
         memory->remove(memory);
 }

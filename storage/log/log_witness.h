@@ -24,11 +24,14 @@ void log_witness_set_epoch(struct log_dir *d, broker_epoch epoch);
 broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
+// The clean mark is about to be removed. From now on the notes say what it said.
+void log_witness__take_over_mark(struct log_dir *d);
 void log_witness__add(struct partition_log *log);    // under the directory's mutex
 void log_witness__remove(struct partition_log *log); // its files are about to go
 // The log's end has changed. `last` is the leader epoch of its last batch; -1 not known.
 void log_witness__note(struct partition_log *log, leader_epoch last);
-void log_witness__void(struct log_dir *d); // any thread
+void log_witness__suspend(struct partition_log *log); // it is about to be truncated
+void log_witness__void(struct log_dir *d);            // any thread
 void log_witness__close(struct log_dir *d);
 
 #endif

@@ -43,6 +43,7 @@ storage_sources += files(
   'log_side_file.c',
   'log_state.c',
   'log_sync_point.c',
+  'log_synced.c',
   'log_tiered.c',
   'log_time.c',
   'log_truncate.c',

@@ -131,7 +131,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     struct slice in = slice_of(data + 1, size - 1);
     struct uuid id;
-    broker_epoch epoch;
+    struct clean_mark mark;
     switch (data[0] % 8) {
     case 0:
         checkpoint(in);
@@ -152,7 +152,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         (void)partition_metadata_parse(in, &id, NULL);
         break;
     case 6:
-        (void)clean_mark_parse(in, &epoch, NULL);
+        (void)clean_mark_parse(in, &mark, NULL);
         break;
     default:
         names(in);

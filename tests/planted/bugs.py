@@ -14,6 +14,9 @@ class Bug(NamedTuple):
 
 # Finders with seeds stop at the first failure. Their ranges are generous, so that rows survive changes that shift the seeds.
 LOG = 'tests/sim/log/log_model --seeds 20'
+LOG_SYNCED = 'tests/sim/log/log_model --model log-synced --seeds 50'
+SYNC_NOTES = 'tests/unit/storage/test_storage synced'
+SIMILAR_NAMES = 'tests/sim/runner/sim_run --quiet --jobs 1 --faults-ms 12000 --fault crash,topic-create --seeds 40'
 FORMAT = 'tests/unit/tools/format_model --seeds 50'
 FLUSHES = 'tests/unit/core/server/test_server broker_flushes'
 BROKER_DAMAGE = 'tests/unit/core/server/test_server broker_damage'
@@ -58,6 +61,9 @@ BUGS = [
     Bug('flush-skips-epochs', 'storage/log/log_flush.c', 'f->result == 0 && f->epochs_behind; i++', 'false; i++', LOG),
     Bug('flush-skips-segment-names', 'storage/log/log_flush.c', 'fs->ops->sync_dir(fs, f->sync_dir)', '0', LOG),
     Bug('flush-skips-log-name', 'storage/log/log_flush.c', 'fs->ops->sync_dir(fs, log_dir_path(f->log->dir))', '0', LOG),
+    Bug('flush-is-not-noted', 'storage/log/log_flush.c', 'log_synced__note(log);', '', LOG_SYNCED),
+    Bug('lowered-note-not-synced', 'storage/log/log_synced.c', 'rc = log_synced_sync(log->dir, msg);', 'rc = 0;', SYNC_NOTES),
+    Bug('similar-names-share-a-note', 'storage/log/log_witness.c', 'first = first->next;', 'first = NULL;', SIMILAR_NAMES),
     Bug('recovery-skips-names', 'storage/log/log_load.c', 'log_dir_fs(log->dir)->ops->sync_dir(log_dir_fs(log->dir), dir)', '0', LOG),
     Bug('salvaged-bytes-not-synced', 'storage/log/log_salvage.c', 'fs->ops->sync(out)', '0', LOG),
     Bug('deletion-not-synced', 'storage/log/log_dir_list.c', 'return rc ? rc : log_dir_sync_retired(d, msg);', 'return rc;', LOG),
@@ -112,7 +118,8 @@ BUGS = [
     Bug('record-of-old-broker-replayed', 'core/metadata/replay_brokers.c', 'if (b->epoch != epoch)', 'if (false)', BROKERS),
     Bug('producer-ids-for-old-broker', 'core/controller/controller_producer_ids.c',
         'controller__check_epoch(c, in->broker_id, in->broker_epoch)', 'KE_NONE', SIM),
-    Bug('unclean-stop-taken-for-clean', 'core/controller/controller_brokers.c', 'old && in->previous_broker_epoch == old->epoch', 'old', STOPS),
+    Bug('unclean-stop-taken-for-clean', 'core/controller/controller_brokers.c', 'old && (same_dirs(old, in) ? controller__kept_all_records(in, old) : in->previous_broker_epoch == old->epoch)',
+        'old', STOPS),
     Bug('isr-change-of-old-leader', 'core/controller/controller_alter_partition.c', 'in->leader_epoch < p->epoch', 'false', PARTITIONS),
     Bug('isr-change-of-old-state', 'core/controller/controller_alter_partition.c', 'in->partition_epoch < p->partition_epoch', 'false', PARTITIONS),
     Bug('isr-takes-old-broker', 'core/controller/controller_alter_partition.c', 'epoch == -1 || epoch == b->epoch', 'true', PARTITIONS),

@@ -98,6 +98,8 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     else
         kp_tag_add_clean_marks(&q.unknown_tags, lc->opts.log_dirs, lc->opts.dir_epochs,
                                lc->opts.log_dirs_count, arena);
+    if (!lc->ever_registered && lc->opts.tag_synced_logs)
+        lc->opts.tag_synced_logs(lc->opts.data, &q.unknown_tags, arena);
     lc->in_doubt = true;
     return kp_broker_registration_request_encode(&q, out, version);
 }

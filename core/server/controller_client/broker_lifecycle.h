@@ -23,6 +23,9 @@ struct broker_lifecycle;
 struct controller_channel;
 struct log_sink;
 
+struct arena;
+struct kp_unknown_tags;
+
 struct broker_lifecycle_opts {
     struct node *node;                          // the world
     struct node_loop *loop;                     // broker loop
@@ -41,9 +44,11 @@ struct broker_lifecycle_opts {
     uint32_t log_dirs_count;                    // of them
     broker_epoch previous_epoch;                // of the last clean stop; -1 none
     const broker_epoch *dir_epochs;             // in the clean mark of each directory; -1 none
-    uint32_t heartbeat_ms;                      // broker.heartbeat.interval.ms
-    uint32_t registration_timeout_ms;           // initial.broker.registration.timeout.ms
-    atomic_bool *denied;                        // set while the controller denies the heartbeats; may be NULL
+    // Adds KP_TAG_SYNCED_LOGS to the first registration; may be NULL.
+    void (*tag_synced_logs)(void *data, struct kp_unknown_tags *tags, struct arena *arena);
+    uint32_t heartbeat_ms;            // broker.heartbeat.interval.ms
+    uint32_t registration_timeout_ms; // initial.broker.registration.timeout.ms
+    atomic_bool *denied;              // set while the controller denies the heartbeats; may be NULL
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*id_taken)(void *data, const char *reason);   // another process keeps the id; may end the node

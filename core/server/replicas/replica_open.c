@@ -79,6 +79,7 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
                                    .offline = dir_offline,
                                    .space_changed = space_changed,
                                    .set_aside = set_aside,
+                                   .id = s->log_dir_ids[i],
                                    .data = m};
     m->dirs[i].id = s->log_dir_ids[i]; // known even where it cannot be used: what is in it is not gone
     int err = log_dir_open(&opts, &m->dirs[i].dir, msg);
@@ -95,7 +96,6 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
             "the disk is full; released the reserve, and refusing produce requests until space is freed",
             "dir=%s", s->log_dirs[i]);
     }
-    log_dir_set_id(m->dirs[i].dir, s->log_dir_ids[i]);
     (void)log_dir_remove_doomed(m->dirs[i].dir, NULL, NULL);
     return 0;
 }

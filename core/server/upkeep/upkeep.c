@@ -3,6 +3,7 @@
 //
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
+#include "storage/log/log_synced.h"
 
 #include <limits.h>
 #include "core/base/mem.h"
@@ -120,6 +121,24 @@ static void work_checkpoints(struct replica_manager *m)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
             (void)log_dir_checkpoint(m->dirs[i].dir, NULL);
+        }
+    }
+}
+
+static bool sync_notes_due(struct replica_manager *m)
+{
+    bool any = false;
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        any |= replica_manager_dir_is_online(m, i) && log_synced_is_due(m->dirs[i].dir);
+    }
+    return any;
+}
+
+static void work_sync_notes(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            (void)log_synced_sync(m->dirs[i].dir, NULL); // a failure takes the directory offline
         }
     }
 }
@@ -261,6 +280,7 @@ static void start_cb(struct node_task *t)
     const struct chore_kind kinds[] = {
         {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
+        {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},
         {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},

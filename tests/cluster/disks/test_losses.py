@@ -90,6 +90,76 @@ def test_an_only_replica_that_returns_with_less_is_listed_until_that_is_confirme
     assert losses(node) == [] and health(node).returncode == 0
 
 
+def wait_for_promises(node):
+    """The notes of syncs stand for a registration once their first slot names it."""
+    kraft.wait_for('the sync notes', lambda: any(Path(node.data, '.kraft-synced').read_bytes()[:32]), step=0.02)
+
+
+def test_a_power_cut_is_listed_only_for_topics_that_may_have_had_unsynced_records(cluster):
+    node, brokers = one_node(cluster)
+    for topic in 'flushed', 'no-longer':
+        brokers.create_topic(topic, [[1]], {'flush.messages': 1})
+        brokers.produce(topic, wire.batch())
+    brokers.create_topic('since', [[1]])
+    brokers.produce('since', wire.batch())
+    for topic, count in ('no-longer', 1000), ('since', 1):
+        kraft.admin(node.address, 'configs', 'alter', '--topic', topic, '--set', f'flush.messages={count}')
+    brokers.create_topic('u', [[1]], {'flush.messages': 1})  # once it takes records, the broker has those configs
+    for topic in 'u', 'no-longer', 'since':
+        brokers.produce(topic, wire.batch())
+    wait_for_promises(node)
+    lose_power(node)
+    node.start()
+    assert brokers.produce('flushed', wire.batch()) == 1
+    assert [row[0] for row in losses(node)] == ['no-longer-0', 't-0']
+
+
+@pytest.mark.parametrize('power_cut', [False, True])
+def test_a_bad_block_among_the_last_synced_records_takes_no_others_with_it(cluster, power_cut):
+    node = cluster.single()
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    for _ in range(20):
+        brokers.produce('t', wire.batch([bytes([1]) * 1000]))
+    node.kill()
+    if power_cut:
+        node.reboot()
+    with Path(node.data, SEGMENT).open('r+b') as segment:
+        os.pwrite(segment.fileno(), bytes(4096), 4096)
+    node.start()
+    assert brokers.produce('t', wire.batch()) == 20
+
+
+def test_a_kill_is_no_loss_for_topics_with_similar_names(cluster):
+    node = cluster.single()
+    brokers = replicated.Brokers([node])
+    for topic, partition in ('eu1', 1), ('eu2', 4):
+        brokers.create_topic(topic, [[1]] * 5)
+        brokers.produce(topic, wire.batch(), partition)
+    node.kill()
+    node.start()
+    assert brokers.produce('eu1', wire.batch(), 1) == 1
+    assert losses(node) == []
+
+
+@pytest.mark.parametrize(('first', 'second'), [(kraft.Node.kill, kraft.Node.stop), (kraft.Node.stop, kraft.Node.kill)])
+def test_a_broker_that_ends_again_before_it_has_registered_loses_nothing(cluster, first, second):
+    brokers = replicated.start(cluster, 1)
+    node = brokers[11]
+    brokers.create_topic('t', [[11]])
+    brokers.produce('t', wire.batch())
+    first(node)
+    brokers.controllers[0].stop()
+    logged = len(Path(node.log_path).read_text())
+    node.start(wait=False)
+    kraft.wait_for('open logs', lambda: 'recovered a log' in Path(node.log_path).read_text()[logged:] or
+                   (first is kraft.Node.stop and not Path(node.data, '.kafka_cleanshutdown').exists()), step=0.01)
+    second(node)
+    kraft.start_all([*brokers.controllers, node])
+    assert brokers.produce('t', wire.batch()) == 1
+    assert losses(node) == []
+
+
 def test_missing_segments_of_an_only_replica_are_listed(cluster):
     node = cluster.single()
     brokers = replicated.Brokers([node])

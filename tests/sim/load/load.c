@@ -69,9 +69,13 @@ struct world_host *sim_load_operator_host(const struct sim_load *l)
 
 bool topic_is_flushed(const struct sim_load *l, const char *name)
 {
-    unsigned number = 0;
-    char end = 0;
-    return sscanf(name, "t%u%c", &number, &end) == 1 && number < l->sim->plan->flushed_topics;
+    char flushed[PLAN_NAME_BYTES];
+    for (uint32_t number = 0; number < l->sim->plan->flushed_topics; number++) {
+        plan_topic_name(l->sim->plan, number, flushed);
+        if (strcmp(name, flushed) == 0)
+            return true;
+    }
+    return false;
 }
 
 // ---- one client -----------------------------------------------------------------------------------------

@@ -298,8 +298,8 @@ void sim_load_elect_unclean(struct sim_load *l, const char *topic, int32_t parti
 
 void operator_event(struct client *c, const struct plan_event *e)
 {
-    char topic[24];
-    (void)snprintf(topic, sizeof topic, "t%lld", (long long)(e->a < 0 ? 0 : e->a));
+    char topic[PLAN_NAME_BYTES];
+    plan_topic_name(c->load->sim->plan, e->a < 0 ? 0 : e->a, topic);
     struct operation *op;
     switch (e->kind) {
     case PLAN_TOPIC_CREATE:

@@ -379,6 +379,6 @@ void lm_look(struct lm_life *f, int k)
     if (lm_one_in(f->run, 3))
         check_transactions(f, k);
     unsigned open = vfs_faulty_open_files(f->disk);
-    LM_CHECK(f->run, "descriptors-and-memory-bounded", open <= LM_FILES_MAX + 1,
+    LM_CHECK(f->run, "descriptors-and-memory-bounded", open <= LM_FILES_MAX + 2, // lock and sync notes
              "%u files are open, the cache may hold %u", open, LM_FILES_MAX);
 }

@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/layout.h"
+#include "storage/log/log_synced.h"
 #include "tests/sim/log/lm_life.h"
 
 enum { GARBAGE, PART_OF_A_BATCH, OLD_EPOCH, ZEROS, BAD_BATCH, INJURIES };
@@ -80,18 +81,15 @@ static bool behind_the_end(struct lm_life *f, int k, struct lm_injury *j)
     return true;
 }
 
-static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
+// Makes the batch's checksum wrong. False: its place is not known.
+static bool spoil(struct lm_life *f, int k, const struct lm_batch *x, struct lm_injury *j)
 {
     struct lm_run *r = f->run;
     struct lm_book *b = &f->books[k];
-    unsigned first = lm_book_at(b, b->durable > b->start + 1 ? b->durable : b->start + 1);
-    if (first >= b->in_count)
-        return false;
-    const struct lm_batch *x = b->in[first + lm_random(r, b->in_count - first)];
     unsigned i = f->bases_count[k];
     while (i > 0 && f->bases[k][i - 1] > x->base)
         i--;
-    if (i == 0 || x->base <= b->start || x->base < b->durable)
+    if (i == 0 || x->base <= b->start)
         return false;
     j->segment = f->bases[k][i - 1];
     if (bytes_of(f, k, j->segment, i < f->bases_count[k] ? f->bases[k][i] : INT64_MAX) < 0)
@@ -105,6 +103,16 @@ static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
     LM_CHECK(r, "model", rc == 0, "%s cannot be damaged at %llu", j->path, (unsigned long long)at);
     j->end = x->base;
     return true;
+}
+
+static bool in_a_batch(struct lm_life *f, int k, struct lm_injury *j)
+{
+    const struct lm_book *b = &f->books[k];
+    unsigned first = lm_book_at(b, b->durable > b->start + 1 ? b->durable : b->start + 1);
+    if (first >= b->in_count)
+        return false;
+    const struct lm_batch *x = b->in[first + lm_random(f->run, b->in_count - first)];
+    return x->base >= b->durable && spoil(f, k, x, j);
 }
 
 // After a kill: the process is down, all that it wrote is there.
@@ -277,3 +285,42 @@ static void run_rot(struct lm_run *r)
     lm_life_fini(&f);
 }
 const struct lm_model lm_log_rot = {"log-rot", run_rot};
+
+// ---- damage in synced batches -----------------------------------------------------------------------------
+// A crash comes right after a flush, and a synced batch goes bad. The batches behind it must stay.
+static void run_synced(struct lm_run *r)
+{
+    struct lm_life f;
+    struct errmsg msg = {""};
+    lm_life_init(&f, r);
+    lm_life_draw(&f);
+    f.habits.faults = f.habits.full = false;
+    lm_life_start(&f);
+    for (uint64_t steps = 10 + lm_random(r, 60); steps > 0; steps--)
+        lm_life_step(&f);
+    bool power_cut = lm_one_in(r, 2);
+    int rc = plog_flush_all(f.logs[0], &msg);
+    if (rc == 0 && power_cut) // as it is every LOG_SYNCED_EVERY_MS
+        rc = log_synced_sync(f.dir, &msg);
+    LM_CHECK(r, "no-error-without-a-cause", rc == 0, "the flush fails: %s", msg.text);
+    f.bases_count[0] = lm_bases(&f, 0, f.bases[0], 256);
+    lm_life_drop(&f);
+    if (power_cut)
+        vfs_faulty_crash(f.disk, lm_random(r, UINT64_MAX));
+    else
+        vfs_faulty_kill(f.disk);
+    const struct lm_book *b = &f.books[0];
+    unsigned first = lm_book_at(b, b->start + 1);
+    struct lm_injury j;
+    if (first + 1 < b->in_count && spoil(&f, 0, b->in[first + lm_random(r, b->in_count - first - 1)], &j)) {
+        struct plog_recovery report[LM_LOGS];
+        lm_note(r, "%s, and batch %lld goes bad", power_cut ? "power cut" : "kill", (long long)j.end);
+        rc = lm_life_enter(&f, report, &msg);
+        LM_CHECK(r, "no-error-without-a-cause", rc == 0, "the start fails: %s", msg.text);
+        LM_CHECK(r, "synced-is-not-cut", plog_end_offset(f.logs[0]) == b->end,
+                 "the log ends at %lld, but was synced up to %lld", (long long)plog_end_offset(f.logs[0]),
+                 (long long)b->end);
+    }
+    lm_life_fini(&f);
+}
+const struct lm_model lm_log_synced = {"log-synced", run_synced};

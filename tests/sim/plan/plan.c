@@ -65,6 +65,17 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
     return (broker_id)(first + hash_u64(draw + (uint64_t)partition) % (plan_nodes(p) - first)) + 1;
 }
 
+void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES])
+{
+    if (p->name_bytes == 0 || number < 0 || number >= PLAN_TOPICS_MAX) {
+        (void)snprintf(out, PLAN_NAME_BYTES, "t%lld", (long long)number);
+        return;
+    }
+    memset(out, 't', p->name_bytes);
+    out[p->name_digit % p->name_bytes] = (char)('0' + number);
+    out[p->name_bytes] = '\0';
+}
+
 bool plan_has_event(const struct plan *p, enum plan_kind kind)
 {
     for (size_t i = 0; i < p->events_count; i++)

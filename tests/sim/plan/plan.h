@@ -24,6 +24,7 @@
 #define PLAN_NODE_MOVE_TARGET (-4)     // a broker that gains a replica
 #define PLAN_NODE_MOVE_CONTROLLER (-5) // the active controller
 #define PLAN_TOPICS_MAX 8              // topic numbers
+#define PLAN_NAME_BYTES 24             // of a topic, with its NUL
 #define PLAN_EVENTS_MAX 2000           // of a plan
 // The topic that group members subscribe to; no drawn event changes it.
 #define PLAN_GROUP_TOPIC PLAN_TOPICS_MAX
@@ -199,6 +200,8 @@ struct plan {
     bool dynamic;            // quorum kind
     uint32_t topics;         // topic numbers 0 .. topics - 1 are used
     uint32_t flushed_topics; // the first so many are created with flush.messages=1
+    uint32_t name_bytes;     // length of their names, which differ in one digit; 0: t0, t1 and so on
+    uint32_t name_digit;     // position of that digit
     uint32_t replicas;       // replication factor of every topic
     uint32_t min_isr;        // their min.insync.replicas
     uint32_t lag_ms;         // replica.lag.time.max.ms; 0: default
@@ -258,6 +261,7 @@ bool plan_is_broker(const struct plan *p, int node);
 broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id partition);
 // All `count` replicas of that partition, the broker above first.
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
+void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES]);
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_streams_group(const struct plan *p);

@@ -35,6 +35,19 @@ static void draw_nodes(struct plan *p, struct plan_random *r)
     p->flushed_topics = (uint32_t)plan_between(r, 0, p->topics);
 }
 
+// A hash function treats each range of lengths in its own way, and is weakest for the shortest.
+static void draw_names(struct plan *p, struct plan_random *r)
+{
+    static const uint32_t weak[] = {3, 3, 7};
+    if (plan_chance(r, 50)) {
+        p->name_bytes = weak[plan_between(r, 0, 2)];
+        p->name_digit = p->name_bytes == 3 ? 2 : 3;
+    } else if (plan_chance(r, 70)) {
+        p->name_bytes = (uint32_t)plan_between(r, 1, PLAN_NAME_BYTES - 1);
+        p->name_digit = (uint32_t)plan_between(r, 0, p->name_bytes - 1);
+    }
+}
+
 static void draw_times(struct plan *p, struct plan_random *r)
 {
     p->faults_ms = plan_scaled(r, 8000, 60000);
@@ -277,6 +290,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "mirror");
     if (f->mirror && p->mode == PLAN_SURVIVE)
         draw_mirror(p, &r);
+    r = plan_random_make(seed, "names");
+    if (!p->mirror) // its pattern selects the plain ones
+        draw_names(p, &r);
     r = plan_random_make(seed, "autopilot");
     if (f->autopilot && plan_is_replicated(p))
         draw_autopilot(p, &r);

@@ -42,6 +42,8 @@ static const struct setting settings[] = {
     FLAG("dynamic", dynamic),
     NUMBER("topics", topics, 0, PLAN_TOPICS_MAX),
     NUMBER("flushed-topics", flushed_topics, 0, PLAN_TOPICS_MAX),
+    NUMBER("name-bytes", name_bytes, 0, PLAN_NAME_BYTES - 1),
+    NUMBER("name-digit", name_digit, 0, PLAN_NAME_BYTES - 2),
     NUMBER("replicas", replicas, 1, 5),
     NUMBER("min-isr", min_isr, 1, 5),
     NUMBER("lag-ms", lag_ms, 0, 600000),

@@ -209,6 +209,7 @@ static void stop(struct run *r, const struct plan_event *e, struct sim_node *n)
 static void crash_at_call(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     run_node_of(r, n)->call_down_ms = e->for_ms ? e->for_ms : 1000;
+    r->power_cut_at_call |= e->b != 0;
     sim_node_crash_at_call(n, e->a > 0 ? (uint64_t)e->a : 1, e->b != 0);
 }
 

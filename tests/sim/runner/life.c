@@ -138,7 +138,6 @@ static void on_down(struct run *r, const struct sim_note *note)
         run_restart_after(r, n, plan_between(&r->random, 300, 3000));
         break;
     case CAUSE_ORDERLY:
-        r->stopped_early |= !x->served;
         run_restart_after(r, n, x->stop_down_ms);
         break;
     default:

@@ -9,8 +9,8 @@
 void run_mistake(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct sim_load *load = r->sim.load;
-    char topic[24], replicas[16];
-    (void)snprintf(topic, sizeof topic, "t%lld", (long long)e->b);
+    char topic[PLAN_NAME_BYTES], replicas[16];
+    plan_topic_name(r->sim.plan, e->b, topic);
     (void)snprintf(replicas, sizeof replicas, "%u", r->sim.plan->replicas);
     r->distracted_ms = run_now_ms(r) + e->for_ms;
     switch (e->a) {

@@ -116,7 +116,7 @@ struct run {
     int64_t wrong_clock_ms;      // by how much
     uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
     bool over;                   // callbacks that are still due do nothing
-    bool stopped_early;          // a node was stopped in order before it served
+    bool power_cut_at_call;      // such an event has been armed
     bool faults_over;            // everything was healed
     uint64_t last_us, same_time; // hang: events at one time
     uint64_t leaderless_ms;      // since when the operator waits before unclean elections
@@ -169,6 +169,7 @@ bool run_health_is_newer(struct run *r, mono_us since); // all of them have done
 void run_health_free(struct run *r);
 // truth.c: holds that to what happens.
 void run_truth_waiting(struct run *r, const struct sim_note *n); // NOTE_WAITING
+void run_truth_logged(struct run *r, const struct sim_note *n);  // NOTE_LOG
 bool run_truth_is_due(struct run *r, const struct finding *f);   // the run has given it a lasting cause
 const char *run_truth_remains(struct run *r); // a problem that a well cluster must not have; NULL: none
 void run_truth_see_losses(struct run *r);     // before any is confirmed

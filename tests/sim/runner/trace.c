@@ -305,6 +305,8 @@ void sim_note(struct sim *s, const struct sim_note *n)
         run_trace_note(r, n);
     if (r->over || run_clone_note(r, n))
         return;
+    if (n->kind == NOTE_LOG)
+        run_truth_logged(r, n);
     run_loss_note(r, n);
     if (s->checks)
         sim_checks_note(s->checks, n);

@@ -4,6 +4,7 @@
 //     health-names-a-cause   no client is stuck for STUCK_US while nothing that stops it is listed
 //     loss-is-listed         a record that is gone is listed afterwards, and none is listed without a fault
 //     health-clears          once all is well, the next steps remove every problem that can be removed
+//     crash-is-no-loss       the death of a process alone raises no doubt about its logs
 #include "core/controller/losses.h"
 #include "core/server/health/node_problems.h"
 #include "tests/sim/check/mirror_pair.h"
@@ -107,20 +108,28 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
              listed(r, NULL, text) ? text : "nothing");
 }
 
-// A broker cannot prove that its logs are whole after a failed call on its disk, after a stop that came
-// before it had registered, or to a controller that has unregistered it.
+// A broker cannot prove that its logs are whole after a power cut or a failed call on its disk, or to a
+// controller that has unregistered it.
 static bool may_have_lost_records(const struct run *r)
 {
     const struct sim *s = &r->sim;
-    if (r->stopped_early)
+    if (r->power_cut_at_call)
         return true;
     static const enum plan_kind harmful[] = {
-        PLAN_POWER,       PLAN_CRASH_AT_CALL, PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,  PLAN_WIPE,
-        PLAN_RESTORE_OLD, PLAN_DAMAGE,        PLAN_DISK_FULL,   PLAN_FEW_FILES,  PLAN_UNREGISTER};
+        PLAN_POWER,       PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,  PLAN_WIPE,
+        PLAN_RESTORE_OLD, PLAN_DAMAGE,      PLAN_DISK_FULL,  PLAN_FEW_FILES, PLAN_UNREGISTER};
     for (size_t i = 0; i < sizeof harmful / sizeof *harmful; i++)
         if (s->counts[harmful[i]] > 0)
             return true;
     return plan_has_event(s->plan, PLAN_RECOVER) || (s->plan->mistakes && s->counts[PLAN_ELECT] > 0);
+}
+
+void run_truth_logged(struct run *r, const struct sim_note *n)
+{
+    bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
+    if (doubts && !may_have_lost_records(r))
+        sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
+                 n->text);
 }
 
 static int64_t count_losses_in_health(struct run *r, struct arena *arena)

@@ -31,6 +31,7 @@ groups = [
   'side_files',
   'stops',
   'sync_point',
+  'synced',
   'txn_sequences',
   'vfs',
   'vfs_watch',

@@ -541,6 +541,7 @@ static void a_cut_below_the_sync_point_forgets_the_producers_of_that_point(void 
     come_up(&r, KILLED);
     assert_int_equal(plog_flush_all(r.locks.log, NULL), 0);
     go_down(&r, KILLED);
+    vfs_faulty_replace(r.store.disk, "/data/.kraft-synced", SLICE_NULL); // a power cut came before its sync
     spoil(&r, SECOND, (r.source.len / 2 - 1) / BLOCK * BLOCK, ZEROS);
     come_up(&r, KILLED);
     const struct producer_entry *e = producer_states_find(plog_producers(r.locks.log), 0);

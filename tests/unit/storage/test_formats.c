@@ -175,15 +175,18 @@ static void partition_metadata_is_two_lines(void **state)
 
 static void the_clean_mark_carries_the_broker_epoch(void **state)
 {
-    char text[64];
-    size_t n = clean_mark_format(384, text, sizeof(text));
-    assert_string_equal(text, "{\"version\":0,\"brokerEpoch\":384}");
-    broker_epoch e;
+    char text[96];
+    struct clean_mark e;
+    size_t n = clean_mark_format((struct clean_mark){-1, 7}, text, sizeof(text));
     assert_int_equal(clean_mark_parse(slice_of(text, n), &e, NULL), 0);
-    assert_int_equal(e, 384);
+    assert_true(e.epoch == -1 && e.last_epoch == 7);
+    n = clean_mark_format((struct clean_mark){384, 384}, text, sizeof(text));
+    assert_string_equal(text, "{\"version\":0,\"brokerEpoch\":384}");
+    assert_int_equal(clean_mark_parse(slice_of(text, n), &e, NULL), 0);
+    assert_int_equal(e.epoch, 384);
     assert_int_equal(clean_mark_parse(SLICE_LIT("{ \"brokerEpoch\" : -1 , \"version\" : 0 }\n"), &e, NULL),
                      0);
-    assert_int_equal(e, -1);
+    assert_int_equal(e.epoch, -1);
     assert_int_equal(clean_mark_parse(SLICE_LIT(""), &e, NULL), 0); // before Kafka 3.7
     static const char *const bad[] = {"{",
                                       "{}",

@@ -478,6 +478,7 @@ static void a_log_that_was_compacted_is_known_by_its_batches(void **state)
     assert_int_equal(plog_flush_all(log, NULL), 0);
     plog_drop(log);
     store_drop_dir(&s);
+    vfs_faulty_replace(s.disk, "/data/.kraft-synced", SLICE_NULL); // Kafka writes none
     // The last batch of the first segment was superseded as well.
     struct vfs *fs = vfs_faulty_fs(s.disk);
     struct vfs_file *f;

@@ -22,6 +22,7 @@ struct log {
     leader_epoch epoch;     // a second one; 0 none
     log_offset epoch_start; // of that
     int16_t error;
+    bool all_synced;
 };
 
 static inline const struct image_partition *partition(void)
@@ -132,6 +133,7 @@ static inline void answer_at(broker_id id, leader_epoch asked_epoch, struct log 
                                             .high_watermark = log.committed,
                                             .former_end = log.former_end,
                                             .damaged_offsets = log.damaged,
+                                            .all_synced = log.all_synced,
                                             .epochs = epochs,
                                             .epochs_count = log.epoch_start > 0 ? 2 : 1};
     (void)report(id, (struct kp_report_logs_request){.logs = &in, .logs_count = 1});

@@ -1,0 +1,425 @@
+// SPDX-License-Identifier: Apache-2.0
+// The file of sync notes: slots that are overwritten in place.
+//
+// A slot has 32 bytes, so none spans two sectors. One with a wrong checksum is free.
+//    0  16  key: XXH3-128 of topic id, partition and topic name; zero in the first slot
+//   16   8  the recovery point; in the first slot, the broker epoch that the promises stand for
+//   24   4  1 if the log has a promise, else 0
+//   28   4  CRC-32C of the bytes before it
+#include "storage/log/log_synced.h"
+
+#include "core/base/bytes.h"
+#include "core/base/hash.h"
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/record/crc32c.h"
+#include "storage/log/log_impl.h"
+#include "storage/small_file.h"
+
+#define SLOT_BYTES 32
+#define VALUE_AT 16
+#define PROMISE_AT 24
+#define CRC_AT 28
+
+struct slot_value {
+    int64_t number;
+    bool promise;
+};
+
+struct synced_note {
+    struct uuid key;
+    uint64_t pos;              // in the file
+    struct slot_value written; // last
+    struct slot_value ceiling; // the most that the disk may hold
+    struct slot_value found;   // at the start
+    bool claimed;              // by a log
+    struct synced_note *next_free;
+};
+
+// The directory's mutex guards `notes`, `free` and `size`. A claimed note belongs to its log.
+struct synced_file {
+    struct vfs_file *file; // NULL: it is not needed, or there was no room for it
+    struct hmap notes;     // by key
+    struct synced_note *free;
+    uint64_t size;                  // with the slots that were handed out
+    broker_epoch promised_by;       // as found at the start
+    _Atomic broker_epoch epoch_due; // for the first slot; -1 none
+    atomic_bool has_promises;       // without any, that slot is not needed
+    atomic_bool unsynced;
+    struct mutex syncing;
+};
+
+// ---- slots ------------------------------------------------------------------------------------------------
+static struct uuid key_of(const struct partition_log *log)
+{
+    uint8_t name[sizeof(struct uuid) + 4 + LOG_DIR_NAME_BYTES];
+    size_t len = strnlen(log->topic, LOG_DIR_NAME_BYTES);
+    memcpy(name, &log->topic_id, sizeof(struct uuid));
+    bytes_store_be32(name + sizeof(struct uuid), (uint32_t)log->partition);
+    memcpy(name + sizeof(struct uuid) + 4, log->topic, len);
+    struct hash128 hash = hash128_seeded(name, sizeof(struct uuid) + 4 + len, 0);
+    struct uuid key;
+    bytes_store_be64(key.b, hash.high);
+    bytes_store_be64(key.b + 8, hash.low);
+    return key;
+}
+
+static void encode(uint8_t *slot, struct uuid key, struct slot_value value)
+{
+    memcpy(slot, &key, sizeof key);
+    bytes_store_be64(slot + VALUE_AT, (uint64_t)value.number);
+    bytes_store_be32(slot + PROMISE_AT, value.promise);
+    bytes_store_be32(slot + CRC_AT, crc32c(slot, CRC_AT));
+}
+
+static bool decode(const uint8_t *slot, struct uuid *key, struct slot_value *value)
+{
+    memcpy(key, slot, sizeof *key);
+    value->number = (int64_t)bytes_load_be64(slot + VALUE_AT);
+    value->promise = bytes_load_be32(slot + PROMISE_AT) == 1;
+    return bytes_load_be32(slot + CRC_AT) == crc32c(slot, CRC_AT) && value->number >= 0;
+}
+
+static int write_at(struct synced_file *f, uint64_t pos, void *bytes, size_t len)
+{
+    int rc = f->file->fs->ops->pwritev(f->file, &(struct iovec){bytes, len}, 1, pos);
+    atomic_store(&f->unsynced, true);
+    return rc;
+}
+
+static int write_note(struct log_dir *d, struct synced_note *note, struct slot_value value)
+{
+    uint8_t slot[SLOT_BYTES];
+    encode(slot, note->key, value);
+    if (value.number > note->ceiling.number)
+        note->ceiling.number = value.number;
+    note->ceiling.promise |= value.promise;
+    if (value.promise && !atomic_load(&d->synced->has_promises))
+        atomic_store(&d->synced->has_promises, true);
+    int rc = write_at(d->synced, note->pos, slot, sizeof slot);
+    if (rc == 0)
+        note->written = value;
+    else if (rc != ERR_NOSPACE) // a full disk only leaves the note behind
+        log_dir_offline(d, "cannot write %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
+    return rc;
+}
+
+// Under the directory's mutex.
+static struct synced_note *add_note(struct synced_file *f, struct uuid key)
+{
+    struct synced_note *note = f->free;
+    uint64_t pos = note ? note->pos : f->size;
+    if (note) {
+        f->free = note->next_free;
+    } else {
+        note = mem_alloc(sizeof *note);
+        f->size += SLOT_BYTES;
+    }
+    *note = (struct synced_note){.key = key, .pos = pos};
+    (void)hmap_put_uuid(&f->notes, key, note);
+    return note;
+}
+
+// A note that cannot be erased stays for the next log with its key, which then lowers it.
+static void erase_note(struct log_dir *d, struct synced_note *note)
+{
+    struct synced_file *f = d->synced;
+    bool erased = !log_dir_is_offline(d) && write_note(d, note, (struct slot_value){.number = -1}) == 0;
+    mutex_lock(&d->mutex);
+    note->claimed = false;
+    if (erased) {
+        (void)hmap_remove_uuid(&f->notes, note->key);
+        note->next_free = f->free;
+        f->free = note;
+    }
+    mutex_unlock(&d->mutex);
+}
+
+// ---- the file ---------------------------------------------------------------------------------------------
+// Takes the notes into memory, and their promises out of `bytes`: this process must make its own.
+static void take_slots(struct synced_file *f, uint8_t *bytes, size_t len)
+{
+    struct uuid key;
+    struct slot_value value;
+    if (decode(bytes, &key, &value) && uuid_is_zero(key))
+        f->promised_by = value.number;
+    memset(bytes, 0, SLOT_BYTES);
+    for (; f->size + SLOT_BYTES <= len; f->size += SLOT_BYTES) {
+        uint8_t *slot = bytes + f->size;
+        struct synced_note *note = mem_alloc(sizeof *note);
+        if (decode(slot, &key, &value) && hmap_get_uuid(&f->notes, key) == NULL) {
+            struct slot_value kept = {.number = value.number};
+            *note = (struct synced_note){
+                .key = key, .pos = f->size, .written = kept, .ceiling = kept, .found = value};
+            (void)hmap_put_uuid(&f->notes, key, note);
+            encode(slot, key, kept);
+        } else {
+            *note = (struct synced_note){.pos = f->size, .next_free = f->free};
+            f->free = note;
+            memset(slot, 0, SLOT_BYTES);
+        }
+    }
+}
+
+// The page cache may have a lower note than the disk, so what is kept is written and synced once more.
+static int keep_old_file(struct log_dir *d, const char *path, uint8_t *bytes, size_t len)
+{
+    struct synced_file *f = d->synced;
+    int rc = d->fs->ops->open(d->fs, path, VFS_WRITE, &f->file, NULL);
+    if (rc)
+        return rc;
+    take_slots(f, bytes, len);
+    rc = write_at(f, 0, bytes, f->size);
+    if (rc == 0)
+        rc = plog__sync(f->file);
+    atomic_store(&f->unsynced, false);
+    return rc;
+}
+
+static int begin_new_file(struct log_dir *d, const char *path)
+{
+    struct synced_file *f = d->synced;
+    if (f->file)
+        vfs_file_unref(f->file);
+    f->file = NULL;
+    int rc = small_file_remove(d->fs, path, NULL);
+    if (rc == 0)
+        rc = d->fs->ops->open(d->fs, path, VFS_WRITE | VFS_CREATE, &f->file, NULL);
+    return rc == ERR_NOSPACE ? 0 : rc;
+}
+
+int log_synced__open(struct log_dir *d, struct errmsg *msg)
+{
+    struct synced_file *f = d->synced = mem_zalloc(sizeof *f);
+    hmap_init(&f->notes, HMAP_UUID);
+    mutex_init(&f->syncing, LOCK_LOG_DIR_SYNCED);
+    f->size = SLOT_BYTES;
+    f->promised_by = -1;
+    f->epoch_due = -1;
+    if (d->metadata_only)
+        return 0;
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, LOG_SYNCED_NAME, path);
+    char *bytes = NULL;
+    size_t len = 0;
+    bool kept = !d->was_clean && small_file_read(d->fs, path, &bytes, &len, NULL) == 0 && len >= SLOT_BYTES;
+    int rc = kept ? keep_old_file(d, path, (uint8_t *)bytes, len) : 0;
+    mem_free(bytes);
+    if (!kept || rc == ERR_NOSPACE)
+        rc = begin_new_file(d, path);
+    return rc ? err_set(msg, rc, "cannot write %s: %s", path, err_text(rc)) : 0;
+}
+
+void log_synced__drop_unclaimed(struct log_dir *d)
+{
+    struct synced_file *f = d->synced;
+    struct synced_note *unclaimed = NULL;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; f->file && (slot = hmap_next(&f->notes, &at)) != NULL;) {
+        struct synced_note *note = slot->value;
+        if (!note->claimed) {
+            note->next_free = unclaimed;
+            unclaimed = note;
+        }
+    }
+    if (!unclaimed)
+        return;
+    while (unclaimed) {
+        struct synced_note *note = unclaimed;
+        unclaimed = note->next_free;
+        erase_note(d, note);
+    }
+    (void)log_synced_sync(d, NULL);
+}
+
+static bool is_epoch_due(const struct synced_file *f)
+{
+    return atomic_load(&f->has_promises) && atomic_load(&f->epoch_due) >= 0;
+}
+
+bool log_synced_is_due(const struct log_dir *d)
+{
+    return atomic_load(&d->synced->unsynced) || is_epoch_due(d->synced);
+}
+
+int log_synced_sync(struct log_dir *d, struct errmsg *msg)
+{
+    struct synced_file *f = d->synced;
+    mutex_lock(&f->syncing); // a sync under way may cover the caller's write
+    if (is_epoch_due(f)) {
+        struct slot_value epoch = {.number = atomic_exchange(&f->epoch_due, -1)};
+        (void)write_note(d, &(struct synced_note){.pos = 0}, epoch);
+    }
+    int rc = atomic_exchange(&f->unsynced, false) && f->file ? plog__sync(f->file) : 0;
+    if (rc) {
+        log_dir__note_failed_sync(d);
+        log_dir_offline(d, "cannot sync %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
+    }
+    mutex_unlock(&f->syncing);
+    if (log_dir__has_failed(d))
+        return err_set(msg, rc ? rc : ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
+    return 0;
+}
+
+int log_synced__unlink(struct log_dir *d)
+{
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, LOG_SYNCED_NAME, path);
+    return small_file_remove(d->fs, path, NULL);
+}
+
+void log_synced__close(struct log_dir *d)
+{
+    struct synced_file *f = d->synced;
+    if (!f)
+        return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&f->notes, &at)) != NULL;)
+        mem_free(slot->value);
+    hmap_fini(&f->notes);
+    while (f->free) {
+        struct synced_note *note = f->free;
+        f->free = note->next_free;
+        mem_free(note);
+    }
+    if (f->file)
+        vfs_file_unref(f->file);
+    mutex_fini(&f->syncing);
+    mem_free(f);
+}
+
+// ---- promises ---------------------------------------------------------------------------------------------
+void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch)
+{
+    atomic_store(&d->synced->epoch_due, epoch); // the caller must not wait for the disk
+}
+
+broker_epoch log_synced_promised_by(const struct log_dir *d)
+{
+    return d->in_doubt ? -1 : d->synced->promised_by;
+}
+
+void log_synced__distrust_promises(struct log_dir *d)
+{
+    d->synced->promised_by = -1;
+}
+
+bool log_synced_kept_promise(const struct partition_log *log)
+{
+    return log->kept_promise && log_synced_promised_by(log->dir) >= 0;
+}
+
+void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uuid topic, partition_id index),
+                          void *data)
+{
+    mutex_lock(&d->mutex);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        const struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        if (log_synced_kept_promise(log))
+            each(data, log->topic_id, log->partition);
+    }
+    mutex_unlock(&d->mutex);
+}
+
+// Only a leader promises. The election that made it one has accounted for what earlier crashes took.
+static bool can_promise(const struct partition_log *log)
+{
+    log_offset recovery = plog__load(&log->recovery);
+    return log->has_led && log->config->flush_messages == 1 &&
+           (recovery >= log->flushes_each_from || recovery >= plog__load(&log->end));
+}
+
+// ---- one log ----------------------------------------------------------------------------------------------
+static bool obtain_note(struct partition_log *log, bool create)
+{
+    struct synced_file *f = log->dir->synced;
+    if (log->synced || log->future || log->no_producers || uuid_is_zero(log->topic_id))
+        return log->synced != NULL;
+    struct uuid key = key_of(log);
+    mutex_lock(&log->dir->mutex);
+    log->synced = hmap_get_uuid(&f->notes, key);
+    if (!log->synced && create)
+        log->synced = add_note(f, key);
+    if (log->synced)
+        log->synced->claimed = true;
+    mutex_unlock(&log->dir->mutex);
+    return log->synced != NULL;
+}
+
+void log_synced__claim(struct partition_log *log)
+{
+    if (obtain_note(log, false) && log->synced->written.number > plog__load(&log->recovery))
+        plog__store(&log->recovery, log->synced->written.number);
+}
+
+void log_synced__opened(struct partition_log *log, bool cut)
+{
+    const struct synced_note *note = obtain_note(log, false) ? log->synced : NULL;
+    log->flushes_each_from = plog__load(&log->end);
+    log->kept_promise = note && note->found.promise && !cut && log->adoption.kind == PLOG_NOT_ADOPTED &&
+                        plog__load(&log->end) >= note->found.number;
+    log->has_led = log_synced_kept_promise(log);
+}
+
+log_offset log_synced__found(const struct partition_log *log)
+{
+    return log->synced ? log->synced->found.number : 0;
+}
+
+static struct slot_value value_of(const struct partition_log *log)
+{
+    return (struct slot_value){.number = plog__load(&log->recovery), .promise = can_promise(log)};
+}
+
+static bool is_writable(const struct log_dir *d)
+{
+    return d->synced->file && !log_dir_is_offline(d);
+}
+
+void log_synced__note(struct partition_log *log)
+{
+    struct slot_value value = value_of(log);
+    bool is_news = value.promise || value.number > plog__load(&log->recovery_on_disk);
+    if (!is_writable(log->dir) || !(log->synced || (is_news && obtain_note(log, true))))
+        return;
+    if (value.number != log->synced->written.number || value.promise != log->synced->written.promise)
+        (void)write_note(log->dir, log->synced, value);
+}
+
+void log_synced__suspend(struct partition_log *log)
+{
+    if (log->synced && is_writable(log->dir))
+        (void)write_note(log->dir, log->synced, (struct slot_value){0});
+}
+
+void log_synced__remove(struct partition_log *log)
+{
+    if (log->synced && log->dir->synced->file)
+        erase_note(log->dir, log->synced);
+    log->synced = NULL;
+}
+
+bool log_synced__is_ahead(const struct partition_log *log)
+{
+    const struct synced_note *note = log->synced;
+    return note && (note->ceiling.number > plog__load(&log->end) ||
+                    (note->ceiling.promise && log->config->flush_messages != 1));
+}
+
+int log_synced__lower(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    while (log_synced__is_ahead(log)) { // the config may change while the lock is released
+        struct slot_value value = value_of(log);
+        int rc = log->dir->synced->file ? write_note(log->dir, log->synced, value) : 0;
+        if (rc)
+            return err_set(msg, rc, "cannot write %s/" LOG_SYNCED_NAME ": %s", log->dir->path, err_text(rc));
+        log->synced->ceiling = value;
+        plog__release(log, lock);
+        rc = log_synced_sync(log->dir, msg);
+        plog__reacquire(log, lock);
+        if (rc)
+            return rc;
+    }
+    return 0;
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// Notes how far each log is synced, so that recovery takes no damage there for an unfinished write.
+//
+// The checkpoint of the recovery points is a minute old. So every flush also writes its recovery point into
+// the log's slot of one file, before the flush is acknowledged. That write is not synced: the page cache
+// keeps it through a crash of the process, and log_synced_sync takes it to the disk soon.
+//
+// A slot may also hold a promise: the log has led with flush.messages=1, and has acknowledged nothing that is
+// not synced. Such a log loses no acknowledged record in a power failure.
+//
+// A slot may say too little, but never too much. Before an append makes it untrue, it is lowered and synced.
+#ifndef KRAFT_STORAGE_LOG_SYNCED_H
+#define KRAFT_STORAGE_LOG_SYNCED_H
+
+#include "core/base/mutex.h"
+#include "storage/log/log_dir.h"
+
+#define LOG_SYNCED_NAME ".kraft-synced"
+#define LOG_SYNCED_EVERY_MS 200 // between two syncs of the file
+
+// Any thread. A failed sync takes the directory offline.
+bool log_synced_is_due(const struct log_dir *d);
+int log_synced_sync(struct log_dir *d, struct errmsg *msg); // slow
+
+// The broker has registered; the promises stand for this registration. Any thread.
+void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch);
+// The registration that the promises of the last process stood for; -1 none.
+broker_epoch log_synced_promised_by(const struct log_dir *d);
+// Whether the last process left a promise for the log, and recovery found nothing against it.
+bool log_synced_kept_promise(const struct partition_log *log);
+// Calls `each` for those logs, under the directory's mutex.
+void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uuid topic, partition_id index),
+                          void *data);
+
+// ---- inside storage/log -----------------------------------------------------------------------------------
+int log_synced__open(struct log_dir *d, struct errmsg *msg); // when the clean mark has been read
+void log_synced__drop_unclaimed(struct log_dir *d);          // all logs are open
+void log_synced__distrust_promises(struct log_dir *d);       // the disk is not what the last process wrote
+int log_synced__unlink(struct log_dir *d);                   // the checkpoint has all recovery points
+void log_synced__close(struct log_dir *d);
+
+// The rest is called under the log's lock.
+
+// Before a log is recovered: raises its recovery point to the noted one.
+void log_synced__claim(struct partition_log *log);
+// Any log is open. `cut`: recovery has taken bytes away, which may have been synced.
+void log_synced__opened(struct partition_log *log, bool cut);
+// Where the log was synced to before this start; 0 not known.
+log_offset log_synced__found(const struct partition_log *log);
+
+void log_synced__note(struct partition_log *log);    // its recovery point or its config has changed
+void log_synced__suspend(struct partition_log *log); // it is about to be truncated
+void log_synced__remove(struct partition_log *log);  // its files are about to go
+// Whether the disk may hold a note that the next append would make untrue.
+bool log_synced__is_ahead(const struct partition_log *log);
+// Ends that state. `lock` is as in log_prepare.h, or NULL.
+int log_synced__lower(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+
+#endif

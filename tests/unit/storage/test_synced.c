@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the sync notes tell a recovery, and when they are taken back.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "storage/log/log_damage.h"
+#include "storage/log/log_dir_losses.h"
+#include "storage/log/log_synced.h"
+#include "tests/unit/storage/fixture.h"
+#include "tests/unit/test_group.h"
+
+#define SEGMENT "/data/t-0/00000000000000000000.log"
+#define EPOCH 7 // of the broker
+
+enum stop { KILL, POWER_CUT };
+
+static struct store s;
+static struct partition_log *t;
+static struct plog_recovery report;
+
+static void lead(void)
+{
+    log_synced_set_epoch(s.dir, EPOCH);
+    assert_int_equal(plog_assign_epoch(t, 0, plog_end_offset(t), NULL), 0);
+}
+
+static int setup(void **state)
+{
+    store_init(&s, 1);
+    t = store_create(&s, "t");
+    lead();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    plog_drop(t);
+    store_fini(&s);
+    return 0;
+}
+
+static void append_and_flush(int batches)
+{
+    store_fill(&s, t, batches, 1);
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+}
+
+static void sync_notes(void)
+{
+    assert_int_equal(log_synced_sync(s.dir, NULL), 0);
+}
+
+static void set_flush_messages(int64_t count)
+{
+    struct log_config values = s.config;
+    values.flush_messages = count;
+    struct log_config *config = log_config_new(&values);
+    plog_set_config(t, config);
+    log_config_unref(config);
+}
+
+// Changes two bits of a batch, because one would be recognized as damage in any place. -1: of none.
+static void restart(enum stop how, log_offset spoiled)
+{
+    uint64_t batch_bytes = plog_size(t) / (uint64_t)plog_end_offset(t);
+    plog_drop(t);
+    store_drop_dir(&s);
+    (how == KILL ? vfs_faulty_kill : vfs_faulty_crash_hard)(s.disk);
+    if (spoiled >= 0)
+        assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT, (uint64_t)spoiled * batch_bytes + 70, 3), 0);
+    store_open_dir(&s);
+    t = store_reopen(&s, "t", false, &report);
+    log_dir_find_losses(s.dir);
+    log_dir_loaded(s.dir);
+}
+
+// ---- recovery points --------------------------------------------------------------------------------------
+static void a_flush_just_before_a_kill_counts(void **state)
+{
+    append_and_flush(10);
+    restart(KILL, 3);
+    assert_false(report.cut);
+    assert_int_equal(plog_end_offset(t), 10);
+    assert_true(plog_is_damaged(t));
+}
+
+static void a_flush_counts_after_a_power_cut_once_the_notes_are_synced(void **state)
+{
+    append_and_flush(10);
+    assert_true(log_synced_is_due(s.dir));
+    sync_notes();
+    assert_false(log_synced_is_due(s.dir));
+    restart(POWER_CUT, 3);
+    assert_int_equal(plog_end_offset(t), 10);
+}
+
+static void what_was_not_flushed_still_ends_at_a_bad_batch(void **state)
+{
+    append_and_flush(5);
+    store_fill(&s, t, 5, 1);
+    restart(KILL, 6);
+    assert_int_equal(plog_end_offset(t), 6);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+}
+
+static void a_synced_end_that_is_destroyed_is_a_loss_until_that_is_cleared(void **state)
+{
+    append_and_flush(5); // `checksums` lists this end only, so nothing bounds damage behind it
+    append_and_flush(5);
+    restart(KILL, 9);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 10);
+    set_flush_messages(1);
+    restart(KILL, -1);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 10);
+}
+
+static void a_damaged_note_says_nothing(void **state)
+{
+    append_and_flush(10);
+    sync_notes();
+    assert_int_equal(vfs_faulty_corrupt(s.disk, "/data/" LOG_SYNCED_NAME, 32 + 20, 1), 0); // its offset
+    restart(POWER_CUT, -1);
+    assert_int_equal(plog_end_offset(t), 10);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+}
+
+static void a_truncation_is_no_loss(void **state)
+{
+    append_and_flush(10);
+    assert_int_equal(plog_truncate_to(t, 5, NULL), 0);
+    restart(KILL, -1);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+}
+
+static void the_disk_has_the_lower_note_before_a_truncated_log_grows(void **state)
+{
+    append_and_flush(10);
+    sync_notes();
+    assert_int_equal(plog_truncate_to(t, 5, NULL), 0);
+    store_fill(&s, t, 1, 1);
+    restart(POWER_CUT, -1);
+    assert_int_equal(plog_recovery_point(t), 5);
+}
+
+static void a_new_log_does_not_inherit_the_note_of_a_deleted_one(void **state)
+{
+    append_and_flush(10);
+    sync_notes();
+    assert_int_equal(plog_delete(t, "0123456789abcdef0123456789abcdef", NULL), 0);
+    t = store_create(&s, "t");
+    append_and_flush(2);
+    restart(POWER_CUT, -1);
+    assert_int_equal(log_dir_loss(s.dir, "t", 0), 0);
+}
+
+// ---- promises ---------------------------------------------------------------------------------------------
+static void a_leader_that_flushes_each_record_keeps_its_promise(void **state)
+{
+    set_flush_messages(1);
+    append_and_flush(3);
+    sync_notes();
+    store_fill(&s, t, 1, 1); // not acknowledged yet
+    restart(POWER_CUT, -1);
+    assert_true(log_synced_kept_promise(t));
+    assert_int_equal(log_synced_promised_by(s.dir), EPOCH);
+}
+
+static void there_is_none_until_the_records_from_before_the_config_are_synced(void **state)
+{
+    append_and_flush(3);
+    store_fill(&s, t, 1, 1);
+    set_flush_messages(1);
+    sync_notes();
+    restart(POWER_CUT, -1);
+    assert_false(log_synced_kept_promise(t));
+}
+
+static void the_first_append_under_another_config_withdraws_it(void **state)
+{
+    set_flush_messages(1);
+    append_and_flush(3);
+    sync_notes();
+    set_flush_messages(2);
+    store_fill(&s, t, 1, 1);
+    set_flush_messages(1);
+    restart(POWER_CUT, -1);
+    assert_false(log_synced_kept_promise(t));
+}
+
+// The notes have missed the last flush, so recovery cannot tell this damage from an unfinished write.
+static void a_cut_breaks_it(void **state)
+{
+    set_flush_messages(1);
+    append_and_flush(3);
+    sync_notes();
+    append_and_flush(3);
+    restart(POWER_CUT, 5);
+    assert_true(report.cut);
+    assert_false(log_synced_kept_promise(t));
+}
+
+static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
+{
+    append_and_flush(3);
+    restart(POWER_CUT, -1);
+    log_synced_set_epoch(s.dir, EPOCH);
+    set_flush_messages(1);
+    append_and_flush(0);
+    sync_notes();
+    restart(POWER_CUT, -1);
+    assert_false(log_synced_kept_promise(t));
+}
+
+TEST_GROUP("synced")
+{
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+    const struct CMUnitTest tests[] = {
+        TEST(a_flush_just_before_a_kill_counts),
+        TEST(a_flush_counts_after_a_power_cut_once_the_notes_are_synced),
+        TEST(what_was_not_flushed_still_ends_at_a_bad_batch),
+        TEST(a_synced_end_that_is_destroyed_is_a_loss_until_that_is_cleared),
+        TEST(a_damaged_note_says_nothing),
+        TEST(a_truncation_is_no_loss),
+        TEST(the_disk_has_the_lower_note_before_a_truncated_log_grows),
+        TEST(a_new_log_does_not_inherit_the_note_of_a_deleted_one),
+        TEST(a_leader_that_flushes_each_record_keeps_its_promise),
+        TEST(there_is_none_until_the_records_from_before_the_config_are_synced),
+        TEST(the_first_append_under_another_config_withdraws_it),
+        TEST(a_cut_breaks_it),
+        TEST(a_log_in_doubt_makes_none_until_it_is_elected),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
