@@ -44,6 +44,7 @@
 #include "storage/vfs.h"
 
 struct log_dir;
+struct mutex;
 struct partition_log;
 struct plog_lack;
 
@@ -161,6 +162,12 @@ struct plog_adoption {
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
 struct plog_adoption plog_adoption(const struct partition_log *log);
+// Writes the checkpoints after an idle log was adopted. Until then a crash makes the next start adopt it
+// again. Slow.
+void plog_adoption_save(struct partition_log *log);
+// Writes the log start into the log's directory, so that a copy from before a trim differs from it. `lock` is
+// as in log_prepare.h. Slow.
+void plog_note_start(struct partition_log *log, struct mutex *lock);
 
 // ---- state ------------------------------------------------------------------------------------------------
 const char *plog_topic(const struct partition_log *log);

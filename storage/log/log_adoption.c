@@ -11,6 +11,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
+#include "storage/log/log_witness.h"
 
 static log_offset higher(log_offset a, log_offset b)
 {
@@ -102,8 +103,9 @@ bool plog__is_copied_in_below_start(const struct partition_log *log)
     const struct log_loaded *l = log->loaded;
     if (log->no_producers || log->size == 0)
         return false;
-    return log->notes.exact || (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
-                                plog_end_offset(log) < plog__load(&log->recovery_on_disk));
+    return (log->notes.exact && plog_end_offset(log) < log->notes.end) ||
+           (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
+            plog_end_offset(log) < plog__load(&log->recovery_on_disk));
 }
 
 // ---- reading the batches ----------------------------------------------------------------------------------
@@ -369,8 +371,10 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
     int rc = check_topic(log, dir, msg);
     if (rc == ERR_INVALID) {
         log->on_disk = log->metadata_written = false;
+        log_witness__stamp(log, LOG_STAMP_NONE);
         rc = 0;
     } else if (rc == 0) {
+        log->stamp_held = true;
         v.held_to = v.held_to > v.held_from ? v.held_to : 0;
         v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
         rc = derive_notes(&v, &start, msg);
@@ -390,4 +394,13 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
     plog__store(&log->first_base, -1);
     log_dir__touch(log->dir, false);
     return 0;
+}
+
+void plog_adoption_save(struct partition_log *log)
+{
+    log_witness__note(log, epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1));
+    if (log_dir_checkpoint(log->dir, NULL) != 0)
+        return;
+    log->stamp_held = false;
+    log_witness__stamp(log, plog__notes(log).stamp);
 }

@@ -5,6 +5,7 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
+#include "storage/log/log_witness.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
 
@@ -157,6 +158,7 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
 static int replace_or_remove(struct partition_log *log, struct slice text, struct mutex *lock,
                              struct errmsg *msg)
 {
+    log_witness__stamp(log, LOG_STAMP_UNKNOWN);
     if (lock)
         mutex_unlock(lock);
     int rc = plog__replace_file(log, CHECKSUMS_NAME, text, false, msg);
@@ -193,12 +195,22 @@ int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *loc
         l->checksums.written = crc;
         l->checksums.names = names + outdated; // with its own
     }
+    log_witness__stamp(log, l->checksums.written);
     return rc == ERR_NOSPACE ? 0 : rc;
 }
 
 int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
 {
     return plog__checksums_write_unlocking(log, NULL, msg);
+}
+
+void plog_note_start(struct partition_log *log, struct mutex *lock)
+{
+    struct errmsg why = {""};
+    int rc =
+        log->loaded && !log_dir_is_offline(log->dir) ? plog__checksums_write_unlocking(log, lock, &why) : 0;
+    if (rc)
+        (void)plog__failed(log, rc, &why, "cannot note the log start");
 }
 
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)

@@ -385,6 +385,7 @@ static void dir_free(struct log_dir *d)
     while ((slot = hmap_next(&d->gone, &at)) != NULL)
         mem_free(slot->value);
     hmap_fini(&d->gone);
+    hmap_fini(&d->stamps);
     log_dir__free_losses(d);
     mutex_fini(&d->writer);
     mutex_fini(&d->mutex);
@@ -420,6 +421,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     hmap_init(&d->held, HMAP_SLICE);
     hmap_init(&d->gone, HMAP_SLICE);
     hmap_init(&d->losses, HMAP_SLICE);
+    hmap_init(&d->stamps, HMAP_U64);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, LOG_DIR_LOCK_NAME, path);
     struct vfs_stat st = {.fs = 0};

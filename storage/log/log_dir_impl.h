@@ -58,6 +58,7 @@ struct log_dir {
     struct hmap closed;               // the same, as logs were closed
     struct hmap held;                 // the same, of partitions that stay untouched; constant after the start
     struct hmap gone;                 // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap stamps;               // of the previous process, until all logs are open (log_witness.c)
     struct hmap losses;               // name -> a log that lost records (log_dir_losses.c)
     bool losses_changed;              // since their file was written
     bool rewritten;                   // the checkpoint files are no longer those of the start
@@ -77,7 +78,7 @@ struct log_dir {
     broker_epoch intact;              // see log_witness_intact_epoch
     broker_epoch last_epoch;          // this process's registration, or until then `intact`
     struct synced_file *synced;       // log_synced.h
-    struct vfs_memory *witness_early; // of a clean start, until all logs are open; may be NULL
+    struct vfs_memory *witness_early; // until all logs are open; may be NULL
     struct errmsg doubt;              // what log_witness_start has returned
     struct vfs_memory *_Atomic witness;    // may be NULL
     struct errmsg warning;                 // what was wrong with the files at the start; "" nothing

@@ -106,6 +106,8 @@ struct partition_log {
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
     log_offset flushes_each_from;     // the log end when flush.messages last became 1
+    struct witness_slot *stamp;       // notes its stamp; may be NULL
+    bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption
     struct list_node link;            // in the directory's list
     struct log_notes notes;           // until it is loaded
     struct plog_adoption adoption;    // zero unless this process has adopted it

@@ -17,6 +17,8 @@ static void copy_contents(struct partition_log *to, const struct partition_log *
     plog__store(&to->first_base, plog__load(&from->first_base));
     to->notes = from->notes;
     to->adoption = from->adoption;
+    to->stamp = from->stamp;
+    to->stamp_held = from->stamp_held;
     to->on_disk = from->on_disk;
     to->size = from->size;
     to->loaded = from->loaded;

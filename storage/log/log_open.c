@@ -224,6 +224,7 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
     if (args->existing) {
         log->on_disk = true;
         log->notes = notes_of(dir, &saved, args->clean);
+        log_witness__claim(log);
         if (dir->used_by_others && !log->no_producers)
             log->adoption = (struct plog_adoption){.kind = PLOG_TAKEN_OVER, .highest_epoch = -1};
         plog__store(&log->start, saved.start > 0 ? saved.start : 0);

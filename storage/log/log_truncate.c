@@ -272,6 +272,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__place(log, dir, &at);
     l->generation++;
     plog__hints_clear(log);
+    log_witness__stamp(log, LOG_STAMP_UNKNOWN);
     plog__store(&log->first_base, -1);
     l->compaction_canceled = true;
     bool had = l->count > 0;

@@ -10,7 +10,7 @@
 #include "storage/vfs_memory.h"
 
 #define WITNESS_MAGIC 0x325449574652414bULL // a new layout needs a new one
-#define SLOTS_MAX (1U << 20)                // logs of a directory; only the pages in use take memory
+#define SLOTS_MAX (1U << 20)                // two for each log; only the pages in use take memory
 
 // The process can die between any two stores, so their order matters and each is atomic.
 struct witness_slot {
@@ -20,6 +20,10 @@ struct witness_slot {
     _Atomic leader_epoch epoch; // of the last batch; -1 not known
     uint32_t next_free;         // in a free slot, the number of the next one, from 1; 0 none
 };
+
+// Each log has a second slot for its stamp (log_adoption.h). Its key is 0, so release 0.3.0 skips it. `topic`
+// is a digest of the log's name, `epoch` the stamp, `end` the base offset of the first segment or else
+// LOG_STAMP_UNKNOWN or LOG_STAMP_NONE, and `next_free` the number of the log's other slot.
 
 struct witness_table {
     uint64_t magic;
@@ -51,6 +55,19 @@ static uint64_t key_of(const struct partition_log *log)
 static uint64_t topic_of(const struct partition_log *log)
 {
     return bytes_load_be64(log->topic_id.b) ^ bytes_load_be64(log->topic_id.b + 8);
+}
+
+static uint64_t name_of(const struct partition_log *log)
+{
+    char name[LOG_DIR_NAME_BYTES];
+    int len = snprintf(name, sizeof name, "%s-%d", log->topic, (int)log->partition);
+    return hash_bytes(name, (size_t)len) | 1;
+}
+
+static bool is_table(const struct vfs_memory *memory)
+{
+    const struct witness_table *t = memory->base;
+    return t->magic == WITNESS_MAGIC && t->count <= SLOTS_MAX && table_bytes(t->count) <= memory->size;
 }
 
 // ---- the previous process ----
@@ -116,7 +133,7 @@ static const char *compare_logs(struct log_dir *d, const struct witness_table *t
 static const char *check(struct log_dir *d, const struct vfs_memory *memory)
 {
     const struct witness_table *t = memory->base;
-    if (t->magic != WITNESS_MAGIC || t->count > SLOTS_MAX || table_bytes(t->count) > memory->size)
+    if (!is_table(memory))
         return "the machine or container was restarted";
     if (t->is_void || d->in_doubt) {
         log_synced__distrust_promises(d);
@@ -166,8 +183,34 @@ void log_witness__take_over_mark(struct log_dir *d)
         empty_table(d->witness_early->base, d->intact);
 }
 
+void log_witness_recall(struct log_dir *d)
+{
+    if (d->was_clean || d->used_by_others || d->in_doubt)
+        return;
+    d->witness_early = open_table(d);
+    struct witness_table *t = d->witness_early && is_table(d->witness_early) ? d->witness_early->base : NULL;
+    for (uint32_t i = 0; t && !t->is_void && i < t->count; i++) {
+        struct witness_slot *s = &t->slots[i];
+        if (s->key == 0 && s->topic != 0 && s->next_free > 0 && s->next_free <= t->count)
+            (void)hmap_put_u64(&d->stamps, s->topic, s);
+    }
+}
+
+void log_witness__claim(struct partition_log *log)
+{
+    struct witness_slot *s = log->stamp = hmap_get_u64(&log->dir->stamps, name_of(log));
+    if (!s || s->end == LOG_STAMP_UNKNOWN)
+        return;
+    const struct witness_table *t = log->dir->witness_early->base;
+    log->notes = (struct log_notes){.stamp = s->end < 0 ? LOG_STAMP_NONE : (int64_t)(uint32_t)s->epoch,
+                                    .first = s->end < 0 ? 0 : s->end,
+                                    .end = t->slots[s->next_free - 1].end,
+                                    .exact = true};
+}
+
 const char *log_witness_start(struct log_dir *d)
 {
+    hmap_clear(&d->stamps);
     struct vfs_memory *memory = d->witness_early ? d->witness_early : open_table(d);
     d->witness_early = NULL;
     if (!memory)
@@ -209,25 +252,50 @@ void log_witness__void(struct log_dir *d)
         t->is_void = true;
 }
 
+// NULL: there is no room, and the table is void.
+static struct witness_slot *take_slot(struct vfs_memory *memory)
+{
+    struct witness_table *t = memory->base;
+    struct witness_slot *s = NULL;
+    if (t->first_free > 0) {
+        s = &t->slots[t->first_free - 1];
+        t->first_free = s->next_free;
+    } else if (t->count < SLOTS_MAX && memory->grow(memory, table_bytes(t->count + 1))) {
+        s = &t->slots[t->count];
+        s->key = s->topic = 0;
+        t->count++;
+    } else {
+        t->is_void = true;
+    }
+    return s;
+}
+
+static void free_slot(struct witness_table *t, struct witness_slot *s)
+{
+    s->key = 0;
+    s->topic = 0;
+    s->next_free = t->first_free;
+    t->first_free = (uint32_t)(s - t->slots) + 1;
+}
+
 void log_witness__add(struct partition_log *log)
 {
     struct vfs_memory *memory = atomic_load(&log->dir->witness);
     if (!memory || log->future || log->no_producers)
         return;
-    struct witness_table *t = memory->base;
-    if (t->first_free > 0) {
-        log->witness = &t->slots[t->first_free - 1];
-        t->first_free = log->witness->next_free;
-    } else if (t->count < SLOTS_MAX && memory->grow(memory, table_bytes(t->count + 1))) {
-        log->witness = &t->slots[t->count];
-        log->witness->key = 0;
-        t->count++;
-    } else {
-        t->is_void = true;
+    const struct witness_table *t = memory->base;
+    log->witness = take_slot(memory);
+    log->stamp = log->witness ? take_slot(memory) : NULL;
+    if (!log->witness)
         return;
-    }
     log_witness__note(log, last_batch_epoch(log));
     log->witness->key = key_of(log);
+    if (!log->stamp)
+        return;
+    log->stamp_held = false;
+    log_witness__stamp(log, log->on_disk ? plog__notes(log).stamp : LOG_STAMP_NONE);
+    log->stamp->next_free = (uint32_t)(log->witness - t->slots) + 1;
+    log->stamp->topic = name_of(log);
 }
 
 void log_witness__remove(struct partition_log *log)
@@ -235,12 +303,23 @@ void log_witness__remove(struct partition_log *log)
     if (!log->witness)
         return;
     struct witness_table *t = table_of(log->dir);
-    log->witness->key = 0;
     mutex_lock(&log->dir->mutex);
-    log->witness->next_free = t->first_free;
-    t->first_free = (uint32_t)(log->witness - t->slots) + 1;
+    if (log->stamp)
+        free_slot(t, log->stamp);
+    free_slot(t, log->witness);
     mutex_unlock(&log->dir->mutex);
-    log->witness = NULL;
+    log->witness = log->stamp = NULL;
+}
+
+void log_witness__stamp(struct partition_log *log, int64_t stamp)
+{
+    if (!log->stamp || log->stamp_held)
+        return;
+    log->stamp->end = stamp < 0 ? stamp : LOG_STAMP_UNKNOWN;
+    if (stamp < 0)
+        return;
+    log->stamp->epoch = (leader_epoch)(uint32_t)stamp;
+    log->stamp->end = plog__notes(log).first;
 }
 
 void log_witness__note(struct partition_log *log, leader_epoch last)

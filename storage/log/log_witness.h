@@ -13,6 +13,8 @@
 
 #include "storage/log/log_dir.h"
 
+// Lets the logs that are opened next find the stamps of the previous process (log_adoption.h).
+void log_witness_recall(struct log_dir *d);
 // Checks the notes of the previous process and starts new ones. Call it once, when all logs are open and
 // before other threads use them. Returns why a crash may have lost records; NULL if it cannot have, or if the
 // last stop was clean.
@@ -26,6 +28,10 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 // ---- inside storage/log -----------------------------------------------------------------------------------
 // The clean mark is about to be removed. From now on the notes say what it said.
 void log_witness__take_over_mark(struct log_dir *d);
+// Before a log is recovered: takes over its stamp and end as its notes.
+void log_witness__claim(struct partition_log *log);
+// The log's `checksums` file has this stamp now. Pass LOG_STAMP_UNKNOWN before the file changes.
+void log_witness__stamp(struct partition_log *log, int64_t stamp);
 void log_witness__add(struct partition_log *log);    // under the directory's mutex
 void log_witness__remove(struct partition_log *log); // its files are about to go
 // The log's end has changed. `last` is the leader epoch of its last batch; -1 not known.

@@ -311,8 +311,8 @@ static void take_offsets(struct partition *p)
     } else if (end < had) {
         partition_report_loss_locked(p, had);
     }
-    if (copied) { // after a crash, the old checkpoints would hide the records again
-        (void)log_dir_checkpoint(plog_dir(p->log), NULL);
+    if (copied) {
+        plog_adoption_save(p->log);
     }
     if (copied && p->env != NULL) {
         partition_log_adoption(p->env->log, p->log);
@@ -514,6 +514,13 @@ int16_t partition_persist_log_start(struct partition *p)
     if (partition_save_log_start(p) != 0) {
         return KE_KAFKA_STORAGE_ERROR;
     }
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    if (p->log != NULL && !p->deleted) {
+        plog_note_start(p->log, &p->lock);
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
     struct log_dir *dir = atomic_load(&p->dir);
     return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }

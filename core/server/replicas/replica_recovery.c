@@ -222,6 +222,8 @@ void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes
         struct dir_recovery *d = &dirs[i];
         *d = (struct dir_recovery){.m = m, .index = i, .outcome = &outcomes[i]};
         d->dir = outcomes[i].err == 0 ? m->dirs[i].dir : NULL;
+        if (d->dir)
+            log_witness_recall(d->dir);
         struct errmsg why = {""};
         int err = d->dir ? log_dir_list_names(d->dir, note_entry, d, &why) : 0;
         if (err != 0)

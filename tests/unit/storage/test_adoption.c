@@ -35,6 +35,9 @@ struct backup {
 // A broker with one log, and a backup.
 struct broker {
     struct store store;
+    struct vfs_ops ops;       // the disk's, with `memory`
+    struct vfs_memory memory; // outlives the process
+    uint64_t words[64];
     struct partition_log *log;
     struct backup backup;
 };
@@ -58,10 +61,29 @@ static const char *segment_name(log_offset base, const char *suffix)
     return name;
 }
 
+static bool grow_memory(struct vfs_memory *memory, size_t bytes)
+{
+    return bytes <= memory->size;
+}
+
+static void clear_memory(struct vfs_memory *memory)
+{
+    memset(memory->base, 0, memory->size);
+}
+
+static struct vfs_memory *open_memory(struct vfs *fs, const char *name, size_t bytes_max)
+{
+    return &((struct broker *)((uintptr_t)fs->ops - offsetof(struct broker, ops)))->memory;
+}
+
 static void begin(struct broker *b)
 {
     *b = (struct broker){0};
     store_init(&b->store, 1);
+    b->memory = (struct vfs_memory){b->words, sizeof b->words, grow_memory, clear_memory};
+    b->ops = *fs_of(b)->ops;
+    b->ops.open_memory = open_memory;
+    fs_of(b)->ops = &b->ops;
     b->log = store_create(&b->store, "t");
     (void)log_witness_start(b->store.dir);
     log_dir_loaded(b->store.dir);
@@ -89,9 +111,12 @@ static void stop(struct broker *b, enum stop how)
         return;
     }
     assert_int_equal(log_dir_checkpoint(b->store.dir, NULL), 0);
+    uint64_t words[sizeof b->words / sizeof *b->words];
+    memcpy(words, b->words, sizeof words);
     plog_drop(b->log);
     store_drop_dir(&b->store);
     vfs_faulty_kill(b->store.disk);
+    memcpy(b->words, words, sizeof words);
 }
 
 // As the server does it, up to the first use of the log.
@@ -99,12 +124,15 @@ static void start(struct broker *b)
 {
     struct plog_recovery report;
     store_open_dir(&b->store);
+    log_witness_recall(b->store.dir);
     b->log = store_reopen(&b->store, "t", log_dir_was_clean(b->store.dir), &report);
     log_dir_find_losses(b->store.dir);
     (void)log_witness_start(b->store.dir);
     log_dir_loaded(b->store.dir);
     int rc = plog_load(b->log, NULL);
     assert_int_equal(rc == ERR_CORRUPT ? plog_load_damaged(b->log, &report, NULL) : rc, 0);
+    if (plog_adoption(b->log).kind == PLOG_COPIED_IN)
+        plog_adoption_save(b->log);
 }
 
 // Appends every `step`th offset of [from, to), and rolls at each multiple of `per_segment`.
@@ -221,9 +249,9 @@ static void assert_adopted(struct broker *b, log_offset from, log_offset to, int
     for (enum stop how = STOPS; how-- > STOPPED;) {
         stop(b, how);
         start(b);
+        assert_int_equal(plog_adoption(b->log).kind, PLOG_NOT_ADOPTED);
         assert_serves(b, from, to, batches);
     }
-    assert_int_equal(plog_adoption(b->log).kind, PLOG_NOT_ADOPTED);
 }
 
 static void assert_damaged(struct broker *b, log_offset from, log_offset to)
@@ -236,7 +264,7 @@ static void assert_damaged(struct broker *b, log_offset from, log_offset to)
 }
 
 #define FOR_EACH_WAY(how, copying)                                                                           \
-    for (enum stop how = STOPPED; (how) < KILLED; (how)++)                                                   \
+    for (enum stop how = STOPPED; (how) < STOPS; (how)++)                                                    \
         for (enum copying copying = REPLACE; (copying) < COPYINGS; (copying)++)
 
 // ---- copies of the same log
@@ -281,13 +309,17 @@ static void a_backup_lies_in_front_of_newer_segments(void **state)
 
 static void a_backup_undoes_a_trim_inside_a_segment(void **state)
 {
-    for (enum copying copying = REPLACE; copying <= REPLACE_LOGS; copying++) {
+    FOR_EACH_WAY(how, copying)
+    {
+        if (copying == OVERWRITE_LOGS) // changes nothing
+            continue;
         struct broker b;
         begin(&b);
         write_up_to(&b, 8, 1);
         stop_and_back_up(&b);
         delete_below(&b, 5);
-        stop(&b, STOPPED);
+        plog_note_start(b.log, NULL);
+        stop(&b, how);
         put_back(&b, copying);
         start(&b);
         assert_adopted(&b, 0, 8, 8);
@@ -527,6 +559,7 @@ static void deleted_records_stay_deleted_after_a_power_failure_but_are_not_unlin
     delete_below(&b, 6);
     stop(&b, KILLED);
     vfs_faulty_crash_hard(b.store.disk);
+    clear_memory(&b.memory);
     start(&b);
     assert_serves(&b, 6, 6, 0);
     assert_true(vfs_faulty_exists(b.store.disk, path_of(segment_name(0, ".replaced-1700000000000.cutoff"))));

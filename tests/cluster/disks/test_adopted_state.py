@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A partition whose directory was replaced answers from its files, whichever request comes first."""
+import shutil
+from pathlib import Path
+
+import pytest
+
+import committed
+import kraft
+import wire
+
+VALUES = [b'%d' % i for i in range(5)]
+EARLIEST = -2
+
+
+def eventually(call, expected):
+    """Errors are retried, but the first answer must be the right one."""
+    answer, = kraft.wait_for('an answer', lambda: (result := call())[0] == 0 and [result])
+    assert answer[-1] == expected
+
+
+@pytest.mark.parametrize('end', ['stop', 'kill'])
+def test_the_first_request_sees_the_copy(cluster, end):
+    node = cluster.single()
+    homes = {name: Path(node.data, f'{name}-0') for name in ('start', 'end', 'write', 'foreign')}
+    with wire.Client(node.port) as c:
+        c.create_topics(['source', *homes], configs=[('retention.ms', '-1')])
+        for offset, value in enumerate(VALUES):
+            assert c.produce('source', wire.batch([value])) == (0, offset)
+        for name in homes:
+            assert c.produce(name, wire.batch([b'trimmed'])) == (0, 0)
+            assert c.delete_records(name, 1) == (1, 0)
+    getattr(node, end)()
+    for name, home in homes.items():
+        shutil.rmtree(home)
+        shutil.copytree(Path(node.data, 'source-0'), home)
+        if name != 'foreign':
+            (home / 'partition.metadata').unlink()
+    node.start()
+
+    with wire.Client(node.port) as c:
+        eventually(lambda: c.list_offset('start', EARLIEST), 0)
+        eventually(lambda: c.list_offset('end', -1), len(VALUES))
+        eventually(lambda: c.produce('write', wire.batch([b'new'])), len(VALUES))
+        eventually(lambda: c.list_offset('foreign', -1), 0)
+        assert [value for _, value in committed.read(c, 'start')] == VALUES
+    log = node.log_tail(1000)
+    assert log.count('adopted a log that was copied in log=end-0 start_offset=0 end_offset=5 ') == 1, log
+    assert 'If it is a backup' in log and len(list(Path(node.data).glob('foreign-0.*-stray/*.log'))) == 1, log
