@@ -16,6 +16,7 @@
 struct sim_cluster;
 struct sim_load;
 struct sim_checks;
+struct sim_copies;
 struct sim_mirror;
 struct sim_node;
 struct sim_share;
@@ -28,6 +29,7 @@ struct sim {
     struct sim_load *load;
     struct sim_checks *checks;
     struct sim_store *store;            // NULL unless the plan is tiered
+    struct sim_copies *copies;          // NULL unless the plan restores a partition; see copies.h
     struct sim_mirror *mirror;          // NULL unless the plan has two clusters; see mirror.h
     struct sim *peer;                   // the other one
     unsigned site;                      // which of them this is
@@ -54,15 +56,21 @@ static inline bool sim_topic_is_internal(const char *name)
     return name[0] == '_';
 }
 
+static inline bool sim_topic_is_restored(const char *name)
+{
+    return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
+}
+
 // Plain producers and consumers stay away from these, so the ledger has none of their records.
 static inline bool sim_topic_is_reserved(const char *name)
 {
-    return sim_topic_is_internal(name) || strcmp(name, PLAN_TXN_TOPIC_NAME) == 0;
+    return sim_topic_is_internal(name) || strcmp(name, PLAN_TXN_TOPIC_NAME) == 0 ||
+           sim_topic_is_restored(name);
 }
 
 static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)
 {
-    return s->plan->purge_ms ? sim_topic_is_reserved(name) : sim_topic_is_internal(name);
+    return sim_topic_is_internal(name) || (s->plan->purge_ms && strcmp(name, PLAN_TXN_TOPIC_NAME) == 0);
 }
 
 // What happened, for checkers and trace. Pointers live for the call only.

@@ -116,6 +116,8 @@ static void changed(void *state, struct sim_node *n, unsigned what)
 static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen, const struct partition *p)
 {
     const struct partition_state *s = &p->state;
+    if (p->log && sim_topic_is_restored(plog_topic(p->log)) && p->hot.unloaded)
+        return; // it has the offsets of the manifest until it has seen its files
     struct replica_seen *r = get(&seen->replicas, p->topic_id, p->index, 0, sizeof *r);
     const struct ledger_partition *l =
         sim_ledger_find(sim_checks_ledger(m->sim->checks), p->topic_id, p->index);

@@ -109,7 +109,8 @@ static void at_end(void *state)
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
         const struct ledger_partition *p = sim_ledger_at(l, i);
         const struct image_partition *ip = image_partition(img, p->topic_id, p->partition);
-        if (!ip || ip->leader < 0 || sim_topic_is_compacted(s, p->topic)) // each replica compacts by itself
+        // Each replica compacts by itself, and a restored log has gaps.
+        if (!ip || ip->leader < 0 || sim_topic_is_compacted(s, p->topic) || sim_topic_is_restored(p->topic))
             continue;
         struct remote_log remote;
         remote_log_open(&remote, s, p->topic_id, p->partition);

@@ -810,6 +810,18 @@ void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice byt
     vfs_faulty_write_back(v);
 }
 
+void vfs_faulty_add(struct vfs_faulty *v, const char *dir, const char *name, struct slice bytes)
+{
+    struct fdisk_node *parent;
+    const char *last;
+    struct fdisk_node *d = fdisk_find(&v->disk, dir, &parent, &last);
+    struct fdisk_node *n =
+        fdisk_create(&v->disk, d ? d : fdisk_create(&v->disk, parent, last, true), name, false);
+    if (bytes.len > 0)
+        fdisk_write(&v->disk, n, bytes.data, bytes.len, 0);
+    vfs_faulty_write_back(v);
+}
+
 void vfs_faulty_write_back(struct vfs_faulty *v)
 {
     fdisk_sync_everything(&v->disk);

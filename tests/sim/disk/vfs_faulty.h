@@ -119,6 +119,8 @@ void vfs_faulty_evict_block(struct vfs_faulty *v, const char *path, uint64_t pos
 // Gives an existing file other contents, which may be a part of its own, or removes it (SLICE_NULL). Writes
 // everything back.
 void vfs_faulty_replace(struct vfs_faulty *v, const char *path, struct slice bytes);
+// Makes a new file, and its directory if need be. Writes everything back.
+void vfs_faulty_add(struct vfs_faulty *v, const char *dir, const char *name, struct slice bytes);
 void vfs_faulty_write_back(struct vfs_faulty *v); // as the kernel does by itself; no call is counted
 bool vfs_faulty_exists(const struct vfs_faulty *v, const char *path);
 // Whether bytes of this file have changed on the disk that nobody wrote.

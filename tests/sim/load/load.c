@@ -75,7 +75,7 @@ bool topic_is_flushed(const struct sim_load *l, const char *name)
         if (strcmp(name, flushed) == 0)
             return true;
     }
-    return false;
+    return sim_topic_is_restored(name);
 }
 
 // ---- one client -----------------------------------------------------------------------------------------
@@ -183,6 +183,11 @@ struct sim_load *sim_load_new(struct sim *s)
             continue;
         (void)snprintf(host, sizeof host, "client%u", i);
         l->clients[l->count++] = client_new(l, type_of(p->clients[i].kind), (int)i, host, &p->clients[i]);
+    }
+    if (s->copies) {
+        MUST(l->count < PLAN_CLIENTS_MAX);
+        l->clients[l->count++] = client_new(l, &copy_user_type, (int)p->clients_count, "user",
+                                            &(struct plan_client){.pace_ms = 30});
     }
     struct plan_client o = {.kind = PLAN_ADMIN, .pace_ms = 100, .in_flight = 1};
     l->operator_client = client_new(l, &operator_type, PLAN_CLIENTS_MAX, "operator", &o);

@@ -34,6 +34,9 @@
 #define PLAN_TXN_TOPIC (PLAN_TOPICS_MAX + 1)
 #define PLAN_TXN_TOPIC_NAME "t9"
 #define PLAN_TXN_PARTITIONS 3
+// The topic whose files PLAN_COPY replaces. It has one partition and a client of its own.
+#define PLAN_COPY_TOPIC (PLAN_TOPICS_MAX + 2)
+#define PLAN_COPY_TOPIC_NAME "t10"
 
 enum plan_mode {
     PLAN_SURVIVE, // faults stay within what the cluster must survive
@@ -86,6 +89,8 @@ enum plan_mode {
     /* the quorum; only when --fault names it */                                                             \
     X(RECOVER, "recover",                                                                                    \
       "all controllers die, node founds a new quorum; a: its disk is lost, b: old voters return")            \
+    /* a restore; only when --fault names it */                                                              \
+    X(COPY, "copy", "all replicas of a partition get other files; a: enum plan_copy, b: enum plan_copy_way") \
     /* only with --mistakes */                                                                               \
     X(MISTAKE, "mistake", "the operator ignores health for for_ms; a: enum plan_mistake, b: topic number")   \
     /* between the two clusters of a mirror plan */                                                          \
@@ -131,6 +136,12 @@ enum plan_mistake {
     PLAN_MISTAKE_MIN_ISR,  // as high as the replication factor
     PLAN_MISTAKE_THROTTLE, // of node, as follower of the topic
 };
+enum plan_copy {
+    PLAN_COPY_OLDER, // a backup of the running leader
+    PLAN_COPY_NEWER, // what the last restore has replaced
+    PLAN_COPY_KAFKA, // a backup as Kafka would have written it
+};
+enum plan_copy_way { PLAN_COPY_AFTER_KILL = 1, PLAN_COPY_INTO_NEW_TOPIC = 2 }; // bits
 enum plan_damage {
     PLAN_DAMAGE_FLIP,
     PLAN_DAMAGE_CUT,

@@ -159,6 +159,10 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         e->a = plan_chance(r, 50);
         e->b = plan_chance(r, 70);
         break;
+    case PLAN_COPY:
+        e->a = (int64_t)plan_between(r, PLAN_COPY_OLDER, PLAN_COPY_KAFKA);
+        e->b = (int64_t)plan_between(r, 0, PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC);
+        break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_UNMOUNTED:
     case PLAN_STORE_LOSS:
@@ -225,7 +229,7 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
 static uint64_t draw_for(struct plan_maker *m, enum plan_kind k, uint64_t typical)
 {
     bool at_once = k == PLAN_RESET || k == PLAN_CLONE || k == PLAN_CLOCK_JUMP || k == PLAN_RECOVER ||
-                   !plan_kind_is_fault(k);
+                   k == PLAN_COPY || !plan_kind_is_fault(k);
     if (at_once)
         return 0;
     uint64_t n = plan_scaled(&m->random, (typical + 3) / 4, typical * 2);
@@ -235,7 +239,8 @@ static uint64_t draw_for(struct plan_maker *m, enum plan_kind k, uint64_t typica
 
 static bool has_node(enum plan_kind k)
 {
-    return plan_kind_is_fault(k) || k == PLAN_UNREGISTER || k == PLAN_VOTER_ADD || k == PLAN_VOTER_REMOVE;
+    return (plan_kind_is_fault(k) && k != PLAN_COPY) || k == PLAN_UNREGISTER || k == PLAN_VOTER_ADD ||
+           k == PLAN_VOTER_REMOVE;
 }
 
 static void add_one(struct plan_maker *m, struct stream *s, uint64_t at)
@@ -293,6 +298,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->brokers > 0 && !p->tiered && !p->mirror;
     case PLAN_RECOVER:
         return !p->mirror;
+    case PLAN_COPY:
+        return !p->mirror && !p->tiered && !p->mistakes && p->clients_count < PLAN_CLIENTS_MAX;
     case PLAN_MISTAKE:
     case PLAN_SITE_LINK: // plan_mistakes.c and plan_mirror.c draw these
     case PLAN_MIRROR:

@@ -63,6 +63,13 @@ static const char *pair_broken(const struct plan *p, const struct plan_event *se
     return NULL;
 }
 
+static bool loses_files(const struct plan *p)
+{
+    return plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
+           plan_has_event(p, PLAN_READ_ROT) || plan_has_event(p, PLAN_DAMAGE) ||
+           plan_has_event(p, PLAN_RECOVER);
+}
+
 const char *plan_limits_broken(const struct plan *p, ssize_t *event)
 {
     ssize_t ignored;
@@ -81,6 +88,8 @@ const char *plan_limits_broken(const struct plan *p, ssize_t *event)
             (plan_has_event(p, PLAN_WIPE) || plan_has_event(p, PLAN_RESTORE_OLD) ||
              plan_has_event(p, PLAN_READ_ROT) || plan_has_event(p, PLAN_VOTER_DAMAGE)))
             return "a recovery of the quorum in a plan that loses single disks";
+        if (e->kind == PLAN_COPY && loses_files(p))
+            return "a restore in a plan that loses disks or files";
         if (!takes_promises(e))
             continue;
         if (e->node < 0)

@@ -664,6 +664,8 @@ void run_event(struct run *r, const struct plan_event *e)
 {
     if (e->kind == PLAN_RECOVER) {
         run_recover(r, e);
+    } else if (e->kind == PLAN_COPY) {
+        run_copy(r, e);
     } else if (e->kind == PLAN_SITE_LINK) {
         done(r, e, target(r, e));
         run_mirror_link(r, e);

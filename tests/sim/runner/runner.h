@@ -52,7 +52,7 @@ struct run_node {
     struct run_examination examination;
     bool down_to_end;         // it shall stay down until the end of the faults
     bool forgotten;           // it stays down until health tells the operator to start it
-    bool held;                // it stays down for a recovery of the quorum
+    bool held;                // it stays down for a recovery of the quorum, or a restore
     uint64_t restart;         // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;    // how long it stays down when it dies at a call
     uint64_t stop_down_ms;    // how long after an orderly stop
@@ -98,6 +98,7 @@ struct run_voters {
 };
 
 struct run_clone;
+struct run_copies;
 struct run_damage;
 struct run_later;
 struct run_recovery;
@@ -109,6 +110,7 @@ struct run {
     struct run_report *report;            // may be NULL
     struct run_later *laters;             // all that were made, for freeing
     struct run_damage *damages;           // files that events have chosen
+    struct run_copies *copies;            // NULL unless the plan has PLAN_COPY
     struct run_clone *clone;              // NULL before the first
     struct run_recovery *recovery;        // the last one of the quorum; NULL none
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
@@ -189,6 +191,11 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another 
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_free(struct run *r);
 void run_damage_voter(struct run *r, const struct plan_event *e, struct sim_node *n); // voter_damage.c
+// copy.c: backups of one partition, which are put back.
+void run_copies_begin(struct run *r); // before the clients are made
+void run_copy(struct run *r, const struct plan_event *e);
+void run_copies_check_replicas(struct run *r); // after the last read
+void run_copies_free(struct run *r);
 // clone.c: copies of running brokers.
 const char *run_clone(struct run *r, const struct plan_event *e,
                       struct sim_node *holder);                  // why not; NULL: done

@@ -230,6 +230,7 @@ static void begin(struct run *r)
         x->sim.cluster = sim_cluster_new(&x->sim);
         x->begin_ms = world_now(s->world) / 1000;
         x->sim.checks = sim_checks_new(&x->sim);
+        run_copies_begin(x);
         x->sim.load = sim_load_new(&x->sim);
     }
     world_set_observer(s->world, on_event, r);
@@ -341,6 +342,7 @@ static void end(struct run *r)
     become_well(r);
     for (struct run *x = r; x; x = x->standby)
         sim_checks_at_end(x->sim.checks);
+    run_copies_check_replicas(r);
     become_healthy(r);
     settle(r, s->plan->settle_ms, load_is_idle);
     if (s->mirror) // what the operator has deleted is copied anew
@@ -419,6 +421,7 @@ static void free_site(struct run *r)
     s->checks = NULL;
     run_health_free(r);
     run_damage_free(r);
+    run_copies_free(r);
     run_recovery_free(r);
     while (r->laters) {
         struct run_later *l = r->laters;

@@ -157,7 +157,7 @@ void run_truth_see_losses(struct run *r)
         partitions += i == 0 || !uuid_equal(losses[i - 1].topic_id, p->topic_id) ||
                       losses[i - 1].partition != p->partition;
         p->listed_ms = world_now(r->sim.world) / 1000;
-        if (!may_have_lost_records(r))
+        if (!may_have_lost_records(r) && !(sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
             sim_fail(&r->sim, "loss-is-listed",
                      "%s-%d is listed for " SLICE_FMT ", but no fault has cost a record", p->topic,
                      p->partition, SLICE_ARG(losses[i].cause));

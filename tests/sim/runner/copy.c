@@ -1,0 +1,362 @@
+// SPDX-License-Identifier: Apache-2.0
+// The operator restores a partition: it stops every replica, and gives each the same copy of the files.
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/record/batch.h"
+#include "storage/format/partition_metadata.h"
+#include "storage/layout.h"
+#include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
+#include "tests/sim/cluster/replica.h"
+#include "tests/sim/copies.h"
+#include "tests/sim/runner/runner.h"
+
+#define LOOK_MS 50
+#define BACKUP_MS 2500   // between two backups, and before an operation is asked for again
+#define PATIENCE_MS 9000 // for the steps of one restore
+#define KAFKA_EPOCHS 40  // that Kafka's copy is ahead
+#define KAFKA_GAP_EACH 4 // one batch of so many is missing from it
+#define PATH_BYTES 200
+
+struct copied_file {
+    struct copied_file *next;
+    char name[80];
+    size_t size;
+    uint8_t bytes[];
+};
+
+struct run_copies {
+    struct sim_copies book;
+    struct copied_file *backup, *next_backup; // of a running leader; the first is the older one
+    struct copied_file *displaced;            // what the last restore has replaced
+    struct copied_file *chosen;               // for the restore that is under way
+    const struct plan_event *event;           // of it; NULL: there is none
+    struct uuid doomed;                       // the topic that it deletes first
+    uint64_t until_ms, asked_ms, backup_ms;
+};
+
+static const struct image *committed(struct run *r)
+{
+    return sim_reference_image(sim_checks_reference(r->sim.checks));
+}
+
+static const struct image_topic *topic_of(struct run *r)
+{
+    return committed(r) ? image_topic_named(committed(r), SLICE_LIT(PLAN_COPY_TOPIC_NAME)) : NULL;
+}
+
+// Where the broker has the partition, or where it would make it.
+static void directory_on(struct run *r, const struct sim_node *n, char dir[PATH_BYTES])
+{
+    const struct image_partition *p = topic_partition(topic_of(r), 0);
+    unsigned home = 0;
+    for (unsigned i = 0; i < n->dirs_count; i++) {
+        (void)snprintf(dir, PATH_BYTES, "%s/%s-0", format_dir_path(i), PLAN_COPY_TOPIC_NAME);
+        if (vfs_faulty_exists(world_host_disk(n->host), dir))
+            return;
+        home = uuid_equal(n->dirs[i], partition_directory_of(p, n->id)) ? i : home;
+    }
+    (void)snprintf(dir, PATH_BYTES, "%s/%s-0", format_dir_path(home), PLAN_COPY_TOPIC_NAME);
+}
+
+// ---- copies -----------------------------------------------------------------------------------------------
+static void free_files(struct copied_file **files)
+{
+    while (*files) {
+        struct copied_file *f = *files;
+        *files = f->next;
+        free(f);
+    }
+}
+
+// Keeps the list sorted by name, which puts the segments in the order of their offsets.
+static void add_file(struct copied_file **files, const char *name, struct slice bytes)
+{
+    struct copied_file *f = malloc(sizeof *f + bytes.len);
+    MUST(f != NULL);
+    (void)snprintf(f->name, sizeof f->name, "%s", name);
+    f->size = bytes.len;
+    if (bytes.len > 0)
+        memcpy(f->bytes, bytes.data, bytes.len);
+    while (*files && strcmp((*files)->name, name) < 0)
+        files = &(*files)->next;
+    f->next = *files;
+    *files = f;
+}
+
+struct taking {
+    struct vfs_faulty *disk;
+    char dir[PATH_BYTES];
+    struct copied_file *files;
+};
+
+static void take_file(void *data, const char *name)
+{
+    struct taking *t = data;
+    char path[2 * PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/%s", t->dir, name);
+    add_file(&t->files, name, vfs_faulty_peek(t->disk, path, false));
+}
+
+static struct copied_file *take_files(struct run *r, const struct sim_node *n)
+{
+    struct taking t = {.disk = world_host_disk(n->host)};
+    directory_on(r, n, t.dir);
+    vfs_faulty_peek_names(t.disk, t.dir, false, take_file, &t);
+    return t.files;
+}
+
+static bool is_segment(const struct copied_file *f)
+{
+    struct layout_name what = layout_parse(f->name);
+    return what.kind == LAYOUT_LOG && what.state == LAYOUT_PLAIN;
+}
+
+static bool has_records(const struct copied_file *files)
+{
+    while (files && !(is_segment(files) && files->size > 0))
+        files = files->next;
+    return files != NULL;
+}
+
+static struct copied_file *duplicate(const struct copied_file *files)
+{
+    struct copied_file *copy = NULL;
+    for (const struct copied_file *f = files; f; f = f->next)
+        add_file(&copy, f->name, slice_of(f->bytes, f->size));
+    return copy;
+}
+
+// What a follower of Kafka has of a topic that was compacted once: gaps, other epochs and none of Kraft's
+// files.
+static struct copied_file *as_from_kafka(const struct copied_file *files)
+{
+    struct copied_file *copy = NULL;
+    struct strbuf epochs = {0}, checkpoint = {0};
+    leader_epoch last = -1;
+    unsigned batches = 0, entries = 0;
+    for (const struct copied_file *f = files; f; f = f->next) {
+        if (strcmp(f->name, PARTITION_METADATA_NAME) == 0)
+            add_file(&copy, f->name, slice_of(f->bytes, f->size));
+        if (!is_segment(f))
+            continue;
+        uint8_t *kept = malloc(f->size + 1);
+        MUST(kept != NULL);
+        size_t size = 0;
+        for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, f->size)); batch_iter_next(&it);) {
+            if (++batches % KAFKA_GAP_EACH == 0 && size > 0)
+                continue;
+            leader_epoch epoch = batch_leader_epoch(it.batch) + KAFKA_EPOCHS;
+            memcpy(kept + size, it.batch, it.size);
+            batch_set_leader_epoch(kept + size, epoch);
+            size += it.size;
+            if (epoch != last)
+                strbuf_printf(&epochs, "%d %lld\n", epoch, (long long)batch_base_offset(it.batch));
+            entries += epoch != last;
+            last = epoch;
+        }
+        add_file(&copy, f->name, slice_of(kept, size));
+        free(kept);
+    }
+    strbuf_printf(&checkpoint, "0\n%u\n" SLICE_FMT, entries, SLICE_ARG(strbuf_slice(&epochs)));
+    add_file(&copy, "leader-epoch-checkpoint", strbuf_slice(&checkpoint));
+    strbuf_fini(&epochs);
+    strbuf_fini(&checkpoint);
+    return copy;
+}
+
+// ---- a restore --------------------------------------------------------------------------------------------
+static void put_files(struct run *r, const struct sim_node *n, const struct copied_file *files)
+{
+    struct vfs_faulty *disk = world_host_disk(n->host);
+    char dir[PATH_BYTES], path[2 * PATH_BYTES], id[UUID_TEXT_BYTES], metadata[64];
+    directory_on(r, n, dir);
+    struct copied_file *old = take_files(r, n);
+    for (const struct copied_file *f = old; f; f = f->next) {
+        (void)snprintf(path, sizeof path, "%s/%s", dir, f->name);
+        vfs_faulty_replace(disk, path, SLICE_NULL);
+    }
+    free_files(&old);
+    uuid_format(r->copies->book.topic_id, id);
+    (void)snprintf(metadata, sizeof metadata, "version: 0\ntopic_id: %s", id);
+    for (const struct copied_file *f = files; f; f = f->next)
+        vfs_faulty_add(disk, dir, f->name,
+                       strcmp(f->name, PARTITION_METADATA_NAME) == 0 ? slice_str(metadata)
+                                                                     : slice_of(f->bytes, f->size));
+}
+
+static void owe_files(struct sim_copies *book, const struct copied_file *files)
+{
+    book->count = book->trimmed = book->served = 0;
+    for (const struct copied_file *f = files; f; f = f->next)
+        for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, is_segment(f) ? f->size : 0));
+             batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0;) {
+            MUST(book->count < COPIES_BATCHES_MAX);
+            book->owed[book->count++] = (struct owed_batch){.offset = batch_base_offset(it.batch),
+                                                            .next = batch_next_offset(it.batch),
+                                                            .crc = batch_crc(it.batch)};
+        }
+    book->restored = book->count;
+}
+
+// Returns whether all are down.
+static bool stop_replicas(struct run *r, const struct image_partition *p)
+{
+    bool down = true;
+    for (int32_t i = 0; i < p->replicas_count; i++) {
+        struct sim_node *n = sim_broker(&r->sim, partition_replicas(p)[i]);
+        run_node_of(r, n)->held = true;
+        if (n->booted && (r->copies->event->b & PLAN_COPY_AFTER_KILL))
+            sim_node_crash(n, false);
+        else if (n->booted)
+            sim_node_stop(n);
+        down = down && !n->booted;
+    }
+    return down;
+}
+
+static void end_restore(struct run *r)
+{
+    for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
+        struct sim_node *n = sim_cluster_node(r->sim.cluster, i);
+        if (run_node_of(r, n)->held)
+            run_restart_after(r, n, plan_between(&r->random, 0, 500));
+        run_node_of(r, n)->held = false;
+    }
+    free_files(&r->copies->chosen);
+    r->copies->event = NULL;
+}
+
+static void restore(struct run *r, const struct image_partition *p)
+{
+    struct run_copies *c = r->copies;
+    free_files(&c->displaced);
+    c->displaced = take_files(r, sim_broker(&r->sim, partition_replicas(p)[0]));
+    for (int32_t i = 0; i < p->replicas_count; i++)
+        put_files(r, sim_broker(&r->sim, partition_replicas(p)[i]), c->chosen);
+    owe_files(&c->book, c->chosen);
+    c->book.epoch = p->epoch;
+    r->sim.counts[PLAN_COPY]++;
+    sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});
+    sim_trace(&r->sim, "copy", "%s-0 has %u batches from offset %lld to %lld", PLAN_COPY_TOPIC_NAME,
+              c->book.count, c->book.count ? (long long)c->book.owed[0].offset : -1,
+              (long long)sim_copies_end(&c->book));
+    end_restore(r);
+}
+
+void run_copy(struct run *r, const struct plan_event *e)
+{
+    struct run_copies *c = r->copies;
+    const struct copied_file *files = e->a == PLAN_COPY_NEWER && c->displaced ? c->displaced : c->backup;
+    if (c->event || !has_records(files)) {
+        r->sim.skipped[e->kind]++;
+        sim_trace(&r->sim, "skipped", "%u copy: %s", e->id, c->event ? "one is under way" : "no backup");
+        return;
+    }
+    c->event = e;
+    c->chosen = e->a == PLAN_COPY_KAFKA ? as_from_kafka(files) : duplicate(files);
+    c->doomed = e->b & PLAN_COPY_INTO_NEW_TOPIC ? c->book.topic_id : (struct uuid){0};
+    c->until_ms = run_now_ms(r) + PATIENCE_MS;
+    c->book.paused = true;
+}
+
+// ---- the topic --------------------------------------------------------------------------------------------
+static void operate(struct run *r, enum plan_kind kind)
+{
+    if (run_now_ms(r) < r->copies->asked_ms || r->faults_over)
+        return;
+    r->copies->asked_ms = run_now_ms(r) + BACKUP_MS;
+    sim_load_operate(r->sim.load, &(struct plan_event){
+                                      .kind = kind, .node = -1, .other = -1, .a = PLAN_COPY_TOPIC, .b = 1});
+}
+
+static void back_up(struct run *r, const struct image_partition *p)
+{
+    struct run_copies *c = r->copies;
+    if (run_now_ms(r) < c->backup_ms || p->leader == LEADER_NONE || c->book.count == 0)
+        return;
+    c->backup_ms = run_now_ms(r) + BACKUP_MS;
+    free_files(&c->backup);
+    c->backup = c->next_backup;
+    c->next_backup = take_files(r, sim_broker(&r->sim, p->leader));
+}
+
+// A deletion whose outcome was not known may come at any time.
+static void follow_topic(struct run_copies *c, const struct image_topic *t)
+{
+    struct uuid id = t ? topic_id(t) : (struct uuid){0};
+    if (uuid_equal(id, c->book.topic_id))
+        return;
+    c->book.paused = true;
+    if (c->book.asking)
+        return;
+    c->book.topic_id = id;
+    c->book.count = c->book.restored = c->book.trimmed = c->book.served = 0;
+    c->book.epoch = 0;
+    c->asked_ms = 0;
+}
+
+static void on_look(struct run *r, void *data, uint64_t number)
+{
+    struct run_copies *c = r->copies;
+    if (r->sim.rest)
+        return;
+    run_after(r, LOOK_MS, on_look, NULL, 0);
+    if (c->event && (r->faults_over || run_now_ms(r) >= c->until_ms))
+        end_restore(r);
+    const struct image_topic *t = topic_of(r);
+    c->book.paused = c->event != NULL;
+    follow_topic(c, t);
+    if (c->book.paused && c->book.asking)
+        return;
+    if (!t)
+        operate(r, PLAN_TOPIC_CREATE);
+    else if (!c->event)
+        back_up(r, topic_partition(t, 0));
+    else if (uuid_equal(topic_id(t), c->doomed))
+        operate(r, PLAN_TOPIC_DELETE);
+    else if (stop_replicas(r, topic_partition(t, 0)))
+        restore(r, topic_partition(t, 0));
+}
+
+void run_copies_begin(struct run *r)
+{
+    if (!plan_has_event(r->sim.plan, PLAN_COPY))
+        return;
+    r->copies = calloc(1, sizeof *r->copies);
+    MUST(r->copies != NULL);
+    r->sim.copies = &r->copies->book;
+    run_after(r, LOOK_MS, on_look, NULL, 0);
+}
+
+// The client has seen only the leader's log.
+void run_copies_check_replicas(struct run *r)
+{
+    const struct image_topic *t = r->copies ? topic_of(r) : NULL;
+    const struct sim_copies *book = r->sim.copies;
+    const struct image_partition *p = t ? topic_partition(t, 0) : NULL;
+    for (int32_t i = 0; p && i < p->isr_count; i++) {
+        const struct sim_node *n = sim_broker(&r->sim, partition_isr(p)[i]);
+        struct disk_log_cursor cursor = {0};
+        char dir[PATH_BYTES];
+        directory_on(r, n, dir);
+        for (const struct owed_batch *b = book->owed + book->trimmed; b < book->owed + book->count; b++) {
+            struct slice batch = disk_log_find(world_host_disk(n->host), dir, b->offset, false, &cursor);
+            if (slice_is_null(batch) || batch_crc(batch.data) != b->crc)
+                sim_fail(&r->sim, COPIES_CHECKER, "n%u is in sync, but lacks the batch at offset %lld",
+                         n->index, (long long)b->offset);
+        }
+    }
+}
+
+void run_copies_free(struct run *r)
+{
+    if (!r->copies)
+        return;
+    free_files(&r->copies->backup);
+    free_files(&r->copies->next_backup);
+    free_files(&r->copies->displaced);
+    free_files(&r->copies->chosen);
+    free(r->copies);
+}
