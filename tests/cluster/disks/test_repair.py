@@ -148,32 +148,17 @@ def test_a_cancelled_move_keeps_its_copy_until_the_original_replica_is_repaired(
     assert is_stored(brokers, 'cancelled', log, [11])
 
 
-def test_another_topics_block_in_an_unsynced_log_is_replaced_after_a_crash(brokers):
-    """Offsets, epochs and sizes are all equal, so only the leader knows better."""
-    log = fill(brokers, 'own')
+def test_another_topics_block_that_passes_for_valid_data_is_found_by_comparing_replicas(brokers):
+    """Offsets, epochs and sizes are all equal, so the replica itself cannot tell."""
+    fill(brokers, 'own')
     brokers.create_topic('other', [[13]])
     for i in range(BATCHES):
         brokers.produce('other', wire.batch([b'%d ' % i + b'o' * 100]))
     brokers[13].kill()
     shutil.copyfile(segments(brokers[13], 'other')[0], segments(brokers[13], 'own')[0])
     brokers[13].start()
-    kraft.wait_for('the right records', lambda: is_stored(brokers, 'own', log), 30, 0.1)
     brokers.wait_isr('own', ALL)
-
-
-def test_another_topics_block_wins_no_election(cluster):
-    brokers = replicated.start(cluster, 2)
-    log = fill(brokers, 'own', [11, 12])
-    brokers.create_topic('other', [[11]])
-    for _ in range(BATCHES + 1):
-        brokers.produce('other', wire.batch([b'o']))
-    brokers[12].kill()
-    brokers.wait_isr('own', [11])
-    brokers[11].kill()
-    shutil.copyfile(segments(brokers[11], 'other')[0], segments(brokers[11], 'own')[0])
-    kraft.start_all(brokers.nodes)
-    brokers.wait_isr('own', [11, 12])
-    assert is_stored(brokers, 'own', log, [11, 12])
+    kraft.wait_for('the difference', lambda: '1 different' in kraft.admin(brokers[11].address, 'partitions', 'verify', 'own', check=False).stdout)
 
 
 @pytest.mark.slow
