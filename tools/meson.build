@@ -71,6 +71,7 @@ admin_sources = files(
   'kraft-admin/brokers/brokers_roll.c', 'kraft-admin/brokers/moves.c', 'kraft-admin/brokers/moves_plan.c',
   'kraft-admin/brokers/move_advice.c', 'kraft-admin/brokers/moves_progress.c', 'kraft-admin/brokers/node_command.c',
   'kraft-admin/brokers/partitions_explain.c', 'kraft-admin/brokers/partitions_move.c',
+  'kraft-admin/brokers/damage_survey.c', 'kraft-admin/brokers/partitions_give_up.c',
   'kraft-admin/brokers/partitions_verify.c', 'kraft-admin/brokers/verify.c', 'kraft-admin/brokers/verify_calls.c',
   'kraft-admin/storage/batch_files.c', 'kraft-admin/storage/cleanup.c', 'kraft-admin/storage/disk_moves.c',
   'kraft-admin/storage/log_dirs_aside.c', 'kraft-admin/storage/log_dirs_drain.c',
@@ -92,7 +93,7 @@ kraft_admin = executable('kraft-admin', admin_sources,
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, latency_dep, migration_dep, store_dep, health_dep, controller_dep, group_dep, record_dep, protocol_dep, base_dep, jansson_dep,
-                 impact_dep, schema_registry_dep, dependency('yaml-0.1')],
+                 impact_dep, replica_dep, schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 
 kraft_server = executable('kraft-server',

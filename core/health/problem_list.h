@@ -29,8 +29,8 @@ PROBLEM(UNDER_MIN_ISR, "under_min_isr_partitions", CRITICAL, "partitions",
 PROBLEM(UNREADABLE_RECORDS, "unreadable_records", CRITICAL, "brokers",
     "a replica on broker {node} is damaged and has no good copy",
     "{count} replicas are damaged and have no good copy",
-    "start every replica of the partition; 'kraft-admin partitions explain {topic} {partition}' names the "
-    "damaged offsets, and the troubleshooting guide says how to skip them if they are gone for good")
+    "start every replica of the partition; if the records are gone for good, run "
+    "'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(RECORDS_LOST, "records_lost", CRITICAL, "partitions",
     "1 partition has, or may have, lost records", "{count} partitions have, or may have, lost records",
     "'kraft-admin losses' says what is lost and how to replay what was set aside; then run "
@@ -95,8 +95,8 @@ PROBLEM(LEADER_NOT_SERVING, "leader_not_serving", CRITICAL, "partitions",
     "'kraft-admin partitions explain {topic} {partition}' lists them")
 PROBLEM(COORDINATOR_NOT_LOADING, "coordinator_not_loading", CRITICAL, "partitions",
     "a coordinator on broker {node} cannot load its partition", "{count} coordinators cannot load their partitions",
-    "start every replica of the partition; 'kraft-admin partitions explain {topic} {partition}' names damaged "
-    "offsets, and the troubleshooting guide says how to skip them if they are gone for good")
+    "start every replica of the partition; if it has damaged records that are gone for good, run "
+    "'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(INTERNAL_TOPIC_MISSING, "internal_topic_missing", CRITICAL, "brokers",
     "{detail}", "{count} internal topics cannot be created",
     "remove that cause, and the next client creates the topic; 'kraft-admin brokers list' has the brokers")

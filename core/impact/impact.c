@@ -314,6 +314,38 @@ static void assess_trim(struct answer *a)
         say(a, "Topic", "loses %s", lose(a, trimmed).text);
 }
 
+static void assess_gap(struct answer *a)
+{
+    static const struct {
+        const char *topic, *effect;
+    } internal[] = {
+        {TOPIC_CONSUMER_OFFSETS, "Groups can fall back to earlier offsets, or lose them."},
+        {TOPIC_TRANSACTION_STATE,
+         "Transactional ids can fall back to an earlier state, and transactions can hang."},
+        {TOPIC_SHARE_GROUP_STATE, "Share groups can get records again, or lose their position."},
+    };
+    const struct impact_gap *gap = &a->change->gap;
+    struct tally lost = {.records = (double)gap->to - (double)gap->from,
+                         .bytes = (double)gap->bytes,
+                         .unsized = gap->bytes <= 0};
+    say(a, "Topic", "loses up to %s at offsets %lld-%lld of partition %d, on broker%s %s", lose(a, lost).text,
+        (long long)gap->from, (long long)gap->to - 1, gap->partition, strchr(gap->brokers, ',') ? "s" : "",
+        gap->brokers);
+    const char *effect =
+        gap->compacted ? "A key that was last written or deleted there can get an earlier value back." : NULL;
+    for (size_t i = 0; i < sizeof internal / sizeof *internal; i++)
+        if (slice_equal_str(a->change->subject, internal[i].topic))
+            effect = internal[i].effect;
+    if (effect)
+        strbuf_printf(&a->text, " %s", effect);
+    if (gap->undecided > 0)
+        strbuf_printf(
+            &a->text,
+            " The outcome of %s may be lost, so read_committed consumers lose the earlier records of "
+            "%s too.",
+            plural(gap->undecided, "transaction").text, gap->undecided == 1 ? "it" : "them");
+}
+
 static void assess_replicas(struct answer *a)
 {
     const struct impact_change *c = a->change;
@@ -367,6 +399,9 @@ static void assess(struct answer *a)
         break;
     case IMPACT_TRIM:
         assess_trim(a);
+        break;
+    case IMPACT_GIVE_UP:
+        assess_gap(a);
         break;
     case IMPACT_REPLICAS:
         assess_replicas(a);

@@ -17,6 +17,7 @@ enum impact_kind {
     IMPACT_CONFIGS, // of a topic, or the defaults behind them
     IMPACT_DELETE_TOPIC,
     IMPACT_TRIM,
+    IMPACT_GIVE_UP,  // a damaged range becomes a gap
     IMPACT_REPLICAS, // partitions get another number of replicas
     IMPACT_OFFSETS,  // a group's offsets are deleted
     IMPACT_DELETE_GROUP,
@@ -50,10 +51,21 @@ struct impact_cutoffs {
     int64_t disk;      // size of the file system; 0: not known
 };
 
+struct impact_gap {
+    partition_id partition;
+    log_offset from;     // the first offset
+    log_offset to;       // the offset after the last one
+    int64_t bytes;       // that a replica still has of them
+    const char *brokers; // all replicas, as "1,2,3"
+    int32_t undecided;   // transactions that are open at `from`, and whose outcome is not known
+    bool compacted;
+};
+
 struct impact_change {
     enum impact_kind kind;
     struct slice subject;          // the topic, group, user or file; null if there is no single one
     struct cleanup_change cleanup; // for IMPACT_CONFIGS
+    struct impact_gap gap;         // for IMPACT_GIVE_UP
     // The new number of replicas; the number of offsets, ACLs or quotas; the bytes that are set aside;
     // the new value of the limit.
     int64_t amount;

@@ -35,6 +35,7 @@ static const struct {
     [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
     [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},
     [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
+    [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

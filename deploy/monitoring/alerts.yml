@@ -174,7 +174,7 @@ groups:
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} are damaged and not repaired'
           description: A replica has been damaged for 5 minutes.
-          runbook: The log of the broker names the partitions and offsets. Start their other replicas, then run `kraft-admin partitions verify`. Do not delete the damaged files.
+          runbook: The log of the broker names the partitions and offsets. Start their other replicas, then run `kraft-admin partitions verify`. Do not delete the damaged files; `kraft-admin partitions give-up` skips records that are gone for good.
 
       - alert: KraftDamageFound
         # The second half catches damage that was found before the first scrape.

@@ -12,9 +12,8 @@
 const char *aside_reason_name(enum aside_reason reason)
 {
     static const char *const names[ASIDE_REASONS] = {
-        [ASIDE_REPLACED] = "replaced",   [ASIDE_UNCONFIRMED] = "unconfirmed",
-        [ASIDE_COMMITTED] = "committed", [ASIDE_RECOVERY] = "recovery",
-        [ASIDE_STRAY] = "stray",
+        [ASIDE_REPLACED] = "replaced", [ASIDE_UNCONFIRMED] = "unconfirmed", [ASIDE_COMMITTED] = "committed",
+        [ASIDE_RECOVERY] = "recovery", [ASIDE_DAMAGED] = "damaged",         [ASIDE_STRAY] = "stray",
     };
     return names[reason];
 }
@@ -55,6 +54,8 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
             return take_text(&at, "-") && take_number(&at, &out->time) && strcmp(at, ".cutoff") == 0;
         }
     }
+    if (take_text(&at, "damaged."))
+        out->reason = ASIDE_DAMAGED;
     return is_recovery_suffix(at);
 }
 

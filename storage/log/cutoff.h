@@ -2,6 +2,7 @@
 // Names of cutoff files: record batches that left a log and are kept in its directory.
 //
 //   OFFSET.cutoff[.N], BASE.log.cutoff[.N]   cut off by recovery; removed only on request
+//   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
@@ -19,6 +20,7 @@ enum aside_reason {
                        // committed
     ASIDE_COMMITTED,   // the leader lacks these records, and some are below the follower's high watermark
     ASIDE_RECOVERY,    // recovery found a torn or damaged batch
+    ASIDE_DAMAGED,     // an operator has given the range up
     ASIDE_STRAY,       // a whole partition directory that the metadata does not assign to this broker
     ASIDE_REASONS
 };
@@ -31,7 +33,7 @@ static inline bool aside_reason_is_evictable(enum aside_reason reason)
 struct cutoff_name {
     log_offset offset;        // no batch of the file begins below it
     enum aside_reason reason; // not ASIDE_STRAY
-    time_ms time;             // when it was cut off; -1 for ASIDE_RECOVERY
+    time_ms time;             // when it was cut off; -1 unless it is evictable
 };
 // False: `text` is not exactly the name of a cutoff file.
 bool cutoff_name_parse(const char *text, struct cutoff_name *out);

@@ -17,6 +17,7 @@ struct plog_damage {
     log_offset to;      // first one that can be read again, or the log end when the damage was found
     log_offset segment; // base offset of the file in which the damage begins
     uint64_t position;  // of the first bad batch in that file
+    uint64_t bytes;     // from there on
     bool missing;       // there are no bad bytes: the file was cut short, or the ones behind it are gone
 };
 

@@ -26,6 +26,7 @@ struct plog_damage plog__damage_of(const struct segment *s, const struct batch_h
                                 .to = hole->to,
                                 .segment = s->base,
                                 .position = hole->pos,
+                                .bytes = hole->end - hole->pos,
                                 .missing = hole->pos == hole->end};
 }
 

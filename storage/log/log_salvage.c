@@ -3,6 +3,7 @@
 #include "storage/log/log_salvage.h"
 #include <stdio.h>
 #include "core/base/mem.h"
+#include "storage/log/cutoff.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/segment_reader.h"
 
@@ -130,6 +131,18 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
     return rc ? err_set(msg, rc, "cannot truncate %s at byte %llu: %s", path, (unsigned long long)a->pos,
                         err_text(rc))
               : 0;
+}
+
+int log_salvage_damage(const struct salvage_args *a, struct vfs_file *file, char kept[LAYOUT_PATH_BYTES],
+                       struct errmsg *msg)
+{
+    char stem[32], name[CUTOFF_NAME_BYTES];
+    bool zeros;
+    (void)snprintf(stem, sizeof(stem), "%020lld.damaged", (long long)a->next);
+    int rc = free_name(a, stem, name, sizeof(name), kept);
+    if (rc == 0)
+        rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
+    return rc ? err_set(msg, rc, "cannot write %s/%s: %s", a->at->dir, name, err_text(rc)) : 0;
 }
 
 int log_salvage_segment(const struct salvage_args *a, struct salvage *out, struct errmsg *msg)

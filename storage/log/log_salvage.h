@@ -30,6 +30,10 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
 // Copies bytes [pos, size) of the segment to NEXT.cutoff, then cuts the file there. Nothing is cut before the
 // copy is on disk, unless there is no room for it.
 int log_salvage_tail(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);
+// Copies bytes [pos, size) of the segment `file` to NEXT.damaged.cutoff. `kept` gets its path; no such file
+// is left after an error, or if they are all zeros.
+int log_salvage_damage(const struct salvage_args *args, struct vfs_file *file, char kept[LAYOUT_PATH_BYTES],
+                       struct errmsg *msg);
 // Renames a whole segment to BASE.log.cutoff and removes its indexes.
 int log_salvage_segment(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);
 

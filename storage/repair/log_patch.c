@@ -69,6 +69,7 @@ static void describe(struct plog_patch *p, struct partition_log *log, const stru
     p->sparse = plog__may_be_compacted(log);
     p->as_written =
         log->loaded->gap_limit < 0 && plog__load(&log->clean_offset) == 0 && !log->dir->used_by_others;
+    p->has_aborted = s->has_aborted || (s == plog__active(log) && log->loaded->aborted.count > 0);
     p->segment_bytes = log->config->segment_bytes;
     p->index_interval = log->config->index_interval_bytes;
     p->epoch_limit = s->epoch_limit;
@@ -227,7 +228,7 @@ log_offset plog_patch_end(const struct plog_patch *p)
 // compacted copies of equal length can lack different records.
 bool plog_patch_may_restore(const struct plog_patch *p)
 {
-    return hole_bytes(p) > 0 && !(p->lacks_records && p->displaces) &&
+    return hole_bytes(p) > 0 && !p->gives_up && !(p->lacks_records && p->displaces) &&
            (is_complete(p) ? p->written == hole_bytes(p) : p->written <= hole_bytes(p));
 }
 

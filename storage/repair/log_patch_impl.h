@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A patch under way, shared by log_patch.c, log_mend.c and log_rewrite.c.
+// A patch under way, shared by log_patch.c, log_mend.c, log_give_up.c and log_rewrite.c.
 #ifndef KRAFT_STORAGE_LOG_PATCH_IMPL_H
 #define KRAFT_STORAGE_LOG_PATCH_IMPL_H
 
@@ -22,6 +22,8 @@ struct plog_patch {
     bool sparse;                           // the log is compacted, so offsets may be missing
     bool guessed;                          // mending has taken a batch that the bad bytes do not identify
     bool as_written;                       // compaction has not changed this log yet
+    bool has_aborted;                      // the segment may have abort markers
+    bool gives_up;                         // some of the batches stand in for records that are given up
     int64_t segment_bytes, index_interval; // of the log's configuration
     log_offset log_start, epoch_limit;
     struct epoch_cache history; // a copy of the log's

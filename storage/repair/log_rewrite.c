@@ -3,7 +3,7 @@
 //
 //   1. write the fetched batches into BASE.log.tmp, and copy the rest of the old segment around them
 //   2. index the result and sync it
-//   3. store the log's holes, so that a load knows where to look
+//   3. store the log's holes, so that a load knows where to look, and keep given-up bytes in a cutoff file
 //   4. rename the file over the old one, and exchange the segment in memory
 //   5. sync the indexes and the directory, and store the holes again
 //
@@ -15,6 +15,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
+#include "storage/log/log_salvage.h"
 
 #define COPY_BYTES (1U << 20)
 #define UNSYNCED_BYTES_MAX (64U << 20) // bounds the writeback that other syncs wait behind
@@ -308,6 +309,20 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     return log_dir_is_offline(p->log_dir) ? err_set(msg, ERR_IO, "cannot flush %s", p->dir) : 0;
 }
 
+static int keep_and_install(struct plog_patch *p, struct segment **fresh, struct errmsg *msg)
+{
+    struct segment_place at = {log_dir_fs(p->log_dir), log_dir__files(p->log_dir), p->dir};
+    struct salvage_args args = {.at = &at, .pos = p->hole->pos, .size = p->hole->end, .next = p->hole->from};
+    char kept[LAYOUT_PATH_BYTES] = "";
+    int rc = p->gives_up && p->old && hole_bytes(p) > 0 ? log_salvage_damage(&args, p->old, kept, msg) : 0;
+    if (rc)
+        return rc;
+    rc = install(p, fresh, msg);
+    if (*fresh && kept[0]) // the old segment stays, and the next attempt copies the bytes again
+        (void)at.fs->ops->unlink(at.fs, kept);
+    return rc;
+}
+
 int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
 {
     struct segment *fresh = segment_new(p->base);
@@ -331,7 +346,7 @@ int plog_patch__rewrite(struct plog_patch *p, struct errmsg *msg)
     if (rc == 0 && p->sparse && p->file)
         rc = prepare_compacted(p, *p->owner.log, msg);
     if (rc == 0)
-        rc = install(p, &fresh, msg);
+        rc = keep_and_install(p, &fresh, msg);
     mutex_unlock(p->owner.io_lock);
     if (!fresh) {
         plog_patch__free(p);

@@ -13,7 +13,7 @@ extern const struct admin_verb apply_verbs[];
 extern const struct admin_verb groups_verbs[], txn_verbs[], clients_verbs[];
 extern const struct admin_verb users_verbs[], tokens_verbs[], acls_verbs[], quotas_verbs[];
 extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[], explain_verbs[],
-    partitions_move_verbs[], verify_verbs[], autopilot_verbs[];
+    partitions_move_verbs[], verify_verbs[], give_up_verbs[], autopilot_verbs[];
 extern const struct admin_verb log_dirs_drain_verbs[], log_dirs_retry_verbs[], log_dirs_remove_verbs[],
     tier_status_verbs[], tier_check_verbs[], tier_restore_verbs[], tier_adopt_verbs[], cleanup_verbs[],
     replay_verbs[], losses_verbs[];
@@ -32,6 +32,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   topics_verbs,
                                                   partitions_verbs,
                                                   verify_verbs,
+                                                  give_up_verbs,
                                                   log_dirs_drain_verbs,
                                                   log_dirs_retry_verbs,
                                                   log_dirs_remove_verbs,

@@ -3,6 +3,7 @@
 //
 // They are derived from an operation's records, so they show what changed rather than what was requested.
 #include "core/config/key.h"
+#include "core/controller/given_up.h"
 #include "core/controller/losses.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/alter_mirror_request.h"
@@ -56,6 +57,12 @@ static struct audit_line config_line(struct controller_op *op, const struct kp_c
     if (slice_is_null(r->value) && loss_of_record(r, &loss))
         return LINE(op, "loss confirmed", "topic=%s partition=%d cause=%s",
                     AUDIT_TEXT(name_of_topic(op, loss.topic_id)), loss.partition, AUDIT_TEXT(loss.cause));
+    struct uuid topic;
+    partition_id index = 0;
+    if (given_up_section_parse(r->resource_type, r->resource_name, &topic, &index))
+        return LINE(op, slice_is_null(r->value) ? "gap completed" : "range given up",
+                    "topic=%s partition=%d offsets=%s", AUDIT_TEXT(name_of_topic(op, topic)), index,
+                    AUDIT_TEXT(r->name));
     const char *resource = config_resource_name(r->resource_type);
     if (!resource)
         return NO_LINE;

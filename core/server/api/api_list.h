@@ -68,6 +68,7 @@ API(DESCRIBE_CLIENT_QUOTAS, api_describe_client_quotas, NONE, CLUSTER(DESCRIBE_C
     DENY(api_describe_client_quotas_deny))
 API(DESCRIBE_CLUSTER, api_describe_cluster_on_broker, api_describe_cluster, PER_RESOURCE)
 API(DESCRIBE_CONFIGS, api_describe_configs_on_broker, api_describe_configs, PER_RESOURCE)
+API(DESCRIBE_DAMAGE, api_describe_damage, NONE, CLUSTER(ALTER))
 API(DESCRIBE_DELEGATION_TOKEN, api_describe_delegation_token, api_describe_delegation_token, PER_RESOURCE)
 API(DESCRIBE_FOLLOWERS, api_describe_followers, NONE, PER_RESOURCE)
 API(DESCRIBE_GROUPS, api_describe_groups, NONE, PER_RESOURCE)
@@ -98,6 +99,7 @@ API(EXPIRE_DELEGATION_TOKEN, api_expire_delegation_token, api_expire_delegation_
 API(FETCH, api_fetch, fetch_metadata_handle, PER_RESOURCE)
 API(FETCH_SNAPSHOT, NONE, api_fetch_snapshot, CLUSTER(CLUSTER_ACTION))
 API(FIND_COORDINATOR, api_find_coordinator, NONE, PER_RESOURCE)
+API(GIVE_UP_RANGES, forward_handler, api_give_up_ranges, CLUSTER(ALTER))
 API(HEARTBEAT, api_heartbeat, NONE, PER_RESOURCE)
 API(INCREMENTAL_ALTER_CONFIGS, api_incremental_alter_configs_on_broker, api_alter_configs, PER_RESOURCE)
 API(INITIALIZE_SHARE_GROUP_STATE, api_share_group_state, NONE, BETWEEN_NODES,

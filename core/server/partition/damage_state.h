@@ -25,6 +25,10 @@ struct damage_state {
     int32_t shrink_epoch;  // partition epoch in which a reassignment waits for a check of the log; 0 none
     bool in_repair;        // the repairer has the partition
     bool no_good_copy;     // its last attempt found none
+    bool has_shrunk;       // but patched something, so the next one may get further
+
+    struct given_up_range *given_up; // as the metadata has them; owned
+    int32_t given_up_count;
 
     const char *start_over;        // why the follower waits to copy the log again; NULL if it does not
     log_offset leader_start;       // from where

@@ -7,6 +7,7 @@ server_sources += files(
   'partition_append.c',
   'partition_damage.c',
   'partition_follow.c',
+  'partition_give_up.c',
   'partition_isr.c',
   'partition_loss.c',
   'partition_mirror.c',

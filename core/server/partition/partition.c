@@ -84,6 +84,7 @@ void partition_unref(struct partition *p)
     partition_state_fini(&p->state);
     mem_free(p->tier);
     mem_free(p->mirror);
+    mem_free(p->damage.given_up);
     mutex_fini(&p->lock);
     mutex_fini(&p->io_lock);
     mem_free(p);

@@ -183,8 +183,9 @@ static void set_no_good_copy(struct partition *p, bool value)
     p->damage.no_good_copy = value;
 }
 
-static void wake_repairer(struct partition *p)
+void partition_wake_repairer_locked(struct partition *p)
 {
+    MUST_HOLD(&p->lock);
     struct damage_listener *listener = p->env->damage.listener;
     if (listener != NULL)
         listener->found(listener, p);
@@ -195,7 +196,7 @@ static void begin_repair(struct partition *p)
     (void)atomic_fetch_add(&p->env->damage.damaged_replicas, !p->damage.in_repair);
     p->damage.in_repair = true;
     set_no_good_copy(p, false);
-    wake_repairer(p);
+    partition_wake_repairer_locked(p);
 }
 
 // `fresh`: the range that a check has just discovered; NULL if it is not known which are new.
@@ -218,7 +219,7 @@ static void report(struct partition *p, const struct plog_damage *fresh)
     if (elected) // the verdict may be from a time when the other replicas were down
         set_no_good_copy(p, false);
     if (elected && !news)
-        wake_repairer(p);
+        partition_wake_repairer_locked(p);
     if (!news)
         return;
     (void)atomic_fetch_add(&t->found, count > known ? count - known : 1);
@@ -256,7 +257,7 @@ void partition_request_start_over(struct partition *p, leader_epoch epoch, const
     mutex_lock(&p->lock);
     if (p->state.epoch == epoch && partition_start_over_reason_locked(p) == NULL) {
         partition_report_loss_locked(p, p->state.log_end);
-        wake_repairer(p);
+        partition_wake_repairer_locked(p);
     }
     p->damage.start_over = a->start_over;
     p->damage.leader_start = a->offset;

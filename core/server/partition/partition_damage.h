@@ -34,6 +34,8 @@ void partition_suspect_locked(struct partition *p, log_offset from, log_offset b
 void partition_note_damage_locked(struct partition *p);
 // The same for a range that is missing through no fault: it is neither logged nor counted as found.
 void partition_request_repair_locked(struct partition *p);
+// Has the repairer make an attempt now, also if no damage is known.
+void partition_wake_repairer_locked(struct partition *p);
 // For FOLLOWER_START_OVER in `epoch`: the replica leaves the ISR, and the repairer takes over. Repeat it with
 // each response. An append withdraws it.
 void partition_request_start_over(struct partition *p, leader_epoch epoch, const struct follower_action *a);
@@ -49,7 +51,7 @@ bool partition_next_damage_locked(const struct partition *p, log_offset offset, 
 // The number of offsets in damaged ranges, from the local start on.
 int64_t partition_damaged_offsets_locked(const struct partition *p);
 // Whether a damaged range without a good copy ends at `offset`. DeleteRecords up to there is allowed on any
-// topic, since nothing else gets readers and new replicas past it.
+// topic, as in the releases that could not give the range up.
 bool partition_ends_lost_range_locked(const struct partition *p, log_offset offset);
 // What this replica tells one that repairs itself from it.
 struct repair_source_state partition_source_state_locked(const struct partition *p);

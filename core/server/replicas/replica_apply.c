@@ -6,10 +6,12 @@
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"
 #include "core/controller/autopilot_state.h"
+#include "core/controller/given_up.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
+#include "core/server/partition/partition_give_up.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_mirror.h"
@@ -621,7 +623,8 @@ static void follow(struct applying *a, const struct delta_partition *d)
     if (p != NULL) {
         report_if_unassigned(m->env, p, d);
     }
-    p = p != NULL ? p : create(a, d, rules_for(a, d->topic));
+    bool is_new = p == NULL;
+    p = is_new ? create(a, d, rules_for(a, d->topic)) : p;
     if (p == NULL) {
         return;
     }
@@ -641,6 +644,9 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .isr_count = d->after->isr_count};
     step_begin(a, p->dir);
     enum partition_change change = partition_apply(p, &to, node_wall(m->env->node), &a->wl);
+    if (is_new) {
+        partition_set_given_up(p, a->image);
+    }
     if (step_end(a) && to.leader == m->env->settings->id && (to.replicas_count > 1 || to.recovering)) {
         set_brokers(a, p);
     }
@@ -735,6 +741,24 @@ static void apply_mirrors(struct applying *a)
     }
 }
 
+static void apply_given_up(struct applying *a)
+{
+    for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct uuid id;
+        partition_id index;
+        struct partition *p = given_up_section_parse(c->type, c->name, &id, &index)
+                                  ? replica_manager_find(a->m, &id, index)
+                                  : NULL;
+        if (p != NULL) {
+            step_begin(a, p->dir);
+            partition_set_given_up(p, a->image);
+            (void)step_end(a);
+            partition_unref(p);
+        }
+    }
+}
+
 void replica_retire_strays(struct replica_manager *m)
 {
     size_t at = 0;
@@ -781,6 +805,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);
+    apply_given_up(&a);
     if (delta->brokers_count > 0) {
         replica_manager_each(m, set_brokers, &a);
     }

@@ -10,16 +10,18 @@
 //  - Damage that stays uncommitted is cut off a follower's log and fetched again. A leader that cannot
 //    hand over patches it, or else resigns.
 //  - A leader moves its log start past leading segments that every replica lacks.
+//  - What an operator has given up is not asked for. It becomes a gap, also where it is intact.
 #include "core/server/replication/repair_attempt.h"
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_give_up.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "storage/repair/log_patch.h"
+#include "storage/repair/log_give_up.h"
 #include "storage/log/log_visit.h"
 #include "storage/layout.h"
 
@@ -50,6 +52,7 @@ struct repair_attempt {
     leader_epoch first_epoch;       // in which it begins
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it
+    bool gives_up;                  // it makes a gap of some offsets
     struct repair_survey survey;    // of the leader's log
     bool diverged;                  // a source lacks the epoch in which the range ends
     bool by_next_epoch;             // so the sources are asked for the epoch behind it
@@ -80,7 +83,6 @@ static bool follows_locked(const struct repair_attempt *a)
 
 // ---- the end --------------------------------------------------------------------------------------------
 
-// It suggests no trimming, which would delete the intact records before the range too, on every replica.
 static void log_no_good_copy_locked(struct repair_attempt *a)
 {
     MUST_HOLD(&a->partition->lock);
@@ -92,10 +94,11 @@ static void log_no_good_copy_locked(struct repair_attempt *a)
         return;
     plog_path(p->log, dir, sizeof dir);
     log_error(a->partition->env->log, "repair",
-              a->awaits_source ? "cannot repair the log, retrying; a replica that is away or behind may have "
-                                 "a good copy, so start it and delete nothing"
-                               : "cannot repair the log, retrying; the damaged offsets stay unreadable until "
-                                 "a replica has a good copy, but readers can go on at next_offset",
+              a->awaits_source
+                  ? "cannot repair the log, retrying; a replica that is away or behind may have "
+                    "a good copy, so start it and delete nothing"
+                  : "cannot repair the log, retrying; the damaged offsets stay unreadable until "
+                    "a replica has a good copy, or 'kraft-admin partitions give-up' makes a gap of them",
               "log=%s-%d file=%s/%020lld.log first_offset=%lld next_offset=%lld ranges=%u reason=%s",
               plog_topic(p->log), p->index, dir, (long long)d.segment, (long long)d.from, (long long)d.to,
               p->damage.ranges, a->why.text);
@@ -154,9 +157,12 @@ static struct repair_command finish(struct repair_attempt *a)
 {
     struct partition *p = a->partition;
     struct wake_list wl = {.count = 0};
+    if (a->patched) // a source may have sent records that are given up
+        partition_condemn_given_up(p);
     mutex_lock(&p->lock);
     skip_missing_locked(a);
     resign_locked(a);
+    p->damage.has_shrunk = a->patched;
     bool failed = !a->postponed || a->history->failures > 2 * UNCOMMITTED_FAILURES;
     bool whole = partition_end_repair_locked(p, failed) && partition_start_over_reason_locked(p) == NULL;
     if (whole || a->patched)
@@ -264,7 +270,13 @@ static void log_patch_locked(struct repair_attempt *a, log_offset end)
 {
     MUST_HOLD(&a->partition->lock);
     struct partition *p = a->partition;
-    if (p->log != NULL && damage_may_log(p->env))
+    if (p->log == NULL || !damage_may_log(p->env))
+        return;
+    if (a->gives_up)
+        log_warn(p->env->log, "repair", "made a gap of records that were given up",
+                 "log=%s-%d first_offset=%lld last_offset=%lld", plog_topic(p->log), p->index,
+                 (long long)a->range.from, (long long)end - 1);
+    else
         log_info(a->partition->env->log, "repair", "repaired a damaged range from another replica",
                  "log=%s-%d first_offset=%lld last_offset=%lld bytes=%llu", plog_topic(p->log), p->index,
                  (long long)a->range.from, (long long)end - 1, (unsigned long long)a->bytes);
@@ -288,7 +300,8 @@ static bool close_patch(struct repair_attempt *a)
     if (err != 0)
         return false;
     a->patched = true;
-    damage_count_repair(p->env);
+    if (!a->gives_up)
+        damage_count_repair(p->env);
     mutex_lock(&p->lock);
     log_patch_locked(a, end);
     partition_note_damage_locked(p);
@@ -321,9 +334,16 @@ static bool find_range(struct repair_attempt *a, log_offset offset)
     return found;
 }
 
+static bool is_given_up(const struct repair_attempt *a, log_offset from, log_offset to)
+{
+    struct given_up_range range;
+    return partition_find_given_up(a->partition, from, to, &range);
+}
+
 static bool may_patch(const struct repair_attempt *a)
 {
-    return a->range.from < a->range.high_watermark || a->range.leads;
+    return a->range.from < a->range.high_watermark || a->range.leads ||
+           is_given_up(a, a->range.from, a->range.from + 1);
 }
 
 // Begins a patch of the current range, or begins it again.
@@ -333,7 +353,7 @@ static int begin_patch(struct repair_attempt *a)
     if (a->patch != NULL)
         plog_patch_abort(a->patch);
     a->bytes = 0;
-    a->must_restore = false;
+    a->must_restore = a->gives_up = false;
     int err = plog_patch_begin(&owner, a->range.from, node_wall(a->partition->env->node), &a->patch, &a->why);
     a->postponed |= err == ERR_BUSY;
     // The range may have grown since it was found, and the patch would take the part that is not fetched for
@@ -349,13 +369,14 @@ static bool open_range(struct repair_attempt *a)
     a->asked = 0;
     a->bytes = 0;
     a->diverged = a->by_next_epoch = a->unsafe = a->source_damaged = a->mending = false;
-    if (a->history->failures > 0) {
+    bool has_given_up = is_given_up(a, a->range.from, a->range.to); // its batches may well be good
+    if (a->history->failures > 0 && !has_given_up) {
         struct plog_check_args args = {
             .from = a->range.from, .bound = a->range.to, .max_bytes = RECHECK_BYTES};
         struct plog_check_result result;
         (void)partition_verify(a->partition, &args, &result, NULL);
     }
-    if (a->sources_count == 0)
+    if (a->sources_count == 0 && !has_given_up)
         return false;
     if (!may_patch(a)) {
         (void)err_set(&a->why, ERR_AGAIN, "the range is not committed");
@@ -402,10 +423,32 @@ static bool begin_mending(struct repair_attempt *a)
     return begin_patch(a) == 0;
 }
 
+// Takes the patch past the offsets that are given up. Every source may have what follows them.
+static void pass_given_up(struct repair_attempt *a)
+{
+    struct given_up_range range;
+    while (a->patch != NULL && !a->mending) {
+        log_offset next = plog_patch_next(a->patch);
+        int err = next >= 0 && partition_find_given_up(a->partition, next, next + 1, &range)
+                      ? plog_patch_give_up(a->patch, &range, &a->why)
+                      : ERR_NOTFOUND;
+        if (err == ERR_NOTFOUND)
+            return;
+        a->gives_up = true;
+        a->range.next = plog_patch_end(a->patch);
+        a->asked = err == 0 && plog_patch_next(a->patch) >= 0 ? 0 : a->sources_count;
+        if (err != 0) {
+            plog_patch_abort(a->patch);
+            a->patch = NULL;
+        }
+    }
+}
+
 // Goes on with the current source, the next one, or the next range.
 static struct repair_command proceed(struct repair_attempt *a)
 {
     for (;;) {
+        pass_given_up(a);
         while (a->asked < a->sources_count && a->sources[a->asked].unreachable)
             a->asked++;
         a->asked_epoch = epoch_to_ask(a);
@@ -600,6 +643,7 @@ struct repair_attempt *repair_attempt_new(struct partition *p, struct repair_his
 struct repair_command repair_attempt_step(struct repair_attempt *a, const struct repair_response *response)
 {
     if (a->sources == NULL) {
+        partition_condemn_given_up(a->partition);
         list_sources(a);
         return proceed(a);
     }

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of disks and logs."""
 import os
-import re
 
 import kraft
 import replicated
@@ -62,8 +61,7 @@ def damage_in_the_only_copy(cluster, operator):
     verifying.flip(verifying.segments(node, 'alone')[0])
     verifying.verify(node)
     assert operator.sees(node).endswith(': alone-0')
-    last, = re.findall(r'damaged at offsets 0-(\d+)', operator.follows())
-    kraft.admin(node.address, 'topics', 'trim', 'alone', '--partition', '0', '--before', str(int(last) + 1))
+    assert 'Gave up offsets 0-' in operator.follows()
 
 
 @case('records_lost', slow=False)

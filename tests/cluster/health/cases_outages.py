@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """Clients and replicas that are stuck while every node is up. An outage is listed once it has lasted for five seconds."""
-import re
 import shutil
 
 import group_wire
@@ -33,8 +32,9 @@ def damaged_offsets(cluster, operator):
     node.stop()
     verifying.flip(verifying.segments(node, OFFSETS)[0])
     assert f'{OFFSETS}-0' in operator.sees(node.start())
-    last, = re.findall(r'damaged at offsets 0-(\d+)', operator.follows())
-    kraft.admin(node.address, 'topics', 'trim', OFFSETS, '--partition', '0', '--before', str(int(last) + 1))
+    assert 'Groups can fall back to earlier offsets' in operator.follows()
+    with group_wire.Member(group_wire.coordinator([node], 'g').port, 'g') as member:
+        assert member.commit('orders', 5) == wire.NONE
 
 
 @case('internal_topic_missing')

@@ -54,7 +54,9 @@ static bool start_replicas(struct run *r, const struct image_partition *p)
 
 static void bring_replicas_back(struct run *r, const struct problem_subject *s)
 {
-    (void)start_replicas(r, topic_partition(image_topic_named(image_of(r), s->topic), s->partition));
+    const struct image_topic *t = image_topic_named(image_of(r), s->topic);
+    if (t && topic_partition(t, s->partition)) // a broker's finding may be of a deleted topic
+        (void)start_replicas(r, topic_partition(t, s->partition));
 }
 
 // Its last resort is an unclean election, to which only the loss of a disk may force the operator.
@@ -141,6 +143,8 @@ static const struct {
     [PROBLEM_OFFLINE_PARTITIONS] = {"partitions explain", bring_partition_back},
     [PROBLEM_UNDER_MIN_ISR] = {"partitions explain", bring_replicas_back},
     [PROBLEM_UNDER_REPLICATED] = {"partitions explain", bring_replicas_back},
+    // No plan destroys the last copy of a batch, so the records are never gone for good.
+    [PROBLEM_UNREADABLE_RECORDS] = {"start every replica", bring_replicas_back},
     [PROBLEM_RECORDS_LOST] = {"losses confirm", confirm_losses},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},

@@ -14,6 +14,7 @@ groups = [
   'epoch_cache',
   'failed_syncs',
   'formats',
+  'give_up',
   'indexes',
   'kafka_dirs',
   'log',

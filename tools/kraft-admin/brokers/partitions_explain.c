@@ -274,8 +274,8 @@ static int explain(struct admin *a)
     if (add_damage(a, p, replicas) && strcmp(found.cause, "healthy") == 0)
         found = (struct finding){
             "damaged", "damaged",
-            "repair is automatic if a running replica has the range intact. If none has, the broker logs "
-            "'cannot repair the log' with the offset at which readers can continue"};
+            "repair is automatic if a running replica has the range intact. If no replica has, "
+            "'kraft-admin partitions give-up' makes a gap of it"};
     status = admin_print(a,
                          json_pack("{s:s, s:i, s:s, s:s, s:s?, s:i, s:i, s:O}", "topic", topic, "partition",
                                    q.partition_index, "state", found.cause, "summary", found.reason, "remedy",

@@ -170,7 +170,8 @@ static int log_dirs_remove(struct admin *a)
 static const struct args_option options[] = {
     {"broker", "ID", "the broker (required)"},
     {"name", "NAME", "an item as log-dirs lists it; may be repeated"},
-    {"reason", "REASON", "all items with this reason: replaced, unconfirmed, committed, recovery or stray"},
+    {"reason", "REASON",
+     "all items with this reason: replaced, unconfirmed, committed, recovery, damaged or stray"},
     {"all", NULL, "everything that is set aside"},
     {"directory", "PATH", "only in this log directory (default: all)"},
     {"dry-run", NULL, "show what would be removed, and remove nothing"},

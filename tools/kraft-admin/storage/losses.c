@@ -20,6 +20,7 @@ static const struct {
     {LOSS_UNCLEAN_SHUTDOWN, "the broker had the last whole copy, and may have lost what it had not flushed"},
     {LOSS_LOG_LOST, "the broker had the last whole copy, which is now gone or shorter"},
     {LOSS_TRUNCATED, "the broker has set aside committed records that its leader lacks"},
+    {LOSS_GIVEN_UP, "damaged records were given up; the replicas keep what was left of them in cutoff files"},
 };
 
 static const struct view table = {.empty = "no partition has an unconfirmed loss",

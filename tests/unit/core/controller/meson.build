@@ -10,6 +10,7 @@ groups = [
   'forced_removal',
   'leader_fitness',
   'lockout',
+  'given_up',
   'losses',
   'min_isr',
   'move_plan',

@@ -4,6 +4,7 @@ groups = [
   'follower_purge',
   'isr_removal',
   'liveness',
+  'lost_ranges',
   'mirror_rules',
   'partition_state',
   'repair_rules',
