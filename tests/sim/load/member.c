@@ -198,11 +198,19 @@ static void heartbeat_or_misbehave(struct member *m, uint64_t now)
     }
 }
 
+// A member waits until the operator has created its topic, which is no problem of the cluster.
+static bool lacks_its_topic(const struct member *m)
+{
+    struct sim_node *active = sim_cluster_active(sim_of(m)->cluster);
+    return !m->joined && active &&
+           !image_topic_named(sim_node_image(active), SLICE_LIT(PLAN_GROUP_TOPIC_NAME));
+}
+
 static uint64_t tick(struct client *c)
 {
     struct member *m = c->state;
     uint64_t now = client_now_ms(c);
-    if (now >= m->stalled_ms && !sim_of(m)->quiet)
+    if (now >= m->stalled_ms && !sim_of(m)->quiet && !lacks_its_topic(m))
         client_tries(c, &m->effort, "take part in its group", NULL, -1);
     if (m->answered || now < m->stalled_ms || sim_of(m)->quiet)
         return client_pause(c);
