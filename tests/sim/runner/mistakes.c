@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The settings that an operator changes by mistake or forgets to change back.
+#include <stdlib.h>
+
+#include "core/base/assert.h"
 #include "core/config/tier_config.h"
 #include "core/controller/autopilot_state.h"
+#include "core/server/active/quorum_size.h"
 #include "tests/sim/runner/runner.h"
 
 #define THROTTLE_KEY "follower.replication.throttled.rate"
@@ -37,6 +41,16 @@ static bool has_config(const struct image *image, const char *broker, const char
     return image_config_value(image, CONFIG_RESOURCE_BROKER, slice_str(broker), slice_str(key)).len > 0;
 }
 
+static int32_t count_voters(struct sim_node *active)
+{
+    struct quorum_description *d = malloc(sizeof *d);
+    MUST(d != NULL);
+    quorum_describe(sim_node_quorum(active), d);
+    int32_t count = quorum_voters_count(d);
+    free(d);
+    return count;
+}
+
 // The other mistakes keep the cluster from being well.
 const char *run_mistake_open(struct run *r)
 {
@@ -54,8 +68,5 @@ const char *run_mistake_open(struct run *r)
         if (has_config(image, name, THROTTLE_KEY))
             return "a broker is still throttled";
     }
-    for (node_id id = 1; r->sim.plan->dynamic && id <= (node_id)r->sim.plan->controllers; id++)
-        if (!sim_cluster_member_dir(r->sim.cluster, id, &(struct uuid){0}))
-            return "a voter is still removed";
-    return NULL;
+    return count_voters(active) < (int32_t)r->sim.plan->controllers ? "a voter is still removed" : NULL;
 }
