@@ -29,7 +29,6 @@ TEST_HOOKS = {
     'plog_segment_bases': 'shows where a log has rolled',
     'plog_check_producer': "shows a log's producers without an append",
     'plog_retain': 'retention in one call, without a partition around the log',
-    'plog_aborted_in': 'the search for aborted transactions, likewise',
     'plog_find_timestamp': 'the search by time, likewise',
     'plog_find_max_timestamp': 'the search for the largest timestamp, likewise',
 }
