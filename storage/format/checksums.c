@@ -43,8 +43,6 @@ static bool parse(struct checksums *c, struct slice text)
         !text_word_number(&line, &c->epochs) || !text_word_number(&line, &c->purged_below) ||
         c->purged_below < 0)
         return false;
-    if (!text_word_number(&line, &c->start))
-        c->start = 0;
     c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
     while (text_line(&rest, &line)) {
         struct slice words = line, word;

@@ -31,7 +31,7 @@ struct checksums {
     log_offset purged_below;            // see log_purge.h
     struct checksums_segment *segments; // by mem_alloc
     unsigned count;                     // of them
-    log_offset start;                   // 0: where the first segment begins
+    log_offset start;                   // 0 none; never parsed, it only makes a trim change the file
 };
 
 void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`

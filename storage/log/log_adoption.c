@@ -306,21 +306,25 @@ static int remove_side_files(struct partition_log *log, struct errmsg *msg)
     return rc;
 }
 
+// Whether the log has the segments that it had, so that only its side files may have changed.
+static bool has_same_bounds(const struct survey *v)
+{
+    const struct partition_log *log = v->log;
+    const struct log_loaded *l = log->loaded;
+    return l->segments[0]->base == log->notes.first && v->end == log->notes.end &&
+           (l->checksums.found ? !is_other_list(log) : has_file(log, EPOCH_CACHE_NAME));
+}
+
 // A start below the first segment makes the load report the segments in between as lost.
 static log_offset start_of(const struct survey *v, bool is_listed)
 {
-    const struct partition_log *log = v->log;
-    const struct checksums *listed = &log->loaded->checksums.recorded;
-    log_offset first = log->loaded->segments[0]->base, trimmed_to = 0;
+    const struct log_loaded *l = v->log->loaded;
+    log_offset first = l->segments[0]->base;
     if (v->held_from < first && first <= v->held_to)
         return v->held_from;
-    if (listed->count > 0 && (is_listed || listed->segments[0].base == first)) {
-        first = listed->segments[0].base;
-        trimmed_to = listed->start;
-    } else if (first == log->notes.first && has_file(log, EPOCH_CACHE_NAME)) {
-        trimmed_to = plog_start_offset(log); // only `checksums` may have gone
-    }
-    return trimmed_to > first && trimmed_to <= v->end ? trimmed_to : first;
+    if (has_same_bounds(v))
+        return higher(first, plog_start_offset(v->log));
+    return is_listed ? l->checksums.recorded.segments[0].base : first;
 }
 
 static int derive_notes(struct survey *v, log_offset *start, struct errmsg *msg)

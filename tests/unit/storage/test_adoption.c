@@ -327,7 +327,7 @@ static void a_backup_undoes_a_trim_inside_a_segment(void **state)
     }
 }
 
-static void a_backup_keeps_its_own_trim(void **state)
+static void a_backup_serves_all_that_its_segments_hold(void **state)
 {
     struct broker b;
     begin(&b);
@@ -338,7 +338,7 @@ static void a_backup_keeps_its_own_trim(void **state)
     stop(&b, STOPPED);
     put_back(&b, REPLACE);
     start(&b);
-    assert_adopted(&b, 13, 25, 12);
+    assert_adopted(&b, 10, 25, 15);
     end(&b);
 }
 
@@ -630,7 +630,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_backup_returns_what_retention_took),
         cmocka_unit_test(a_backup_lies_in_front_of_newer_segments),
         cmocka_unit_test(a_backup_undoes_a_trim_inside_a_segment),
-        cmocka_unit_test(a_backup_keeps_its_own_trim),
+        cmocka_unit_test(a_backup_serves_all_that_its_segments_hold),
         cmocka_unit_test(a_backup_of_a_running_broker_ends_with_its_last_whole_batch),
         cmocka_unit_test(a_longer_copy_takes_the_place_of_a_short_log_or_of_none),
         cmocka_unit_test(records_of_a_lower_epoch_behind_a_copy_survive_a_kill),
