@@ -244,7 +244,8 @@ static int read_segments(struct survey *v, struct errmsg *msg)
 
 // ---- gaps -------------------------------------------------------------------------------------------------
 // Whether records are known to belong into the gap [from, to) behind segment `s`: `checksums` lists them, or
-// this replica had them and nothing shows that they were compacted away.
+// this replica had them and nothing shows that they were compacted away. Nothing can show that behind a
+// segment which `checksums` knows otherwise or as the last one: older files were written over newer ones.
 static bool is_lost(const struct survey *v, const struct segment *s, log_offset from, log_offset to)
 {
     const struct log_loaded *l = v->log->loaded;
@@ -255,7 +256,8 @@ static bool is_lost(const struct survey *v, const struct segment *s, log_offset 
     const struct checksums_segment *next = line ? line + 1 : NULL;
     if (next && next < listed->segments + listed->count && line->size == s->size)
         return next->base < to;
-    return to > v->held_from && from < v->held_to && to > l->gap_limit && (!v->sparse || line != NULL);
+    bool may_be_compacted = !line && (to <= l->gap_limit || v->sparse);
+    return to > v->held_from && from < v->held_to && !may_be_compacted;
 }
 
 // Lost records become holes, and every other gap is valid from now on.

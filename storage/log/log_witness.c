@@ -91,6 +91,8 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
 {
     if (!log)
         return noted->end == 0;
+    if (log->adoption.kind == PLOG_COPIED_IN) // it is reported by itself, and says nothing of the other logs
+        return true;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;

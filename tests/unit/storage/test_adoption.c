@@ -567,7 +567,7 @@ static void deleted_records_stay_deleted_after_a_power_failure_but_are_not_unlin
 }
 
 // ---- losses stay losses
-static void a_copy_that_overwrites_a_longer_segment_leaves_a_hole(void **state)
+static void overwrite_a_longer_segment(bool may_have_gaps)
 {
     FOR_EACH_WAY(how, copying)
     {
@@ -579,6 +579,8 @@ static void a_copy_that_overwrites_a_longer_segment_leaves_a_hole(void **state)
         stop_and_back_up(&b);
         write_up_to(&b, 45, 1);
         assert_int_equal(plog_flush_all(b.log, NULL), 0);
+        if (may_have_gaps)
+            assert_int_equal(plog__gap_limit_write(b.log, 45, true, NULL), 0);
         stop(&b, how);
         put_back(&b, copying);
         start(&b);
@@ -586,6 +588,12 @@ static void a_copy_that_overwrites_a_longer_segment_leaves_a_hole(void **state)
         assert_int_equal(plog_end_offset(b.log), 45);
         end(&b);
     }
+}
+
+static void a_copy_that_overwrites_a_longer_segment_leaves_a_hole(void **state)
+{
+    overwrite_a_longer_segment(false);
+    overwrite_a_longer_segment(true);
 }
 
 static void a_removed_segment_is_noticed_whatever_else_is_gone(void **state)
