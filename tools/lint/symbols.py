@@ -24,7 +24,6 @@ TEST_HOOKS = {
     'log_dir_was_clean': 'shows how the last stop is judged',
     'mlog_first_index': "shows what the quorum's log has dropped",
     'voter_set_equal_config': "holds the voters against libraft's own decoder",
-    'plog_partition': "names a log in a checker's report",
     'plog_config': "shows a log's settings to its model",
     'plog_segment_bases': 'shows where a log has rolled',
     'plog_check_producer': "shows a log's producers without an append",
