@@ -8,6 +8,7 @@
 #include "core/base/broker_list.h"
 #include "core/controller/controller_losses.h"
 #include "core/controller/lost_logs.h"
+#include "core/controller/restores.h"
 
 // What is known about the replicas at this moment.
 struct tally {
@@ -31,6 +32,18 @@ static broker_id last_leader_of(const struct image_partition *p)
 static bool is_lost(const struct partition_change *b, broker_id id)
 {
     return lost_log(b->c->image, b->topic, b->index, id);
+}
+
+static bool find_apart(const struct partition_change *b, broker_id id, struct restore *out)
+{
+    return restore_find_apart(b->c->image, topic_id(b->topic), b->index, id, out);
+}
+
+// Whether the replica's offsets and epochs may be of another history, and so say nothing about this one.
+static bool is_foreign(const struct partition_change *b, broker_id id)
+{
+    struct restore r;
+    return find_apart(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.former_end);
 }
 
 static bool can_answer(const struct partition_change *b, broker_id id)
@@ -82,7 +95,8 @@ static bool is_superseded(const struct tally *t, const struct log_answer *a)
 {
     for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
         const struct log_answer *other = &t->survey->answers[i];
-        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a))
+        if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a) ||
+            is_foreign(t->b, other->broker))
             continue;
         log_offset fork = divergence(a, other);
         if (fork < other->end && a->high_watermark <= fork &&
@@ -97,10 +111,13 @@ static int sign(int64_t a, int64_t b)
     return (a > b) - (a < b);
 }
 
-// Above 0 if `a` reaches further than `b`. A log that retention has emptied has only its end to show.
+// Above 0 if `a` reaches further than `b`. A log that retention has emptied has only its end to show. The
+// partition's own records go before a copy.
 static int compare_position(const struct tally *t, const struct log_answer *a, const struct log_answer *b)
 {
-    int order = sign(is_superseded(t, b), is_superseded(t, a));
+    int order = sign(a->end > 0 && !is_foreign(t->b, a->broker), b->end > 0 && !is_foreign(t->b, b->broker));
+    if (order == 0)
+        order = sign(is_superseded(t, b), is_superseded(t, a));
     if (order == 0 && a->epochs_count > 0 && b->epochs_count > 0)
         order = sign(log_answer_last_epoch(a), log_answer_last_epoch(b));
     return order != 0 ? order : sign(a->end, b->end);
@@ -265,7 +282,7 @@ static log_offset known_end(const struct tally *t)
     log_offset end = last && last->former_end < INT64_MAX ? last->former_end : 0;
     for (int32_t i = 0; i < t->survey->answers_count; i++) {
         const struct log_answer *a = &t->survey->answers[i];
-        if (!a->unreadable && a->high_watermark > end)
+        if (!a->unreadable && a->high_watermark > end && !is_foreign(t->b, a->broker))
             end = a->high_watermark;
     }
     return end;
@@ -282,6 +299,10 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
         return t->silent.count == 0 && !is_short ? NULL : LOSS_UNCLEAN_ELECTION;
     if (has_heir(b) || t->last_leader == LEADER_NONE)
         return LOSS_UNCLEAN_ELECTION;
+    struct restore replaced; // the last leader knows where its log ended before it got a copy
+    if (own && !is_short && find_apart(b, t->last_leader, &replaced) && replaced.state == RESTORE_WAITING &&
+        own->end >= replaced.log.former_end && t->silent.count == 0)
+        return NULL;
     if (is_lost(b, t->last_leader))
         return own && last && last->exact_former_end && makes_up_for_loss(t) && !is_short ? NULL
                                                                                           : LOSS_LOG_LOST;

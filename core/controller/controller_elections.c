@@ -10,6 +10,7 @@
 #include "core/controller/given_up.h"
 #include "core/controller/losses.h"
 #include "core/controller/lost_logs.h"
+#include "core/controller/restores.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 
@@ -304,5 +305,6 @@ bool controller_elect_unclean(struct controller *c, struct record_list *records)
     lost_logs_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
     losses_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
     given_up_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
+    restores_sweep(c->image, records, CONTROLLER_ELECTIONS_MAX);
     return records->count >= CONTROLLER_ELECTIONS_MAX;
 }

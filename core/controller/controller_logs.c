@@ -4,7 +4,9 @@
 
 #include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
+#include "core/controller/controller_adoptions.h"
 #include "core/controller/controller_losses.h"
+#include "core/controller/controller_producer_ids.h"
 #include "core/controller/lost_logs.h"
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/broker_registration_request.h"
@@ -13,6 +15,28 @@
 #include "core/protocol/kraft_tags.h"
 
 // ---- losses ---------------------------------------------------------------------------------------------
+broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
+                                 broker_id id, struct record_list *records)
+{
+    const struct image_partition *p = topic_partition(t, index);
+    struct log_survey *survey = log_survey_find(&c->sessions->surveys, topic_id(t), index, p->epoch);
+    if (survey)
+        log_survey_forget(survey, id);
+    struct partition_change b;
+    partition_change__init(&b, c, t, index, p);
+    partition_change__retire(&b, id, true);
+    b.election = ELECTION_ONLINE; // an unclean election must compare this log too: the next tick does
+    if (!partition_change__finish(&b, records))
+        (void)partition_change__add_record(c, t, index, records);
+    broker_id elected = records->items[records->count - 1].body.partition_change.leader;
+    broker_id leader = elected == LEADER_NO_CHANGE ? p->leader : elected;
+    if (leader == LEADER_NONE) {
+        log_mark_set(records, t, index, id, LOG_MARK_LOST, p->epoch + (elected != LEADER_NO_CHANGE));
+        c->sessions->repair = true; // the mark may start a survey
+    }
+    return leader;
+}
+
 // The report holds for one partition epoch and ends it. So no copy of the report, and no ISR proposal from
 // before the loss, can apply afterwards.
 static enum kafka_error take_loss(struct controller *c, broker_id id,
@@ -28,26 +52,7 @@ static enum kafka_error take_loss(struct controller *c, broker_id id,
         controller__note_loss(c, controller__loss(t, loss->partition_index, LOSS_LOG_LOST, id), records);
         return KE_NONE;
     }
-    struct log_survey *survey =
-        log_survey_find(&c->sessions->surveys, loss->topic_id, loss->partition_index, p->epoch);
-    if (survey)
-        log_survey_forget(survey, id);
-    struct partition_change b;
-    partition_change__init(&b, c, t, loss->partition_index, p);
-    partition_change__retire(&b, id, true);
-    b.election = ELECTION_ONLINE; // an unclean election must compare this log too: the next tick does
-    if (!partition_change__finish(&b, records)) {
-        struct metadata_record *m =
-            record_list_add(records, METADATA_PARTITION_CHANGE, controller__mv(c)->partition_change);
-        m->body.partition_change.topic_id = loss->topic_id;
-        m->body.partition_change.partition_id = loss->partition_index;
-    }
-    broker_id leader = records->items[records->count - 1].body.partition_change.leader;
-    if ((leader == LEADER_NO_CHANGE ? p->leader : leader) == LEADER_NONE) {
-        log_mark_set(records, t, loss->partition_index, id, LOG_MARK_LOST,
-                     p->epoch + (leader != LEADER_NO_CHANGE));
-        c->sessions->repair = true; // the mark may start a survey
-    }
+    (void)controller__retire_log(c, t, loss->partition_index, id, records);
     return KE_NONE;
 }
 
@@ -153,19 +158,39 @@ static bool is_repeated(struct controller *c, struct hmap *seen, struct uuid top
     return controller__seen(seen, partition_key(c, topic, index));
 }
 
+// A new producer with an id from a copy would have its first batches taken for repeats, or refused.
+static void take_adoptions(struct controller *c, const struct kp_report_logs_request *in, struct hmap *seen,
+                           struct kp_report_logs_response *out, struct record_list *records)
+{
+    int64_t next_producer_id = 0;
+    out->adoption_errors = arena_alloc(c->arena, LOG_SURVEY_BATCH_MAX * sizeof *out->adoption_errors);
+    for (int32_t i = 0; i < in->adoptions_count; i++) {
+        const struct kp_report_logs_request_adoption *a = &in->adoptions[i];
+        enum kafka_error error = is_repeated(c, seen, a->topic_id, a->partition_index)
+                                     ? KE_INVALID_UPDATE_VERSION
+                                     : controller__take_adoption(c, in->broker_id, a, records);
+        out->adoption_errors[out->adoption_errors_count++] = (int16_t)error;
+        if (error == KE_NONE && a->next_producer_id > next_producer_id &&
+            a->next_producer_id <= ADOPTED_PRODUCER_ID_MAX)
+            next_producer_id = a->next_producer_id;
+    }
+    controller__skip_producer_ids(c, next_producer_id, records);
+}
+
 void controller_report_logs(struct controller *c, const struct kp_report_logs_request *in,
                             struct kp_report_logs_response *out, struct record_list *records)
 {
     kp_report_logs_response_init(out);
     out->error_code = (int16_t)controller__check_epoch(c, in->broker_id, in->broker_epoch);
     if (in->losses_count > LOG_SURVEY_BATCH_MAX || in->logs_count > LOG_SURVEY_BATCH_MAX ||
-        in->removals_count > LOG_SURVEY_BATCH_MAX)
+        in->removals_count > LOG_SURVEY_BATCH_MAX || in->adoptions_count > LOG_SURVEY_BATCH_MAX)
         out->error_code = KE_INVALID_REQUEST;
     if (out->error_code != KE_NONE)
         return;
     const struct image_broker *broker = image_broker(c->image, in->broker_id);
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
+    take_adoptions(c, in, &seen, out, records);
     out->loss_errors = arena_alloc(c->arena, LOG_SURVEY_BATCH_MAX * sizeof *out->loss_errors);
     for (int32_t i = 0; i < in->losses_count; i++) {
         const struct kp_report_logs_request_loss *loss = &in->losses[i];

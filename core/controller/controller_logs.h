@@ -13,6 +13,10 @@ void controller_report_logs(struct controller *c, const struct kp_report_logs_re
                             struct kp_report_logs_response *out, struct record_list *records);
 // Asks the replicas that an unclean ElectLeaders would compare. True: some have yet to answer.
 bool controller_prepare_elections(struct controller *c, const struct kp_elect_leaders_request *in);
+// Takes a replica that lacks committed records out of the ISR and the ELR, and ends the partition epoch.
+// Returns the leader after that.
+broker_id controller__retire_log(struct controller *c, const struct image_topic *t, partition_id index,
+                                 broker_id id, struct record_list *records);
 // Marks the logs that a new process of a broker may not have whole, where it was the last to lead. The
 // partitions must have lost it as their leader in c->image.
 void controller__mark_returned_logs(struct controller *c, const struct kp_broker_registration_request *in,

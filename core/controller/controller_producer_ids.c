@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // AllocateProducerIds: blocks of producer ids for brokers, each id once for ever.
+#include "core/controller/controller_producer_ids.h"
+
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
@@ -22,4 +24,14 @@ void controller_allocate_producer_ids(struct controller *c, const struct kp_allo
     r->next_producer_id = start + (CONTROLLER_PRODUCER_IDS_BLOCK);
     out->producer_id_start = start;
     out->producer_id_len = CONTROLLER_PRODUCER_IDS_BLOCK;
+}
+
+void controller__skip_producer_ids(struct controller *c, int64_t next, struct record_list *records)
+{
+    if (next <= image_next_producer_id(c->image))
+        return;
+    struct kp_producer_ids_record *r = &record_list_add(records, METADATA_PRODUCER_IDS, 0)->body.producer_ids;
+    r->broker_id = -1;
+    r->broker_epoch = -1;
+    r->next_producer_id = next;
 }

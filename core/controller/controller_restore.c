@@ -7,6 +7,7 @@
 
 #include "core/config/check.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/controller_producer_ids.h"
 #include "core/controller/tier_store.h"
 #include "core/metadata/tier_heads.h"
 #include "core/protocol/gen/create_topics_request.h"
@@ -106,18 +107,6 @@ static void adopt_head(struct controller *c, struct uuid topic, partition_id ind
     tier_head_set(records, topic, index, &head);
 }
 
-// Keeps the ids in the topic's records out of future blocks. A block that a broker holds already may repeat
-// one, which is harmless because a restored partition starts without producer state.
-static void skip_producer_ids(struct controller *c, int64_t next, struct record_list *records)
-{
-    if (next <= image_next_producer_id(c->image))
-        return;
-    struct kp_producer_ids_record *r = &record_list_add(records, METADATA_PRODUCER_IDS, 0)->body.producer_ids;
-    r->broker_id = -1;
-    r->broker_epoch = -1;
-    r->next_producer_id = next;
-}
-
 void controller_restore_topic(struct controller *c, const struct kp_restore_topic_request *in,
                               leader_epoch generation, struct kp_restore_topic_response *out,
                               struct record_list *records)
@@ -146,5 +135,7 @@ void controller_restore_topic(struct controller *c, const struct kp_restore_topi
         if (heads[i].id.sequence > 0)
             adopt_head(c, out->topic_id, i, heads[i], records);
     }
-    skip_producer_ids(c, in->next_producer_id, records);
+    // A block that a broker holds already may repeat an id, but these partitions start without producer
+    // state.
+    controller__skip_producer_ids(c, in->next_producer_id, records);
 }

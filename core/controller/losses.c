@@ -4,34 +4,19 @@
 
 #include <stdlib.h>
 
-#include "core/config/check.h"
 #include "core/controller/private_state.h"
 
 #define PREFIX "loss/"
-
-// Takes a number and the space after it off the text; -1 if there is none.
-static int64_t take_number(struct slice *text)
-{
-    size_t len = 0;
-    while (len < text->len && text->data[len] != ' ')
-        len++;
-    int64_t number = -1;
-    if (len == 0 || !config_read_long(slice_of(text->data, len), &number))
-        return -1;
-    len += len < text->len ? 1 : 0;
-    *text = slice_of(text->data + len, text->len - len);
-    return number;
-}
 
 // A value that cannot be read is still a loss, of which nothing more is known.
 static struct record_loss parse(struct uuid topic, partition_id index, struct slice cause, struct slice value)
 {
     struct record_loss loss = {.topic_id = topic, .partition = index, .cause = cause};
-    loss.id = take_number(&value);
-    loss.time = take_number(&value);
-    loss.broker = (broker_id)take_number(&value);
-    loss.from = take_number(&value);
-    loss.to = take_number(&value);
+    loss.id = private_state_take_number(&value);
+    loss.time = private_state_take_number(&value);
+    loss.broker = (broker_id)private_state_take_number(&value);
+    loss.from = private_state_take_number(&value);
+    loss.to = private_state_take_number(&value);
     return loss;
 }
 

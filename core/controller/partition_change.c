@@ -14,6 +14,7 @@
 #include "core/base/broker_list.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/best_log.h"
+#include "core/controller/controller_adoptions.h"
 #include "core/controller/controller_losses.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
@@ -269,6 +270,7 @@ static broker_id try_election(struct partition_change *b, struct record_list *re
     struct record_loss loss;
     if (may_lose_records(b, leader, &loss))
         controller__note_loss(b->c, loss, records);
+    controller__elect_adopted(b, leader, records);
     if (unclean) {
         b->isr[0] = leader;
         b->isr_count = 1;

@@ -30,6 +30,24 @@ void private_state_clear(struct record_list *records, const struct image *img, c
         private_state_set(records, section, found->entries[i].key, SLICE_NULL);
 }
 
+struct slice private_state_take_word(struct slice *text)
+{
+    struct slice word = slice_of(text->data, 0);
+    while (word.len < text->len && text->data[word.len] != ' ')
+        word.len++;
+    size_t taken = word.len < text->len ? word.len + 1 : word.len;
+    if (taken > 0)
+        *text = slice_of(text->data + taken, text->len - taken);
+    return word;
+}
+
+int64_t private_state_take_number(struct slice *text)
+{
+    struct slice word = private_state_take_word(text);
+    int64_t number = -1;
+    return word.len > 0 && config_read_long(word, &number) ? number : -1;
+}
+
 const char *partition_section(const char *prefix, struct uuid topic, partition_id index,
                               char out[PARTITION_SECTION_BYTES])
 {

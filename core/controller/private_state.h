@@ -21,6 +21,10 @@ void private_state_set(struct record_list *records, const char *section, struct 
 // Appends the records that delete every key of a section.
 void private_state_clear(struct record_list *records, const struct image *img, const char *section);
 
+// Take a word, and the space after it, off a value. The number is -1 if the word is none.
+struct slice private_state_take_word(struct slice *text);
+int64_t private_state_take_number(struct slice *text);
+
 // The section of one partition is "PREFIX/TOPIC-ID/PARTITION". `prefix` has the slash, and at most 16 bytes.
 #define PARTITION_SECTION_BYTES (16 + UUID_TEXT_BYTES + 12)
 const char *partition_section(const char *prefix, struct uuid topic, partition_id index,

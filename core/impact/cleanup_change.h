@@ -10,6 +10,7 @@ struct config_edits {
     enum config_source layer; // CONFIG_SOURCE_TOPIC, _DYNAMIC_BROKER or _DYNAMIC_CLUSTER
     const struct config_pair *pairs;
     size_t count;
+    bool lifts_hold; // of a restored topic, which has kept everything so far
 };
 
 struct cleanup_limit {

@@ -36,6 +36,7 @@ static const struct {
     [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},
     [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
     [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},
+    [CAPABILITY_RESTORES] = {RELEASE_0_4, false, "set a replaced log aside", NULL, NULL},
 };
 
 // What the first release registers, in its order. Frozen: it does not follow feature_ranges().

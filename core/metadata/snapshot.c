@@ -255,12 +255,10 @@ static int32_t *ids_of(const broker_id *ids)
     return (int32_t *)(uintptr_t)ids;
 }
 
-static void partition_record(struct image_snapshot *s, const struct image_topic *t, partition_id index,
-                             const struct image_partition *p, struct arena *arena,
-                             struct metadata_record *out)
+void image_partition_record(const struct image_topic *t, partition_id index, int16_t version,
+                            struct arena *arena, struct kp_partition_record *r)
 {
-    metadata_record_init(out, METADATA_PARTITION, s->mv->partition);
-    struct kp_partition_record *r = &out->body.partition;
+    const struct image_partition *p = topic_partition(t, index);
     r->partition_id = index;
     r->topic_id = t->info->id;
     r->replicas = ids_of(partition_replicas(p));
@@ -276,17 +274,17 @@ static void partition_record(struct image_snapshot *s, const struct image_topic 
     r->partition_epoch = p->partition_epoch;
     r->leader_recovery_state = p->recovery;
     unclean_epoch_add(&r->unknown_tags, p->unclean_epoch, arena);
-    if (s->mv->partition >= 1) {
+    if (version >= 1) {
         r->directories = arena_alloc(arena, p->replicas_count * sizeof *r->directories);
         r->directories_count = p->replicas_count;
         for (uint32_t i = 0; i < p->replicas_count; i++)
             r->directories[i] = partition_directory(p, i);
     }
-    if (s->mv->partition >= 2 && p->elr_count > 0) {
+    if (version >= 2 && p->elr_count > 0) {
         r->eligible_leader_replicas = ids_of(partition_elr(p));
         r->eligible_leader_replicas_count = p->elr_count;
     }
-    if (s->mv->partition >= 2 && p->last_elr_count > 0) {
+    if (version >= 2 && p->last_elr_count > 0) {
         r->last_known_elr = ids_of(partition_last_elr(p));
         r->last_known_elr_count = p->last_elr_count;
     }
@@ -307,7 +305,8 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
         uint64_t index;
         const struct image_partition *p = imap_next(&t->partitions, (uint64_t)(s->inner - 1), &index);
         if (p) {
-            partition_record(s, t, (partition_id)index, p, arena, out);
+            metadata_record_init(out, METADATA_PARTITION, s->mv->partition);
+            image_partition_record(t, (partition_id)index, s->mv->partition, arena, &out->body.partition);
             s->inner = (int64_t)index + 2;
             return true;
         }

@@ -21,6 +21,12 @@ struct image_snapshot *image_snapshot_create(const struct image *img);
 bool image_snapshot_next(struct image_snapshot *s, struct arena *arena, struct metadata_record *out);
 void image_snapshot_free(struct image_snapshot *s);
 
+// Fills an initialized record of this version with a partition that exists. Its lists point into the image.
+struct image_topic;
+struct kp_partition_record;
+void image_partition_record(const struct image_topic *t, partition_id index, int16_t version,
+                            struct arena *arena, struct kp_partition_record *r);
+
 // 128-bit hash over the framed bytes of all records in canonical order: equal images, equal hashes.
 struct image_hash {
     uint64_t low, high; // the two halves

@@ -210,7 +210,7 @@ void action_preview_configs(struct action *a)
         return;
     json_t *configs = json_object_get(a->input, "configs");
     struct config_pair *pairs = arena_alloc(&a->arena, json_object_size(configs) * sizeof *pairs + 1);
-    s->edits = (struct config_edits){CONFIG_SOURCE_TOPIC, pairs, 0};
+    s->edits = (struct config_edits){.layer = CONFIG_SOURCE_TOPIC, .pairs = pairs};
     for (void *it = json_object_iter(configs); it; it = json_object_iter_next(configs, it))
         pairs[s->edits.count++] = (struct config_pair){slice_str(json_object_iter_key(it)),
                                                        text_of(configs, json_object_iter_key(it))};

@@ -117,6 +117,12 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
 static struct follower_action check_start(const struct follower_position *at, enum follower_step asked,
                                           int16_t error, log_offset offset, struct errmsg *why)
 {
+    if (at->apart && error != KE_NONE)
+        return on_error(error, why);
+    if (at->apart && (offset < 0 || offset > OFFSET_MAX))
+        return pause_with(FOLLOWER_REJECT, why, "ListOffsets returned an invalid offset");
+    if (at->apart)
+        return follower_start_over(offset, "this replica or the leader was restored from a copy");
     if (error == KE_TOPIC_AUTHORIZATION_FAILED || error == KE_CORRUPT_MESSAGE) // no answer is ever to be had
         return step(FOLLOWER_ACCEPT_START);
     if (error != KE_NONE)

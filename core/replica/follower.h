@@ -22,6 +22,7 @@ struct follower_position {
 
     // A log start that comes from disk may hide a loss, so it is compared with the leader's before any fetch.
     bool start_unchecked;    // that is still to be done
+    bool apart;              // its records may be others than the leader's, so it starts over in any case
     int64_t retention_ms;    // after which the topic's records expire; -1 never
     log_offset leader_start; // the answer to FOLLOWER_ASK_START, while FOLLOWER_ASK_UNEXPIRED is under way
 };

@@ -149,6 +149,12 @@ static void op_report_removal(struct broker *b, const struct uuid *topic_id, par
     log_reports_add_removal(s->log_reports, *topic_id, partition, removal);
 }
 
+static void op_report_adoption(struct broker *b, const struct uuid *topic_id, partition_id partition)
+{
+    struct server *s = b->ops_data;
+    log_reports_add_adoption(s->log_reports, *topic_id, partition);
+}
+
 static void op_propose_isr(struct broker *b, struct partition *p)
 {
     struct server *s = b->ops_data;
@@ -183,6 +189,7 @@ static const struct broker_ops ops = {.auto_create_topics = op_auto_create,
                                       .assign_replica_dir = op_assign_dir,
                                       .report_loss = op_report_loss,
                                       .report_removal = op_report_removal,
+                                      .report_adoption = op_report_adoption,
                                       .propose_isr = op_propose_isr,
                                       .report_intact = op_report_intact,
                                       .follower_standing = server_failover_standing,

@@ -156,9 +156,10 @@ enum plog_adoption_kind {
 };
 struct plog_adoption {
     enum plog_adoption_kind kind;
-    log_offset start, end;      // of the log at its adoption
-    leader_epoch highest_epoch; // of its batches then; -1 none
-    uint64_t aside_bytes;       // of overlapping segments, which are now in cutoff files
+    log_offset start, end;               // of the log at its adoption
+    leader_epoch highest_epoch;          // of its batches then; -1 none
+    uint64_t aside_bytes;                // of overlapping segments, which are now in cutoff files
+    log_offset former_start, former_end; // of the log that the broker's notes describe; 0 without notes
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
 struct plog_adoption plog_adoption(const struct partition_log *log);

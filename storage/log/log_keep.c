@@ -52,9 +52,9 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     k->generation = l->generation;
     k->end = plog__load(&log->end);
     plog__dir(log, k->path);
-    if (l->count == 0 || k->offset >= k->end)
+    if (l->count == 0 || (k->offset >= k->end && !k->whole))
         return 0;
-    unsigned first = plog__segment_index(log, k->offset);
+    unsigned first = k->whole ? 0 : plog__segment_index(log, k->offset);
     if (!k->restart && plog__survives_cut(log, k->offset) &&
         (k->offset > l->segments[first]->base || first == 0)) {
         rc = find_tail(log, k, first, msg);
@@ -110,7 +110,7 @@ int plog_keep_cut(struct partition_log *log, struct plog_keep *k, struct errmsg 
 
 int plog__keep_segment(struct plog_keep *k, const struct segment *s, log_offset end, struct errmsg *msg)
 {
-    if (s->size == 0 || end <= k->offset)
+    if (s->size == 0 || (end <= k->offset && !k->whole))
         return 0;
     struct vfs *fs = log_dir_fs(k->dir);
     char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];

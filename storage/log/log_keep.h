@@ -21,6 +21,7 @@ struct plog_keep {
     time_ms now;              // in: wall clock
     log_offset offset;        // in: where the log is cut
     bool restart;             // in: empty the log and let it begin at `offset`; lower segments are not kept
+    bool whole;               // in: with `restart`, they are
     uint64_t kept_bytes;      // out: now in cutoff files
     uint64_t dropped_bytes;   // out: not kept for lack of space
 

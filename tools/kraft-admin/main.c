@@ -16,7 +16,7 @@ extern const struct admin_verb brokers_verbs[], roll_verbs[], rebalance_verbs[],
     partitions_move_verbs[], verify_verbs[], give_up_verbs[], autopilot_verbs[];
 extern const struct admin_verb log_dirs_drain_verbs[], log_dirs_retry_verbs[], log_dirs_remove_verbs[],
     tier_status_verbs[], tier_check_verbs[], tier_restore_verbs[], tier_adopt_verbs[], cleanup_verbs[],
-    replay_verbs[], losses_verbs[];
+    replay_verbs[], losses_verbs[], restores_verbs[];
 extern const struct admin_verb mirror_status_verbs[], mirror_verbs[], mirror_promote_verbs[],
     mirror_reverse_verbs[];
 extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_verbs[], migrate_verbs[];
@@ -62,6 +62,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   consume_verbs,
                                                   replay_verbs,
                                                   losses_verbs,
+                                                  restores_verbs,
                                                   bench_verbs,
                                                   diagnostics_verbs,
                                                   profiles_verbs,

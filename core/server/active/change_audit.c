@@ -5,6 +5,7 @@
 #include "core/config/key.h"
 #include "core/controller/given_up.h"
 #include "core/controller/losses.h"
+#include "core/controller/restores.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
@@ -63,6 +64,10 @@ static struct audit_line config_line(struct controller_op *op, const struct kp_c
         return LINE(op, slice_is_null(r->value) ? "gap completed" : "range given up",
                     "topic=%s partition=%d offsets=%s", AUDIT_TEXT(name_of_topic(op, topic)), index,
                     AUDIT_TEXT(r->name));
+    struct restore restore;
+    if (slice_is_null(r->value) && restore_of_record(r, &restore))
+        return LINE(op, "restore confirmed", "topic=%s partition=%d",
+                    AUDIT_TEXT(name_of_topic(op, restore.topic_id)), restore.partition);
     const char *resource = config_resource_name(r->resource_type);
     if (!resource)
         return NO_LINE;

@@ -9,6 +9,7 @@
 //  - a directory is slow or hangs: the job is abandoned, and rounds skip that directory until it returns;
 //  - the controller does not serve ReportLogs: losses go as directory assignments, and no log is compared.
 // A removal travels like a loss, but cannot be refused. A controller before release 0.4 ignores it.
+// It also ignores an adoption, which then stays in the rounds but no longer keeps the broker fenced.
 #include "core/server/controller_client/log_reports.h"
 
 #include "core/base/backoff.h"
@@ -23,6 +24,7 @@
 #include "core/server/controller_client/controller_channel.h"
 #include "core/server/controller_client/dir_assignments.h"
 #include "core/server/link/partition_key.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/scheduler/stall_guard.h"
@@ -39,15 +41,18 @@ typedef struct kp_report_logs_request_log log_description;
 typedef struct kp_report_logs_response_wanted wanted_log;
 
 struct loss {
-    struct list_node link;     // in `losses`
-    struct node_task hop;      // to the broker loop
-    struct log_reports *owner; // whose
-    struct partition_key key;  // which replica
-    enum loss_state state;     // what the next job does
-    struct loss_report report; // as it was last read
-    bool is_removal;           // it has a `removal` instead of a `report`
-    struct removal removal;    // what is gone
-    bool sent;                 // the request of this round has it
+    struct list_node link;                           // in `losses`
+    struct node_task hop;                            // to the broker loop
+    struct log_reports *owner;                       // whose
+    struct partition_key key;                        // which replica
+    enum loss_state state;                           // what the next job does
+    struct loss_report report;                       // as it was last read
+    bool is_removal;                                 // it has a `removal` instead of a `report`
+    struct removal removal;                          // what is gone
+    bool is_adoption;                                // it has an `adoption` instead
+    struct kp_report_logs_request_adoption adoption; // as it was last read
+    bool unheard;                                    // it is not in `losses_count`
+    bool sent;                                       // the request of this round has it
 };
 
 // One run of the job. A step on a log directory uses nothing of `owner` that changes, since it may be
@@ -176,15 +181,51 @@ static bool gather_loss(struct gathering *g, struct loss *l)
     return true;
 }
 
+static bool gather_adoption(struct gathering *g, struct loss *l)
+{
+    struct log_reports *r = g->owner;
+    struct log_dir *dir;
+    struct partition *p = find_online(r, l->key.topic_id, l->key.index, &dir);
+    if (!p)
+        l->state = LOSS_ENDED;
+    struct loss next = {.state = l->state, .adoption = l->adoption};
+    if (l->state == LOSS_ENDED || !begin_step(g, dir)) {
+        partition_unref(p);
+        return true;
+    }
+    next.state = partition_adoption_advance(p, next.state, &next.adoption);
+    partition_unref(p);
+    if (!stall_guard_leave(&g->guard))
+        return false;
+    if (l->state == LOSS_REFUSED && !l->unheard) { // only now, since that step may have added a loss
+        l->unheard = true;
+        (void)atomic_fetch_sub(&r->losses_count, 1);
+    }
+    l->state = next.state;
+    l->adoption = next.adoption;
+    l->sent = l->state == LOSS_DUE;
+    if (l->sent)
+        r->out.adoptions[r->out.adoptions_count++] = l->adoption;
+    return true;
+}
+
+static bool gather_entry(struct gathering *g, struct loss *l)
+{
+    if (l->is_adoption)
+        return gather_adoption(g, l);
+    return l->is_removal ? gather_removal(g, l) : gather_loss(g, l);
+}
+
 static bool gather_losses(struct gathering *g)
 {
     struct log_reports *r = g->owner;
     r->out.losses = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.losses);
     r->out.removals = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.removals);
+    r->out.adoptions = arena_alloc(&r->arena, LOG_SURVEY_BATCH_MAX * sizeof *r->out.adoptions);
     LIST_FOR_EACH(node, &r->round)
     {
         struct loss *l = LIST_ENTRY(node, struct loss, link);
-        if (!(l->is_removal ? gather_removal(g, l) : gather_loss(g, l)))
+        if (!gather_entry(g, l))
             return false;
     }
     struct replica_manager *m = r->broker->replicas;
@@ -264,14 +305,16 @@ static int encode(struct channel_request *request, int16_t version, struct arena
 static bool note_outcomes(struct log_reports *r, const struct kp_report_logs_response *in)
 {
     bool progress = false;
-    int32_t i = 0;
+    int32_t i = 0, adoptions = 0;
     LIST_FOR_EACH(node, &r->round)
     {
         struct loss *l = LIST_ENTRY(node, struct loss, link);
         if (!l->sent)
             continue;
-        if (!in)
+        if (!in || (l->is_adoption && adoptions >= in->adoption_errors_count))
             l->state = LOSS_REFUSED;
+        else if (l->is_adoption)
+            l->state = in->adoption_errors[adoptions++] == KE_NONE ? LOSS_TAKEN : LOSS_DUE;
         else if (l->is_removal || (i < in->loss_errors_count && in->loss_errors[i++] == KE_NONE))
             l->state = LOSS_TAKEN;
         progress = progress || l->state == LOSS_TAKEN;
@@ -322,8 +365,8 @@ static void end_gathering(struct log_reports *r)
         struct loss *l = LIST_ENTRY(node, struct loss, link);
         if (l->state == LOSS_ENDED) {
             list_remove(node);
+            (void)atomic_fetch_sub(&r->losses_count, l->unheard ? 0 : 1);
             mem_free(l);
-            (void)atomic_fetch_sub(&r->losses_count, 1);
             r->woken = true;
         }
     }
@@ -389,9 +432,14 @@ static void start_round(struct node_timer *timer)
 {
     struct log_reports *r = LIST_ENTRY(timer, struct log_reports, timer);
     unsigned count = 0;
-    LIST_FOR_EACH(node, &r->round)
+    LIST_FOR_EACH_SAFE(node, &r->round)
     {
-        count++;
+        if (LIST_ENTRY(node, struct loss, link)->unheard) { // it must not keep the others waiting
+            list_remove(node);
+            list_add_tail(&r->losses, node);
+        } else {
+            count++;
+        }
     }
     for (; count < LOG_SURVEY_BATCH_MAX && !list_is_empty(&r->losses); count++)
         list_add_tail(&r->round, list_pop(&r->losses));
@@ -443,6 +491,11 @@ void log_reports_add_removal(struct log_reports *r, struct uuid topic_id, partit
                              const struct removal *removal)
 {
     add(r, (struct loss){.key = {topic_id, index}, .is_removal = true, .removal = *removal});
+}
+
+void log_reports_add_adoption(struct log_reports *r, struct uuid topic_id, partition_id index)
+{
+    add(r, (struct loss){.key = {topic_id, index}, .is_adoption = true});
 }
 
 bool log_reports_has_losses(const struct log_reports *r)

@@ -21,6 +21,8 @@ void log_reports_add_loss(struct log_reports *r, struct uuid topic_id, partition
 struct removal;
 void log_reports_add_removal(struct log_reports *r, struct uuid topic_id, partition_id index,
                              const struct removal *removal);
+// broker_ops.report_adoption. Any thread.
+void log_reports_add_adoption(struct log_reports *r, struct uuid topic_id, partition_id index);
 // Whether a loss has yet to reach the controller, or to be removed from the disk after that.
 bool log_reports_has_losses(const struct log_reports *r);
 // The partitions have changed: the controller may want to compare logs.

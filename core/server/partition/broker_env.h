@@ -89,6 +89,9 @@ struct broker_ops {
     // Committed records are gone for good (partition_loss.h). Any thread, with the partition's lock held.
     void (*report_removal)(struct broker *b, const struct uuid *topic_id, partition_id partition,
                            const struct removal *removal);
+    // The controller must learn of an adopted log (partition_adoption.h). Any thread, with the partition's
+    // lock held.
+    void (*report_adoption)(struct broker *b, const struct uuid *topic_id, partition_id partition);
     // A leader has a new ISR proposal for the controller. Any thread, with the partition's lock held.
     void (*propose_isr)(struct broker *b, struct partition *p);
     // Tells the controller that the replica's log is intact. Any thread, with the partition's lock held.

@@ -4,6 +4,7 @@ server_sources += files(
   'image_configs.c',
   'log_tail.c',
   'partition.c',
+  'partition_adoption.c',
   'partition_append.c',
   'partition_damage.c',
   'partition_follow.c',

@@ -6,6 +6,7 @@
 #include "core/base/broker_list.h"
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_query.h"
@@ -105,7 +106,8 @@ int16_t partition_check_locked(const struct partition *p, leader_epoch current_e
     if (current_epoch >= 0 && current_epoch > p->state.epoch) {
         return KE_UNKNOWN_LEADER_EPOCH;
     }
-    if (p->resigned || p->realigning || (leader_only && p->state.role != REPLICA_LEADER)) {
+    if (p->resigned || p->realigning || partition_awaits_decision(p) ||
+        (leader_only && p->state.role != REPLICA_LEADER)) {
         return KE_NOT_LEADER_OR_FOLLOWER;
     }
     return KE_NONE;
@@ -332,6 +334,7 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
     }
     if (err == 0 && partition_needs_load(p)) {
         take_offsets(p);
+        partition_note_adoption_locked(p);
         partition_tier_review_locked(p, NULL);
     }
     if (err != 0 && p->load_error == KE_NONE && p->env != NULL) {
@@ -343,7 +346,8 @@ static int16_t finish_load(struct partition *p, int err, struct errmsg *why)
     }
     p->load_error = (int16_t)error_map(err);
     atomic_store(&p->hot.unloaded, err != 0);
-    return err == 0 && p->resigned ? KE_NOT_LEADER_OR_FOLLOWER : p->load_error;
+    return err == 0 && (p->resigned || partition_awaits_decision(p)) ? KE_NOT_LEADER_OR_FOLLOWER
+                                                                     : p->load_error;
 }
 
 int16_t partition_load_locked(struct partition *p)
@@ -471,9 +475,10 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     if (change == PARTITION_CHANGE_LEADER) {
         partition_loss_elected_locked(p);
     }
+    partition_review_adoption_locked(p);
     if (p->log != NULL) {
         // A log that was not used yet gets its entry when it is: before anything is appended or told.
-        if (change == PARTITION_CHANGE_LEADER) {
+        if (change == PARTITION_CHANGE_LEADER && !partition_epoch_is_low(p)) {
             (void)plog_assign_epoch(p->log, p->state.epoch, p->state.log_end, NULL);
         }
         if (change == PARTITION_CHANGE_LEADER && leads_on) {

@@ -223,6 +223,9 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             s.failed = partition_load_locked(p); // sequences of producers are on disk
         }
         s.next = p->state.log_end;
+        if (s.failed == KE_NONE && partition_epoch_is_low(p)) {
+            s.failed = KE_NOT_LEADER_OR_FOLLOWER;
+        }
     }
     for (struct append_entry *e; (e = *rest) != NULL; *rest = e->next) {
         e->duplicate = e->flush_due = e->acked = false;

@@ -4,6 +4,7 @@
 #include "core/server/partition/partition_follow.h"
 
 #include "core/base/prefetch.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
@@ -26,6 +27,10 @@ static enum follow_result check(const struct partition *p, const struct follower
 {
     if (p->deleted || p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
         return FOLLOW_STALE;
+    if (partition_awaits_decision(p) || (partition_is_apart_locked(p) && !partition_must_empty_locked(p))) {
+        (void)err_set(why, ERR_AGAIN, "the controller has yet to store a restore of the partition");
+        return FOLLOW_FAILED;
+    }
     if (partition_check_locked(p, -1, false) == KE_NONE)
         return FOLLOW_READY;
     (void)err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
@@ -47,10 +52,11 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->last_epoch = plog_last_epoch(p->log);
     at->log_end = p->state.log_end;
     at->high_watermark = p->state.high_watermark;
-    at->start_unchecked = start_is_unchecked(p);
+    at->apart = partition_is_apart_locked(p);
+    at->start_unchecked = at->apart || start_is_unchecked(p);
     if (!at->start_unchecked)
         p->state.unchecked_start = 0;
-    at->log_start = at->start_unchecked ? p->state.unchecked_start : p->state.log_start;
+    at->log_start = at->start_unchecked && !at->apart ? p->state.unchecked_start : p->state.log_start;
     at->all_remote = partition_starts_remotely_locked(p) && plog_start_offset(p->log) == p->state.log_end;
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
@@ -210,13 +216,17 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
         (void)plog_end_of_epoch(p->log, a->epoch, &found, &own_end);
         keep.offset = follower_truncation_offset(at, a, own_end);
     }
+    keep.whole = partition_is_apart_locked(p);
+    keep.reason = ASIDE_COMMITTED;
     int err;
-    if (must_keep(&p->state, a, keep.offset, &keep.reason))
+    if (keep.whole || must_keep(&p->state, a, keep.offset, &keep.reason))
         err = cut_and_keep(p, at, a, &keep, why);
     else if (keep.restart)
         err = plog_truncate_fully(p->log, keep.offset, why);
     else
         err = plog_truncate_to(p->log, keep.offset, why);
+    if (err == 0 && keep.whole)
+        partition_emptied_locked(p, p->state.log_start, p->state.high_watermark);
     if (p->state.role != REPLICA_FOLLOWER || p->state.epoch != at->epoch)
         return err;
     if (!keep.restart)
@@ -227,10 +237,18 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     if (p->move != NULL && copy_end < p->move->truncated_to)
         p->move->truncated_to = copy_end;
     partition_state_truncated(&p->state, plog_end_offset(p->log));
+    if (keep.whole)
+        p->state.unchecked_start = 0;
     if (keep.restart && plog_start_offset(p->log) == keep.offset)
         (void)partition_state_log_start(&p->state, keep.offset);
     partition_high_watermark_moved_locked(p, 0, wl);
     return err;
+}
+
+// A replica that is apart does nothing but start over.
+static bool is_barred(const struct partition *p, const struct follower_action *a)
+{
+    return partition_is_apart_locked(p) && (a->step != FOLLOWER_RESTART || a->start_over == NULL);
 }
 
 // An idle follower leaves its log unloaded.
@@ -264,7 +282,9 @@ enum follow_result partition_follow(struct partition *p, struct follower_positio
     if (p->log != NULL && a->records.len > 0)
         plog_prefetch(p->log);
     enum follow_result result = check(p, at, why);
-    if (result == FOLLOW_READY)
+    if (result == FOLLOW_READY && is_barred(p, a))
+        result = read_position(p, at);
+    else if (result == FOLLOW_READY)
         result = would_block(p, a, now) ? FOLLOW_WOULD_BLOCK : carry_out(p, at, a, now, wl, why);
     mutex_unlock(&p->lock);
     return result;
@@ -308,7 +328,9 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
         (void)err_set(why, ERR_IO, "the log cannot be loaded");
         result = FOLLOW_FAILED;
     }
-    if (result == FOLLOW_READY)
+    if (result == FOLLOW_READY && is_barred(p, a))
+        result = read_position(p, at);
+    else if (result == FOLLOW_READY)
         result = (a->step == FOLLOWER_APPEND ? append_in_steps : carry_out)(p, at, a, now, wl, why);
     bool emptied = result == FOLLOW_READY && a->step == FOLLOWER_TRUNCATE && p->state.log_end == 0;
     struct log_dir *dir = emptied ? plog_dir(p->log) : NULL;

@@ -241,7 +241,7 @@ bool partition_loss_survey(struct partition *p, struct kp_report_logs_request_lo
 {
     mutex_lock(&p->lock);
     bool answers = p->log && p->state.epoch == out->leader_epoch && p->state.leader < 0 &&
-                   !partition_loss_is_due_locked(p);
+                   !partition_loss_is_due_locked(p) && !partition_awaits_decision(p);
     if (answers && partition_needs_load(p))
         out->error_code = KE_KAFKA_STORAGE_ERROR;
     else if (answers)

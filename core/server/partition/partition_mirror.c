@@ -67,7 +67,7 @@ static int check_locked(struct partition *p, leader_epoch epoch, enum mirror_mod
 {
     MUST_HOLD(&p->lock);
     int16_t error = partition_check_locked(p, epoch, true);
-    if (error == KE_NONE && (!p->mirror || p->mirror->role.mode != mode))
+    if (error == KE_NONE && (!p->mirror || p->mirror->role.mode != mode || partition_epoch_is_low(p)))
         error = KE_NOT_LEADER_OR_FOLLOWER;
     return error == KE_NONE ? 0
                             : err_set(why, ERR_NOTLEADER, "the local replica: %s", kafka_error_name(error));

@@ -31,6 +31,10 @@ static const char *refusal_of(const struct partition *p)
 {
     if (p->resigned)
         return "its log is damaged, and no other replica has taken over";
+    if (partition_awaits_decision(p))
+        return "its log was restored, and the controller has not answered";
+    if (partition_epoch_is_low(p))
+        return "its log has higher leader epochs, and only a controller of Kraft 0.4 or later raises them";
     if (p->realigning)
         return "it waits for the object store";
     if (p->load_error != KE_NONE && !plog_is_loaded(p->log))

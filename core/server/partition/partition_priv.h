@@ -21,6 +21,28 @@ struct partition_loss {
     bool unrefilled;       // no fetch has reached the high watermark since the loss
 };
 
+// How far the report of a copy has got.
+enum copy_state {
+    COPY_NONE,
+    COPY_DUE,     // the controller may not know yet
+    COPY_TAKEN,   // its decision is on the way
+    COPY_UNHEARD, // it is too old to store a copy
+};
+
+// A log that was not written under this metadata (partition_adoption.h).
+struct partition_adoption {
+    leader_epoch least_epoch;              // with a lower one, a leader must not write
+    int32_t taken_epoch;                   // partition epoch of the report that the controller took
+    int64_t fingerprint;                   // of the copy
+    log_offset apart_id;                   // of the entry that calls this replica apart; 0 none
+    log_offset emptied_id;                 // of the one for which the log was set aside
+    log_offset emptied_start, emptied_end; // its committed records
+    enum copy_state copy;
+    bool noted;                   // the log's adoption was seen
+    bool epochs_due, emptied_due; // to be reported
+    bool queued;                  // a report is under way
+};
+
 // What a partition knows of its move to another log directory. Guarded by its lock.
 struct move_progress {
     struct log_dir *target;  // where it goes; the log's own directory cancels the move
@@ -66,6 +88,7 @@ struct partition {
     log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
     struct partition_loss loss;  // the report of that
+    struct partition_adoption adoption;
     struct partition_log
         *log; // NULL when deleted, or when its directory is offline since before it was opened
     struct topic_rules *rules;    // one reference
@@ -92,6 +115,18 @@ struct partition {
 #define PARTITION_MAGIC 0x50415254u
 
 #define PARTITION_LOCK_WAIT_MS 100 // a stalled disk holds a partition's lock indefinitely
+
+// With the lock. Its log has higher epochs than it would write.
+static inline bool partition_epoch_is_low(const struct partition *p)
+{
+    return p->state.epoch < p->adoption.least_epoch;
+}
+
+// With the lock. Its log is a copy, and the metadata does not say yet what becomes of it.
+static inline bool partition_awaits_decision(const struct partition *p)
+{
+    return p->adoption.copy == COPY_DUE || p->adoption.copy == COPY_TAKEN;
+}
 
 // For those who only look at it. False: not locked.
 static inline bool partition_lock_soon(struct partition *p)

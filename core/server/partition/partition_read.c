@@ -2,6 +2,7 @@
 // A read of a partition for a consumer or a follower: epoch checks, divergence, bounds, the range of bytes.
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
@@ -266,6 +267,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         error = known                      ? KE_NONE
                 : args->current_epoch >= 0 ? KE_UNKNOWN_LEADER_EPOCH
                                            : KE_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (error == KE_NONE && partition_is_apart_locked(p)) {
+        error = KE_NOT_LEADER_OR_FOLLOWER;
     }
     if (error == KE_NONE) {
         error = partition_know_end_locked(p);

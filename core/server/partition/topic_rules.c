@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/config/topic_config.h"
+#include "core/controller/restores.h"
 #include "core/metadata/image.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
@@ -30,6 +31,12 @@ static void pause_cleanup(struct slice topic, struct log_config *log, struct tie
     tier->local_retention_ms = tier->local_retention_bytes = -1;
     if (!topic_name_is_internal(topic))
         log->min_compaction_lag_ms = INT64_MAX;
+}
+
+static bool is_restored(const struct image *image, struct slice name)
+{
+    const struct image_topic *t = image_topic_named(image, name);
+    return t != NULL && restores_hold_topic(image, topic_id(t));
 }
 
 // Otherwise a copy could delete what its source still has.
@@ -74,7 +81,7 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     struct topic_rules *r = mem_zalloc(sizeof *r);
     atomic_init(&r->refs, 1);
     tier_config_resolve(&chain, &r->tier);
-    if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY))
+    if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY) || is_restored(image, topic))
         pause_cleanup(topic, &log, &r->tier);
     if (follows_source_start(image, topic))
         log.retention_ms = log.retention_bytes = -1;

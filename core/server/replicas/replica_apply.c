@@ -5,13 +5,16 @@
 #include "core/base/assert.h"
 #include "core/base/broker_list.h"
 #include "core/base/mem.h"
+#include "core/config/resolve.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/given_up.h"
+#include "core/controller/restores.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
 #include "core/server/partition/partition_give_up.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_mirror.h"
@@ -319,6 +322,19 @@ static void set_mirror(const struct image *image, struct partition *p)
     }
 }
 
+static void set_apart(const struct image *image, struct partition *p)
+{
+    struct restore r;
+    bool apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &r);
+    partition_set_apart(p, apart ? r.id : 0);
+}
+
+static bool accepts_older_metadata(const struct replica_manager *m)
+{
+    return config_resolve_bool(&(struct config_chain){.file = m->env->settings->config}, CONFIG_KIND_BROKER,
+                               "kraft.metadata.accept.older");
+}
+
 // NULL: the walk was abandoned.
 static struct partition *create(struct applying *a, const struct delta_partition *d,
                                 struct topic_rules *rules)
@@ -369,8 +385,11 @@ static struct partition *create(struct applying *a, const struct delta_partition
     mutex_lock(&p->lock);
     partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
     p->loss.former_end = cut_end; // for an election that compares logs
+    partition_note_epochs_locked(p, !m->seen_image && accepts_older_metadata(m), alone);
+    partition_note_adoption_locked(p);
     mutex_unlock(&p->lock);
     set_mirror(a->image, p);
+    set_apart(a->image, p);
     mutex_lock(&m->lock);
     struct partition *old = replica_table_put(&m->topics, partition_ref(p));
     MUST(old == NULL);
@@ -759,6 +778,30 @@ static void apply_given_up(struct applying *a)
     }
 }
 
+// Before the roles too: a copy must be held before it is led, and a replica apart before it follows.
+static void apply_restores(struct applying *a)
+{
+    for (int64_t i = 0; i < a->delta->configs_count; i++) {
+        const struct delta_config *c = &a->delta->configs[i];
+        struct uuid id;
+        const struct image_topic *t =
+            restore_section_parse(c->type, c->name, &id) ? image_topic(a->image, id) : NULL;
+        if (t == NULL) {
+            continue;
+        }
+        set_topic_rules(a, t);
+        for (partition_id index = 0; index < topic_partition_count(t) && !a->abandoned; index++) {
+            struct partition *p = replica_manager_find(a->m, &id, index);
+            if (p != NULL) {
+                step_begin(a, p->dir);
+                set_apart(a->image, p);
+                (void)step_end(a);
+                partition_unref(p);
+            }
+        }
+    }
+}
+
 void replica_retire_strays(struct replica_manager *m)
 {
     size_t at = 0;
@@ -802,6 +845,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     }
     apply_heads(&a);
     apply_mirrors(&a);
+    apply_restores(&a);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);

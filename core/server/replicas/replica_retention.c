@@ -110,7 +110,8 @@ int replica_retention_step_locked(struct replica_manager *m, struct partition *p
                                    .expiry_time = now,
                                    .high_watermark = p->state.high_watermark,
                                    .only_below_start = p->state.role != REPLICA_LEADER || p->resigned ||
-                                                       p->realigning || partition_starts_remotely_locked(p)};
+                                                       p->realigning || p->adoption.copy != COPY_NONE ||
+                                                       partition_starts_remotely_locked(p)};
     if (!rules.only_below_start)
         rules.expiry_time = replica_retention_time_locked(m, p);
     unsigned count;

@@ -210,7 +210,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
         enter(e, FOLLOWED_ON_DISK);
         followed__start_blocking(e, a);
     } else if (result != FOLLOW_READY || e->at.log_end != before.log_end ||
-               e->at.log_start != before.log_start || should_realign(e) || is_misplaced(e) ||
+               e->at.log_start != before.log_start || e->at.apart || should_realign(e) || is_misplaced(e) ||
                is_throttled(e) != list_is_linked(&e->throttle_link)) {
         proceed(e, result, why);
     }

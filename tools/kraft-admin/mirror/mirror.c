@@ -146,9 +146,9 @@ static int assess(struct admin *a, const struct settings *s)
         struct config_pair pair = {e->name, e->value};
         bool is_config = scan_prefix(&pair.name, MIRROR_CONFIG_PREFIX);
         if (slice_is_null(e->value) && is_given(m, e->name))
-            follows |= is_config
-                           ? cleanup_change_is_possible(&(struct config_edits){CONFIG_SOURCE_TOPIC, &pair, 1})
-                           : slice_equal_str(e->name, MIRROR_KEEP);
+            follows |= is_config ? cleanup_change_is_possible(&(struct config_edits){
+                                       .layer = CONFIG_SOURCE_TOPIC, .pairs = &pair, .count = 1})
+                                 : slice_equal_str(e->name, MIRROR_KEEP);
         else if (is_config && !slice_is_null(e->value))
             configs[changes.configs_count++] = (struct kp_incremental_alter_configs_request_alterable_config){
                 .name = pair.name, .value = pair.value};

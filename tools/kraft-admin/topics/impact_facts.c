@@ -352,7 +352,8 @@ static struct config_edits edits_of(struct admin *a, const config_changes *chang
         pairs[i] =
             (struct config_pair){changes->configs[i].name, deletes ? SLICE_NULL : changes->configs[i].value};
     }
-    struct config_edits edits = {CONFIG_SOURCE_TOPIC, pairs, (size_t)changes->configs_count};
+    struct config_edits edits = {
+        .layer = CONFIG_SOURCE_TOPIC, .pairs = pairs, .count = (size_t)changes->configs_count};
     if (changes->resource_type == CONFIG_RESOURCE_BROKER)
         edits.layer =
             changes->resource_name.len > 0 ? CONFIG_SOURCE_DYNAMIC_BROKER : CONFIG_SOURCE_DYNAMIC_CLUSTER;
@@ -392,6 +393,18 @@ void impact_of_configs(struct admin *a, const config_changes *changes)
     }
     arena_fini(&a->arena);
     a->arena = kept;
+    survey_end(&s);
+}
+
+void impact_of_resuming(struct admin *a, const char *topic)
+{
+    const struct config_edits edits = {.layer = CONFIG_SOURCE_TOPIC, .lifts_hold = true};
+    struct survey s;
+    if (survey_begin(&s, a, topic))
+        report_configs(&s, s.metadata.topics, &edits, -1);
+    else
+        impact_report_add(
+            a, &(struct impact_change){IMPACT_CONFIGS, slice_str(topic), .cleanup.unknown = true}, NULL);
     survey_end(&s);
 }
 

@@ -14,6 +14,8 @@
 // For the topic that the changes name, or for all topics that a broker's or the cluster's defaults reach.
 void impact_of_configs(struct admin *a,
                        const struct kp_incremental_alter_configs_request_alter_configs_resource *changes);
+// For a restored topic whose retention is about to apply again.
+void impact_of_resuming(struct admin *a, const char *topic);
 // `row` as for impact_report_add.
 void impact_of_deletion(struct admin *a, const char *topic, json_t *row);
 // Of an unclean election in topic->partitions[index].

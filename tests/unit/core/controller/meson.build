@@ -19,6 +19,7 @@ groups = [
   'planner',
   'random',
   'reassignments',
+  'restores',
   'silent_brokers',
   'tier_store',
   'tokens',

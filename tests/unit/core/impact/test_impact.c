@@ -47,7 +47,8 @@ static void add_case(const struct config_case *c, struct cleanup_change *change)
     for (enum config_source source = TOPIC; source < CONFIG_SOURCE_DEFAULT; source++)
         for (size_t i = read_pairs(c->set[source], pairs); i-- > 0;)
             settings[count++] = (struct config_synonym){pairs[i].name, pairs[i].value, source};
-    const struct config_edits edits = {c->layer, pairs, read_pairs(c->edits, pairs)};
+    const struct config_edits edits = {
+        .layer = c->layer, .pairs = pairs, .count = read_pairs(c->edits, pairs)};
     if (cleanup_change_is_possible(&edits))
         cleanup_change_add(change, &edits, settings, count);
 }

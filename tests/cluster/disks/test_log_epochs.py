@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A leader writes only in an epoch above those in its log, also if the metadata has gone back."""
+import shutil
+import struct
+
+import disaster
+import kraft
+import pytest
+import replicated
+import wire
+
+
+def epochs(node):
+    """Of the batches of t-0."""
+    stored, found = replicated.log_bytes(node.data, 't'), []
+    while stored:
+        length, epoch = struct.unpack_from('>ii', stored, 8)
+        found.append(epoch)
+        stored = stored[12 + length:]
+    return found
+
+
+def restart_all(brokers):
+    for node in brokers.nodes:
+        node.stop()
+    kraft.start_all(brokers.nodes)
+
+
+@pytest.mark.parametrize('count', [1, pytest.param(2, marks=pytest.mark.slow)])
+def test_records_written_under_older_metadata_survive_a_crash(cluster, tmp_path, count):
+    brokers = replicated.start(cluster, count)
+    controller, = brokers.controllers
+    ids = [node.id for node in brokers.nodes]
+    brokers.create_topic('t', [ids])
+    controller.stop()
+    shutil.copytree(controller.data, tmp_path / 'copy')
+    controller.start()
+    for _ in range(4):
+        restart_all(brokers)
+        brokers.wait_isr('t', ids)
+        brokers.produce('t', wire.batch())
+    for node in [*brokers.nodes, controller]:
+        node.stop()
+    shutil.rmtree(controller.data)
+    shutil.move(tmp_path / 'copy', controller.data)
+    controller.start()
+    disaster.lose_metadata(*brokers.nodes)
+    for node in brokers.nodes:
+        node.extra_arguments = ['--override', 'kraft.metadata.accept.older=true']
+    kraft.start_all(brokers.nodes)
+    for offset in 4, 5:
+        brokers.wait_isr('t', ids)
+        assert brokers.produce('t', wire.batch()) == offset
+        leader = brokers.wait_leader('t')
+        leader.kill()
+        leader.extra_arguments = []
+        leader.start()
+    assert brokers.produce('t', wire.batch()) == 6
+    brokers.wait_equal('t', ids)
+    found = epochs(brokers.nodes[0])
+    assert len(found) == 7
+    assert found == sorted(set(found))
