@@ -7,6 +7,7 @@
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
 #include "core/controller/losses.h"
+#include "core/controller/restores.h"
 #include "core/metadata/min_isr.h"
 #include "core/metadata/release.h"
 
@@ -54,6 +55,21 @@ static void examine_losses(struct problems *list, const struct image *image)
                                           .partition = loss->partition};
         problems_add(list, PROBLEM_RECORDS_LOST, subject, SLICE_FMT "-%d (" SLICE_FMT ")",
                      SLICE_ARG(subject.topic), loss->partition, SLICE_ARG(loss->cause));
+    }
+}
+
+// A replica that is still apart is out of sync, and its partition is listed for that.
+static void examine_restores(struct problems *list, const struct image *image)
+{
+    int32_t count = 0;
+    const struct restore *restores = restores_list(image, list->arena, &count);
+    for (int32_t i = 0; i < count; i++) {
+        const struct restore *r = &restores[i];
+        struct slice topic = topic_name(image_topic(image, r->topic_id));
+        if (r->state == RESTORE_HELD)
+            problems_add_partition(list, PROBLEM_RESTORE_UNCONFIRMED, -1, topic, r->partition);
+        if (r->state == RESTORE_SET_ASIDE)
+            problems_add_partition(list, PROBLEM_RESTORE_SET_ASIDE, -1, topic, r->partition);
     }
 }
 
@@ -111,6 +127,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
                       min_isr_of(image, CONFIG_RESOURCE_TOPIC, topic_name(t), cluster_min_isr),
                       brokers_up > 1);
     examine_losses(list, image);
+    examine_restores(list, image);
     examine_releases(list, image);
     if (autopilot_paused(image))
         problems_add(list, PROBLEM_AUTOPILOT_PAUSED, OF_CLUSTER, NULL);

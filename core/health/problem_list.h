@@ -166,6 +166,16 @@ PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
 PROBLEM(LOADING, "loading", WARNING, "brokers",
     "this node is loading its logs", "this node is loading its logs",
     "wait; the log of the node shows the progress")
+PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
+    "a restored copy was set aside, because another replica kept the partition's log",
+    "{count} restored copies were set aside, because other replicas kept their partitions' logs",
+    "'kraft-admin restores {topic}' lists them; stop all brokers of the partition and put the same copy on "
+    "each, or else confirm the restore")
+PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
+    "1 partition was restored, and nothing expires from its topic",
+    "{count} partitions were restored, and nothing expires from their topics",
+    "'kraft-admin restores confirm {topic} --dry-run' shows what retention would now delete; without "
+    "--dry-run it lifts the hold")
 PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "a replica on broker {node} is damaged and awaits repair", "{count} replicas are damaged and await repair",
     "keep the other replicas running until it is repaired, and check the disk")

@@ -42,7 +42,7 @@ bool cleanup_change_is_only_min_isr(const struct config_edits *edits)
     for (size_t i = 0; i < edits->count; i++)
         if (decides_cleanup(edits->pairs[i].name))
             return false;
-    return true;
+    return !edits->lifts_hold;
 }
 
 bool cleanup_change_names_cutoff_limit(const struct config_edits *edits)

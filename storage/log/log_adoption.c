@@ -11,6 +11,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_salvage.h"
+#include "storage/log/log_unreported.h"
 #include "storage/log/log_witness.h"
 
 static log_offset higher(log_offset a, log_offset b)
@@ -383,7 +384,8 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
         log->stamp_held = true;
         v.held_to = v.held_to > v.held_from ? v.held_to : 0;
         v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
-        rc = derive_notes(&v, &start, msg);
+        rc = plog__unreported_note(log, v.held_from, log->notes.end, msg);
+        rc = rc ? rc : derive_notes(&v, &start, msg);
         mem_free(v.ends);
     }
     if (rc)

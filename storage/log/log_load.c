@@ -3,6 +3,7 @@
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_keep.h"
+#include "storage/log/log_unreported.h"
 
 static int add_segments(struct partition_log *log, const struct log_files *files, bool clean,
                         struct plog_recovery *report, struct errmsg *msg)
@@ -129,6 +130,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__epoch_limit_load(log, msg);
     if (rc == 0 && plog__is_copied_in(log, &files, clean))
         rc = ERR_STATE;
+    if (rc == 0 && files.has_unreported)
+        rc = plog__unreported_load(log, msg);
     struct log_loaded *l = log->loaded;
     l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;

@@ -47,6 +47,7 @@ storage_sources += files(
   'log_tiered.c',
   'log_time.c',
   'log_truncate.c',
+  'log_unreported.c',
   'log_txn.c',
   'log_visit.c',
   'log_witness.c',

@@ -7,6 +7,7 @@
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_priv.h"
+#include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
 
 #define APART_UNLISTED (-1) // as an id: no controller has stored it
@@ -89,6 +90,8 @@ void partition_note_adoption_locked(struct partition *p)
     if (is_copy) {
         a->copy = COPY_DUE;
         a->fingerprint = fingerprint_of(p->log, &found);
+    } else if (found.kind == PLOG_COPIED_IN) {
+        plog_copy_reported(p->log);
     }
     report(p);
 }
@@ -130,6 +133,7 @@ void partition_emptied_locked(struct partition *p, log_offset start, log_offset 
     struct partition_adoption *a = &p->adoption;
     a->copy = COPY_NONE;
     a->epochs_due = false;
+    plog_copy_reported(p->log);
     a->least_epoch = 0;
     if (a->apart_id == APART_UNLISTED) {
         a->apart_id = 0;
@@ -151,7 +155,8 @@ static void note_taken(struct partition *p, const struct kp_report_logs_request_
         return;
     }
     a->epochs_due = a->epochs_due && sent->highest_epoch < a->least_epoch - 1;
-    if (sent->kind != ADOPTION_EPOCHS && a->copy != COPY_NONE) {
+    if (sent->kind != ADOPTION_EPOCHS && a->copy != COPY_NONE && p->log != NULL) {
+        plog_copy_reported(p->log);
         a->copy = COPY_TAKEN;
         a->taken_epoch = sent->partition_epoch;
         a->apart_id = a->apart_id == APART_UNLISTED ? 0 : a->apart_id;

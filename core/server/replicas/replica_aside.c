@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "core/config/cutoff_limit.h"
 #include "core/controller/losses.h"
+#include "core/controller/restores.h"
 #include "core/server/remote/remote_cache.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_aside.h"
@@ -99,25 +100,31 @@ static uint64_t shortage_of(struct log_dir *dir)
     return log_dir_is_full(dir) ? log_aside_shortage(dir, ROOM_WHEN_FULL_BYTES) : 0;
 }
 
-// Marks the files that may be the only copy of a loss which nobody has confirmed.
+static void add_partition(struct hmap *partitions, struct arena *arena, const struct image *image,
+                          struct uuid topic, partition_id index)
+{
+    struct slice name = topic_name(image_topic(image, topic));
+    (void)hmap_put(partitions, slice_str(arena_printf(arena, SLICE_FMT "-%d", SLICE_ARG(name), index)),
+                   arena);
+}
+
+// Marks the files that may be the only copy of a loss or a restore which nobody has confirmed.
 static void spare_losses(struct replica_aside *a, struct aside_list *list)
 {
     mutex_lock(&a->lock);
     const struct image *image = a->image ? image_ref(a->image) : NULL;
     mutex_unlock(&a->lock);
     struct arena arena;
-    struct hmap partitions; // "TOPIC-N" of each loss
+    struct hmap partitions; // "TOPIC-N" of each
     arena_init(&arena);
     hmap_init_for_peers(&partitions, HMAP_SLICE);
     int32_t count = 0;
     struct record_loss *losses = image ? losses_list(image, &arena, &count) : NULL;
-    for (int32_t i = 0; i < count; i++) {
-        struct slice topic = topic_name(image_topic(image, losses[i].topic_id));
-        (void)hmap_put(
-            &partitions,
-            slice_str(arena_printf(&arena, SLICE_FMT "-%d", SLICE_ARG(topic), losses[i].partition)),
-            &losses[i]);
-    }
+    for (int32_t i = 0; i < count; i++)
+        add_partition(&partitions, &arena, image, losses[i].topic_id, losses[i].partition);
+    const struct restore *restores = image ? restores_list(image, &arena, &count) : NULL;
+    for (int32_t i = 0; i < count; i++)
+        add_partition(&partitions, &arena, image, restores[i].topic_id, restores[i].partition);
     for (struct aside_item *item = list->items; item < list->items + list->count; item++) {
         item->spared = (item->reason == ASIDE_UNCONFIRMED || item->reason == ASIDE_COMMITTED) &&
                        hmap_get(&partitions, slice_of(item->name, strcspn(item->name, "/")));

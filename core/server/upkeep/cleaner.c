@@ -103,7 +103,8 @@ static bool is_due_locked(struct partition *p, time_ms now, struct compaction_pl
 {
     MUST_HOLD(&p->lock);
     return p->log != NULL && !p->deleted && p->move == NULL &&
-           compaction_is_due(p->log, now, p->state.high_watermark, plan);
+           compaction_is_due(p->log, now, p->state.high_watermark, plan) && // it may load the log
+           p->adoption.copy == COPY_NONE && !partition_is_outdated_locked(p);
 }
 
 // ---- a pass, on the pool --------------------------------------------------------------------------------

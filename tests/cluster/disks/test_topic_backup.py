@@ -1,0 +1,291 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The commands of docs/backup.md restore a topic, and other ways lose nothing and say so."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import textwrap
+from pathlib import Path
+
+import kraft
+import pytest
+import replicated
+import wire
+
+PAGE = Path(kraft.TOP, 'docs/backup.md').read_text()
+BACK_UP, CREATE, NOTE_ID, PUT_BACK, READ, CONFIRM, REPLAY = map(textwrap.dedent, re.findall(r'```sh\n(.*?)```', PAGE, re.S))
+# wire.batch() has old times, so the default retention takes its records at the first check.
+SETTINGS = {'log.retention.ms': 604800000, 'log.retention.check.interval.ms': 50, 'kraft.log.retention.clock.wait.ms': 0}
+
+
+def values(tag, count):
+    return [f'{tag}{i:03}' for i in range(count)]
+
+
+SAVED, SINCE = values('saved', 300), values('since', 20)
+
+
+class Site:
+    """A cluster in which every broker has a replica of orders-0, and a folder that stands for /backup on each."""
+
+    def __init__(self, cluster, count, extra=None):
+        self.brokers = replicated.start(cluster, count, extra={**SETTINGS, **(extra or {})})
+        self.nodes, self.root = self.brokers.nodes, Path(cluster.root)
+        self.ids = [node.id for node in self.nodes]
+        for node in self.nodes:
+            self.backup(node).mkdir()
+
+    def backup(self, node):
+        return self.root / f'backup-{node.id}'
+
+    def run(self, commands, node=None):
+        node = node or self.nodes[0]
+        script = commands.replace('/backup', str(self.backup(node))).replace('/var/lib/kraft', node.data)
+        script = script.replace('--replication-factor 3', f'--replication-factor {len(self.nodes)}')
+        path = f'{Path(kraft.tool("kraft-admin")).parent}:{os.environ["PATH"]}'
+        return subprocess.run(['bash', '-eo', 'pipefail', '-c', script], env={'PATH': path, 'KRAFT_BOOTSTRAP_SERVER': self.brokers.bootstrap},
+                              stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
+
+    def admin(self, *args, check=True):
+        return kraft.admin(self.brokers.bootstrap, *args, check=check).stdout
+
+    def create(self):
+        self.run(CREATE)
+        self.brokers.wait_topic('orders')
+
+    def keep_all(self):
+        self.admin('topics', 'alter', 'orders', '-c', 'retention.ms=-1')
+
+    def write(self, texts):
+        for at in range(0, len(texts), 10):
+            self.brokers.produce('orders', wire.batch([text.encode() for text in texts[at:at + 10]]))
+
+    def read(self):
+        return self.run(READ).split()
+
+    def start_offset(self):
+        with wire.Client(self.brokers.wait_leader('orders').port) as client:
+            return client.list_offset('orders', -2)[-1]
+
+    def settle(self):
+        self.brokers.wait_isr('orders', self.ids)
+
+    def restart(self, node):
+        node.stop()
+        node.start()
+        self.settle()
+
+    def fill_and_back_up(self):
+        """The saved records have several leader epochs. Returns the copy."""
+        self.brokers.create_topic('orders', [self.ids], {'retention.ms': -1})
+        self.write(SAVED[:150])
+        self.restart(self.brokers.wait_leader('orders'))
+        self.write(SAVED[150:])
+        self.nodes[0].stop()
+        self.run(BACK_UP)
+        self.nodes[0].start()
+        self.settle()
+        return self.backup(self.nodes[0]) / 'orders-0'
+
+    def hand_out(self, copy):
+        self.run(NOTE_ID)
+        first = self.backup(self.nodes[0])
+        if copy.parent != first:
+            shutil.copytree(copy, first / 'orders-0')
+        for node in self.nodes[1:]:
+            shutil.copytree(first, self.backup(node), dirs_exist_ok=True)
+
+    def put_back(self, stopped, restored):
+        for node in stopped:
+            node.stop()
+        for node in restored:
+            self.run(PUT_BACK, node)
+        for node in stopped:
+            node.start()
+
+    def restores(self):
+        return [(row['state'], row['offsets'], row['former_offsets']) for row in json.loads(self.admin('restores', '-o', 'json'))]
+
+    def wait_restores(self, *expected):
+        kraft.wait_for(f'restores {expected}', lambda: self.restores() == list(expected), step=0.05)
+        self.settle()
+
+    def health(self):
+        report = json.loads(self.admin('health', '-o', 'json', check=False))
+        return {problem['problem'] for problem in report['problems'] + report['warnings']} & {
+            'records_lost', 'restore_unconfirmed', 'restore_set_aside', 'unreadable_records', 'damaged_replicas'}
+
+    def set_aside(self, node):
+        return b''.join(path.read_bytes() for path in sorted(Path(node.data, 'orders-0').glob('*.cutoff')))
+
+    def check_that_it_goes_on(self, expected):
+        """Each broker is killed once, and with that each leader."""
+        for node in self.nodes:
+            more = values(f'new{node.id}-', 10)
+            self.write(more)
+            expected = expected + more
+            node.kill()
+            node.start()
+            self.settle()
+            assert self.read() == expected
+        self.brokers.wait_equal('orders', self.ids)
+
+
+def counts():
+    return [pytest.param(count, marks=[pytest.mark.slow] if count > 1 else []) for count in (1, 3)]
+
+
+@pytest.mark.parametrize('count', counts())
+def test_after_a_wrong_retention(cluster, count):
+    site = Site(cluster, count)
+    copy = site.fill_and_back_up()
+    site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
+    kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+    site.hand_out(copy)
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', None))
+    for node in site.nodes:
+        site.restart(node)
+    assert site.read() == SAVED
+    assert site.health() == {'restore_unconfirmed'}
+    assert 'Topic orders loses 300 records' in site.admin('restores', 'confirm', 'orders', '--dry-run')
+    site.run(CONFIRM)
+    assert site.health() == set()
+    site.check_that_it_goes_on(SAVED)
+
+
+@pytest.mark.parametrize('count', counts())
+def test_after_a_trim_with_records_written_since(cluster, count):
+    site = Site(cluster, count, {'log.retention.check.interval.ms': 300000})  # only the read loads the log
+    copy = site.fill_and_back_up()
+    site.write(SINCE)
+    site.admin('topics', 'trim', 'orders', '--partition', '0', '--before', '300')
+    site.hand_out(copy)
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', '300 to 319'))
+    assert site.health() == {'restore_unconfirmed', 'records_lost'}
+    site.run(CONFIRM)
+    site.run(REPLAY)
+    assert site.health() == set()
+    site.check_that_it_goes_on(SAVED + SINCE)
+
+
+@pytest.mark.parametrize('count', counts())
+def test_into_a_topic_that_was_created_again(cluster, count):
+    site = Site(cluster, count)
+    copy = site.fill_and_back_up()
+    site.admin('topics', 'delete', 'orders')
+    kraft.wait_for('deletion', lambda: not any(Path(node.data, 'orders-0').exists() for node in site.nodes))
+    site.create()
+    site.keep_all()
+    site.write(SINCE)
+    site.hand_out(copy)
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', '0 to 19'))
+    assert site.health() == {'restore_unconfirmed', 'records_lost'}
+    site.run(CONFIRM)
+    site.run(REPLAY.replace('--from 300', '--from 0'))
+    site.check_that_it_goes_on(SAVED + SINCE)
+
+
+@pytest.mark.parametrize('count', counts())
+def test_into_a_new_cluster(cluster, count):
+    with kraft.Cluster() as old:
+        copy = shutil.copytree(Site(old, 1).fill_and_back_up(), Path(cluster.root, 'orders-0'))
+    site = Site(cluster, count)
+    site.create()
+    site.hand_out(copy)
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', None))
+    assert site.health() == {'restore_unconfirmed'}
+    site.run(CONFIRM)
+    site.check_that_it_goes_on(SAVED)
+
+
+def test_a_confirmation_lets_the_records_expire(cluster):
+    site = restored_topic(cluster)
+    site.admin('restores', 'confirm', 'orders')
+    kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+
+
+def test_a_copy_is_held_although_its_broker_stopped_before_the_controller_knew(cluster):
+    site = Site(cluster, 1)
+    (node,), (controller,) = site.nodes, site.brokers.controllers
+    site.hand_out(site.fill_and_back_up())
+    site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
+    kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+    node.kill()
+    controller.stop()
+    site.run(PUT_BACK)
+    node.start(wait=False)
+    kraft.wait_for('adoption', lambda: 'adopted a log that was copied in' in Path(node.log_path).read_text())
+    node.stop()
+    controller.start()
+    node.start()
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', None))
+
+
+def restored_topic(cluster):
+    """Its records are older than its retention."""
+    site = Site(cluster, 1)
+    site.hand_out(site.fill_and_back_up())
+    site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
+    kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+    site.put_back(site.nodes, site.nodes)
+    site.wait_restores(('held', '0 to 299', None))
+    return site
+
+
+def trimmed_topic(cluster, count):
+    site = Site(cluster, count)
+    site.hand_out(site.fill_and_back_up())
+    site.write(SINCE)
+    site.admin('topics', 'trim', 'orders', '--partition', '0', '--before', '300')
+    return site
+
+
+@pytest.mark.slow
+def test_copies_on_one_broker_after_the_other_are_set_aside(cluster):
+    site = trimmed_topic(cluster, 2)
+    saved = replicated.log_bytes(site.backup(site.nodes[0]), 'orders')
+    for done, node in enumerate(site.nodes, 1):
+        site.put_back([node], [node])
+        site.wait_restores(*[('set_aside', '0 to 299', '300 to 319')] * done)
+        assert site.set_aside(node) == saved
+    assert site.health() == {'restore_set_aside'}
+    site.check_that_it_goes_on(SINCE)
+
+
+@pytest.mark.slow
+def test_a_copy_on_one_broker_is_fetched_by_those_whose_directory_was_removed(cluster):
+    site = trimmed_topic(cluster, 2)
+    for node in site.nodes:
+        node.stop()
+    shutil.rmtree(Path(site.nodes[1].data, 'orders-0'))
+    site.run(PUT_BACK)
+    kraft.start_all(site.nodes)
+    site.wait_restores(('held', '0 to 299', '300 to 319'))
+    site.check_that_it_goes_on(SAVED)
+
+
+@pytest.mark.slow
+def test_a_copy_with_the_leaders_offsets_and_epochs_but_other_records_is_set_aside(cluster):
+    site = Site(cluster, 2)
+    for topic, text in ('other', b'theirs'), ('orders', b'ours'):
+        site.brokers.create_topic(topic, [site.ids], {'retention.ms': -1})
+        site.brokers.produce(topic, wire.batch([text]))
+    follower = site.nodes[1]
+    follower.stop()
+    copy = shutil.copytree(Path(follower.data, 'other-0'), site.root / 'orders-0')
+    site.hand_out(copy)
+    site.run(PUT_BACK, follower)
+    follower.start()
+    site.wait_restores(('set_aside', '0 to 0', '0 to 0'))
+    assert b'theirs' in site.set_aside(follower)
+    site.check_that_it_goes_on(['ours'])
