@@ -134,6 +134,7 @@ enum sim_admin_kind {
     ADMIN_MIRROR,
     ADMIN_AUTOPILOT,
     ADMIN_CONFIRM_LOSSES,
+    ADMIN_CONFIRM_RESTORES,
     ADMIN_RETRY_LOG_DIRS,
 };
 struct sim_admin {

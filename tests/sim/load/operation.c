@@ -497,6 +497,7 @@ void operation_send(struct operation *op)
         [ADMIN_MIRROR] = operation_send_mirror,
         [ADMIN_AUTOPILOT] = operation_send_autopilot,
         [ADMIN_CONFIRM_LOSSES] = operation_send_confirm_losses,
+        [ADMIN_CONFIRM_RESTORES] = operation_send_confirm_restores,
         [ADMIN_RETRY_LOG_DIRS] = operation_send_retry_log_dirs,
     };
     senders[op->admin.kind](op);

@@ -4,6 +4,8 @@
 #include "core/protocol/gen/alter_autopilot_response.h"
 #include "core/protocol/gen/confirm_losses_request.h"
 #include "core/protocol/gen/confirm_losses_response.h"
+#include "core/protocol/gen/confirm_restores_request.h"
+#include "core/protocol/gen/confirm_restores_response.h"
 #include "core/protocol/gen/retry_log_dirs_request.h"
 #include "core/protocol/gen/retry_log_dirs_response.h"
 #include "tests/sim/load/operator.h"
@@ -68,6 +70,26 @@ void operation_send_confirm_losses(struct operation *op)
     struct kp_confirm_losses_request m = {
         .topic = slice_str(op->admin.topic), .partition_index = -1, .up_to_id = op->admin.offset};
     operation_ask(op, topics_any_broker(&op->client->topics), KP_API_CONFIRM_LOSSES, 0, &m, confirmed);
+}
+
+void sim_load_confirm_restores(struct sim_load *l, const char *topic, log_offset up_to_id)
+{
+    struct operation *op = add_once(l, ADMIN_CONFIRM_RESTORES, topic, "");
+    if (op)
+        op->admin.offset = up_to_id;
+}
+
+static int restores_confirmed(struct operation *op, const void *answer)
+{
+    return ((const struct kp_confirm_restores_response *)answer)->error_code;
+}
+
+void operation_send_confirm_restores(struct operation *op)
+{
+    struct kp_confirm_restores_request m = {.topic = slice_str(op->admin.topic),
+                                            .up_to_id = op->admin.offset};
+    operation_ask(op, topics_any_broker(&op->client->topics), KP_API_CONFIRM_RESTORES, 0, &m,
+                  restores_confirmed);
 }
 
 void sim_load_retry_log_dirs(struct sim_load *l, int32_t broker)

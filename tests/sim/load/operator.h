@@ -59,6 +59,7 @@ void operation_send_log_dir(struct operation *op);
 void operation_send_mirror(struct operation *op);
 void operation_send_autopilot(struct operation *op);
 void operation_send_confirm_losses(struct operation *op);
+void operation_send_confirm_restores(struct operation *op);
 void operation_send_retry_log_dirs(struct operation *op);
 void operation_send_plan_start(struct operation *op); // drain, rebalance
 void operation_send_plan_end(struct operation *op);   // undrain, cancel

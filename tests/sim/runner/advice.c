@@ -82,6 +82,13 @@ static void confirm_losses(struct run *r, const struct problem_subject *s)
     sim_load_confirm_losses(r->sim.load, topic, image_offset(image_of(r)));
 }
 
+static void confirm_restores(struct run *r, const struct problem_subject *s)
+{
+    char topic[32];
+    (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(s->topic));
+    sim_load_confirm_restores(r->sim.load, topic, image_offset(image_of(r)));
+}
+
 static bool is_time_to_ask(struct run *r, struct sim_node *n)
 {
     struct run_node *x = run_node_of(r, n);
@@ -146,6 +153,8 @@ static const struct {
     // No plan destroys the last copy of a batch, so the records are never gone for good.
     [PROBLEM_UNREADABLE_RECORDS] = {"start every replica", bring_replicas_back},
     [PROBLEM_RECORDS_LOST] = {"losses confirm", confirm_losses},
+    [PROBLEM_RESTORE_SET_ASIDE] = {"confirm the restore", confirm_restores},
+    [PROBLEM_RESTORE_UNCONFIRMED] = {"restores confirm", confirm_restores},
     [PROBLEM_LOG_DIR_OFFLINE] = {"log-dirs retry", retry_dirs},
     [PROBLEM_BROKER_DOWN] = {"start it", start_node},
     [PROBLEM_BROKER_UNREACHABLE] = {"check its process", start_node},

@@ -140,6 +140,7 @@ static const char *const admin_words[] = {
     [ADMIN_MIRROR] = "mirror",
     [ADMIN_AUTOPILOT] = "autopilot",
     [ADMIN_CONFIRM_LOSSES] = "confirm-losses",
+    [ADMIN_CONFIRM_RESTORES] = "confirm-restores",
     [ADMIN_RETRY_LOG_DIRS] = "retry-log-dirs",
 };
 

@@ -21,6 +21,8 @@ static bool stops_clients(const struct finding *f)
 {
     switch (f->type - problem_types) {
     case PROBLEM_RECORDS_LOST: // these are about the past, or about the next restart
+    case PROBLEM_RESTORE_SET_ASIDE:
+    case PROBLEM_RESTORE_UNCONFIRMED:
     case PROBLEM_KEY_STORE_REFUSED:
     case PROBLEM_NODE_LOGIN_LOST:
     case PROBLEM_VOTER_NOT_SUPER_USER:
@@ -202,6 +204,8 @@ bool run_truth_is_due(struct run *r, const struct finding *f)
 {
     switch (f->type - problem_types) {
     case PROBLEM_RECORDS_LOST:
+    case PROBLEM_RESTORE_SET_ASIDE:
+    case PROBLEM_RESTORE_UNCONFIRMED:
     case PROBLEM_MIRROR_STOPPED: // mirror_advice.c compares these two with both sites
     case PROBLEM_MIRROR_SYNC:
         return true;
