@@ -107,9 +107,10 @@ void partition_review_adoption_locked(struct partition *p)
     report(p);
 }
 
-void partition_set_apart(struct partition *p, log_offset id)
+void partition_set_apart(struct partition *p, log_offset id, bool may_repair)
 {
     mutex_lock(&p->lock);
+    p->adoption.may_repair = may_repair;
     if (id != 0 || p->adoption.apart_id != APART_UNLISTED)
         p->adoption.apart_id = id;
     mutex_unlock(&p->lock);

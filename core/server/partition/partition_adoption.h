@@ -24,10 +24,11 @@ void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool
 void partition_note_adoption_locked(struct partition *p);
 // The assignment has changed.
 void partition_review_adoption_locked(struct partition *p);
-// Takes the lock. `id` is that of the entry that calls the replica apart; 0 none.
-void partition_set_apart(struct partition *p, log_offset id);
+// Takes the lock. `id` is that of the entry that calls the replica apart; 0 none. `may_repair`: its log
+// passes for an earlier state of the leader's, so a damaged replica may still read it.
+void partition_set_apart(struct partition *p, log_offset id, bool may_repair);
 
-// Whether its records may be others than its leader's, so that nobody may read them.
+// Whether its records may be others than its leader's, so that clients must not read them.
 bool partition_is_apart_locked(const struct partition *p);
 // Whether it is apart and has yet to set its log aside.
 bool partition_must_empty_locked(const struct partition *p);

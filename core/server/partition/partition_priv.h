@@ -38,6 +38,7 @@ struct partition_adoption {
     log_offset emptied_id;                 // of the one for which the log was set aside
     log_offset emptied_start, emptied_end; // its committed records
     enum copy_state copy;
+    bool may_repair;              // although it is apart
     bool noted;                   // the log's adoption was seen
     bool epochs_due, emptied_due; // to be reported
     bool queued;                  // a report is under way

@@ -268,7 +268,8 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
                 : args->current_epoch >= 0 ? KE_UNKNOWN_LEADER_EPOCH
                                            : KE_NOT_LEADER_OR_FOLLOWER;
     }
-    if (error == KE_NONE && partition_is_apart_locked(p)) {
+    bool repairs = reader_is_repair(args->reader);
+    if (error == KE_NONE && partition_is_apart_locked(p) && !(repairs && p->adoption.may_repair)) {
         error = KE_NOT_LEADER_OR_FOLLOWER;
     }
     if (error == KE_NONE) {

@@ -326,7 +326,10 @@ static void set_apart(const struct image *image, struct partition *p)
 {
     struct restore r;
     bool apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &r);
-    partition_set_apart(p, apart ? r.id : 0);
+    struct restore held;
+    bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end &&
+                      !restore_find_held(image, p->topic_id, p->index, &held);
+    partition_set_apart(p, apart ? r.id : 0, is_earlier);
 }
 
 static bool accepts_older_metadata(const struct replica_manager *m)
