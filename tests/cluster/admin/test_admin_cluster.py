@@ -257,19 +257,20 @@ def test_a_replica_changes_its_disk_and_a_disk_is_emptied(cluster):
     assert dirs() == [(6, 'online'), (0, 'online'), (0, 'cordoned')]
 
 
-def test_a_move_between_disks_does_not_delete_committed_cutoff_files(cluster):
+@pytest.mark.parametrize(('reason', 'suffix'), [('committed', 'committed-1'), ('damaged', 'damaged')])
+def test_a_move_between_disks_does_not_delete_committed_cutoff_files(cluster, reason, suffix):
     a, b = (os.path.join(cluster.root, name) for name in 'ab')
     node = cluster.single(extra={**replicated.SETTINGS, 'log.dirs': f'{a},{b}'})
     brokers = replicated.Brokers([node])
     brokers.create_topic('t-1', [[1]])
     brokers.produce('t-1', wire.batch([b'x']))
     source, target = (a, b) if os.path.isdir(f'{a}/t-1-0') else (b, a)
-    cutoff = f'{source}/t-1-0/{0:020}.committed-1.cutoff'
+    cutoff = f'{source}/t-1-0/{0:020}.{suffix}.cutoff'
     with open(cutoff, 'wb') as file:
         file.write(wire.batch([b'the last copy']))
     assert cutoff in admin(node.address, 'log-dirs', 'drain', '1', source, '--wait', status=1).stderr
     assert cutoff in admin(node.address, 'partitions', 'move', 't-1', '0', '--broker', '1', '--directory', target, status=1).stderr
-    admin(node.address, 'log-dirs', 'remove', '--broker', '1', '--reason', 'committed')
+    admin(node.address, 'log-dirs', 'remove', '--broker', '1', '--reason', reason)
     assert 'moved' in admin(node.address, 'log-dirs', 'drain', '1', source, '--wait').stdout
 
 

@@ -34,12 +34,16 @@ def brokers():
         yield replicated.start(cluster, extra=SETTINGS)
 
 
-def fill(brokers, topic, replicas, configs=None):
+def write(brokers, topic):
     """Each batch has one record, whose value is its offset."""
-    brokers.create_topic(topic, [replicas], test_repair.EXTENT_PER_BATCH | (configs or {}))
     for i in range(COUNT):
         batch = wire.batch(records=wire.record(0, b"%030d" % i, b"key%d" % i), time=int(time.time() * 1000))
         brokers.produce(topic, batch)
+
+
+def fill(brokers, topic, replicas, configs=None):
+    brokers.create_topic(topic, [replicas], test_repair.EXTENT_PER_BATCH | (configs or {}))
+    write(brokers, topic)
     brokers.wait_equal(topic, replicas)
 
 
@@ -153,6 +157,42 @@ def test_a_move_that_is_stuck_at_the_damage_goes_on(brokers):
     brokers.wait_isr("moved", [12])
     assert read(brokers[12], "moved") == without(4, 11)
     assert brokers.produce("moved", wire.batch()) == COUNT
+
+
+def test_a_move_names_the_cutoff_file_that_it_would_delete_and_the_bound_does_not(brokers):
+    fill(brokers, "kept", [13])
+    damage(brokers[13], "kept", 4)
+    succeed(brokers[13], "kept")
+    preview = kraft.admin(brokers[13].address, "partitions", "move", "kept", "0", "--to", "12", "--dry-run").stdout
+    assert f"{cutoffs(brokers[13], 'kept')[0].name} on broker 13" in preview
+    lower = ("configs", "alter", "--broker", "13", "--set", "kraft.log.cutoff.max.bytes=0")
+    assert json.loads(kraft.admin(brokers[13].address, *lower, "--dry-run", "--output", "json").stdout)["destroys"] == []
+
+
+def store(node, topic, start, end):
+    """Leaves the range in the metadata, as a command does that is interrupted."""
+    described = json.loads(kraft.admin(node.address, "topics", "describe", topic, "--output", "json").stdout)
+    partition = {"topicId": described[0]["topic_id"], "partitionIndex": 0}
+    with guarded.Connection(node.port) as client:
+        epoch = client.ask("DescribeDamage", 0, partition)["leaderEpoch"]
+        request = {**partition, "leaderEpoch": epoch, "ranges": [{"startOffset": start, "endOffset": end}]}
+        assert client.ask("GiveUpRanges", 0, request)["errorCode"] == wire.NONE
+
+
+def test_a_stored_range_does_not_cover_the_records_of_a_later_leader(cluster):
+    node = cluster.single(extra=replicated.SETTINGS | SETTINGS)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic("t", [[1]], test_repair.EXTENT_PER_BATCH)
+    store(node, "t", 3, 6)
+    node.stop()
+    node.start()
+    write(brokers, "t")
+    damage(node, "t", 4)
+    verifying.verify(node, "t", "--wait", "0")
+    unfinished = give_up(node, "t")
+    assert (unfinished.returncode, "has more damage" in unfinished.stderr) == (1, True)
+    assert "Gave up offsets 4-4" in succeed(node, "t")
+    assert read(node, "t") == without(4)
 
 
 def test_damage_with_a_good_copy_is_repaired_instead(brokers):

@@ -216,7 +216,7 @@ static int refuse_repairable(struct give_up *g, const struct surveyed_replica *d
     return admin_refused(
         g->a,
         "broker %d is damaged at %s, but %s. Its log says why the repair waits. If that "
-        "cannot be helped, pass --broker %d --force",
+        "cannot be helped, move that replica. With --broker %d --force, the good copy is given up too",
         damaged->id, offsets_text(g, range.from, range.to),
         holder ? arena_printf(&g->a->arena, "%s has a good copy", holder) : "the leader is not", damaged->id);
 }
@@ -402,6 +402,7 @@ static int run(struct give_up *g)
         status = forget_stored(g);
     if (status == ADMIN_OK)
         status = report(&done, false);
+    done.stored_count = 0; // a stored range does not cover what a later leader has written at its offsets
     if (status == ADMIN_OK && wanted_ranges(&done).count > 0)
         return admin_refused(g->a, "%s has more damage; run this command again", g->name);
     return status;

@@ -155,8 +155,9 @@ int disks_check_cutoffs(struct admin *a, const struct disks *d)
         const json_t *row = json_array_get(rows, (size_t)i), *item;
         for (size_t k = 0; status == ADMIN_OK && (item = field_at(row, "set_aside", k)); k++) {
             const struct disk_replica *r = owner_of(a, d, field_text(item, "name"));
+            const char *reason = field_text(item, "reason");
             if (r && r->disk == &d->items[i] && r->target && r->target != r->disk &&
-                strcmp(field_text(item, "reason"), "committed") == 0)
+                (strcmp(reason, "committed") == 0 || strcmp(reason, "damaged") == 0))
                 status = admin_refused(
                     a,
                     "the move would delete %s/%s, which holds committed records. Replay or copy "

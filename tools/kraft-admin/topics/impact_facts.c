@@ -261,8 +261,9 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
         if (bytes < 0 || bytes > c.evictable)
             continue;
         c.held -= stray ? bytes : 0;
-        c.evictable -=
-            stray || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ? bytes : 0;
+        bool stays = stray || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ||
+                     slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_DAMAGED));
+        c.evictable -= stays ? bytes : 0;
     }
     for (int32_t i = 0; i < disks->results_count; i++)
         if (slice_equal(disks->results[i].log_dir, d->path))
@@ -481,7 +482,8 @@ static bool lists_broker(const json_t *move, const char *key, broker_id id)
     return false;
 }
 
-static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json_t *moves)
+static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json_t *moves,
+                                    enum aside_reason reason)
 {
     struct arena *arena = &s->a->arena;
     broker_id id = s->metadata.brokers[broker].node_id;
@@ -495,7 +497,7 @@ static bool report_cutoffs_of_moves(struct survey *s, int32_t broker, const json
                              (long long)json_integer_value(json_object_get(move, "partition"))),
                 json_true());
     }
-    const struct kp_manage_set_aside_request q = {.reason = slice_str(aside_reason_name(ASIDE_COMMITTED))};
+    const struct kp_manage_set_aside_request q = {.reason = slice_str(aside_reason_name(reason))};
     struct kp_manage_set_aside_response r;
     if (json_object_size(leaving) == 0 || !ask(s, broker, KP_API_MANAGE_SET_ASIDE, &q, &r))
         r.dirs_count = 0;
@@ -523,8 +525,10 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
     struct survey s;
     bool found = false;
     (void)survey_begin(&s, a, field_text(json_array_get(moves, 0), "topic"));
-    for (int32_t b = 0; b < s.metadata.brokers_count; b++)
-        found |= report_cutoffs_of_moves(&s, b, moves);
+    for (int32_t b = 0; b < s.metadata.brokers_count; b++) {
+        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_COMMITTED);
+        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_DAMAGED);
+    }
     survey_end(&s);
     return found;
 }
