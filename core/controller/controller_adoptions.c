@@ -7,6 +7,7 @@
 
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_losses.h"
+#include "core/controller/given_up.h"
 #include "core/controller/lost_logs.h"
 #include "core/metadata/snapshot.h"
 #include "core/protocol/gen/report_logs_request.h"
@@ -48,6 +49,7 @@ static void store(struct controller *c, struct restore r, enum restore_state sta
 static void hold(struct controller *c, const struct restore *r, struct record_list *records)
 {
     store(c, *r, RESTORE_HELD, records);
+    given_up_clear(c->image, r->topic_id, r->partition, records); // they were ranges of the log before it
     if (r->log.former_start >= r->log.former_end || r->log.former_end == r->log.end)
         return;
     struct record_loss loss =

@@ -71,6 +71,13 @@ bool given_up_section_parse(int8_t type, struct slice name, struct uuid *topic, 
     return partition_section_parse(PREFIX, type, name, topic, index);
 }
 
+void given_up_clear(const struct image *image, struct uuid topic, partition_id index,
+                    struct record_list *records)
+{
+    char name[PARTITION_SECTION_BYTES];
+    private_state_clear(records, image, partition_section(PREFIX, topic, index, name));
+}
+
 // ---- deleted topics -------------------------------------------------------------------------------------
 struct sweep {
     const struct image *image;

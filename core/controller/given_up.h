@@ -16,6 +16,9 @@ struct given_up_range *given_up_list(const struct image *image, struct uuid topi
                                      int32_t *count);
 // Whether a config resource holds such ranges, and of which partition.
 bool given_up_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
+// Appends records that delete the ranges of a partition.
+void given_up_clear(const struct image *image, struct uuid topic, partition_id index,
+                    struct record_list *records);
 // Appends records that delete the ranges of deleted topics, until the list has `records_max`.
 void given_up_sweep(const struct image *image, struct record_list *records, uint32_t records_max);
 

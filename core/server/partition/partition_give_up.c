@@ -45,10 +45,22 @@ static int16_t load(struct partition *p)
     return partition_needs_load(p) ? partition_load(p) : (int16_t)KE_NONE;
 }
 
+// A copy that was put in may have the very records that were given up, and only a load shows that it is one.
+static bool is_bound_by_ranges_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return !partition_needs_load(p) && p->adoption.copy == COPY_NONE && p->adoption.apart_id == 0;
+}
+
 void partition_condemn_given_up(struct partition *p)
 {
     mutex_lock(&p->lock);
-    size_t count = (size_t)p->damage.given_up_count;
+    bool has_ranges = p->damage.given_up_count > 0;
+    mutex_unlock(&p->lock);
+    if (!has_ranges || load(p) != KE_NONE)
+        return;
+    mutex_lock(&p->lock);
+    size_t count = is_bound_by_ranges_locked(p) ? (size_t)p->damage.given_up_count : 0;
     struct given_up_range *ranges = count > 0 ? mem_dup(p->damage.given_up, count * sizeof *ranges) : NULL;
     mutex_unlock(&p->lock);
     struct plog_owner owner = partition_log_owner(p);

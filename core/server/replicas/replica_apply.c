@@ -763,6 +763,7 @@ static void apply_mirrors(struct applying *a)
     }
 }
 
+// Before the restores: the ranges of the former log must be gone when a copy takes its place.
 static void apply_given_up(struct applying *a)
 {
     for (int64_t i = 0; i < a->delta->configs_count && !a->abandoned; i++) {
@@ -848,11 +849,11 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     }
     apply_heads(&a);
     apply_mirrors(&a);
+    apply_given_up(&a);
     apply_restores(&a);
     apply_role(&a, DELTA_ROLE_LEADER, follow);
     apply_role(&a, DELTA_ROLE_FOLLOWER, follow);
     apply_configs(&a);
-    apply_given_up(&a);
     if (delta->brokers_count > 0) {
         replica_manager_each(m, set_brokers, &a);
     }

@@ -3,6 +3,7 @@
 
 import json
 import re
+import shutil
 import time
 from pathlib import Path
 
@@ -193,6 +194,26 @@ def test_a_stored_range_does_not_cover_the_records_of_a_later_leader(cluster):
     assert (unfinished.returncode, "has more damage" in unfinished.stderr) == (1, True)
     assert "Gave up offsets 4-4" in succeed(node, "t")
     assert read(node, "t") == without(4)
+
+
+@pytest.mark.parametrize("count", [1, pytest.param(2, marks=pytest.mark.slow)])
+def test_a_stored_range_takes_nothing_from_a_restored_backup(cluster, tmp_path, count):
+    brokers = replicated.start(cluster, count, extra=SETTINGS)
+    fill(brokers, "t", ALL[:count])
+    shutil.copytree(Path(brokers[11].data, "t-0"), tmp_path / "backup")
+    store(brokers[11], "t", 3, 6)
+    kraft.wait_for("the gaps", lambda: all(stored(node, "t") == without(3, 4, 5) for node in brokers.nodes))
+    for node in brokers.nodes:
+        node.stop()
+    for node in brokers.nodes:
+        shutil.move(Path(node.data, "t-0"), tmp_path / str(node.id))
+        shutil.copytree(tmp_path / "backup", Path(node.data, "t-0"))
+    for node in brokers.nodes:
+        node.start()
+    assert read(brokers[11], "t") == without()
+    brokers.wait_isr("t", ALL[:count])
+    assert "nothing to give up" in succeed(brokers[11], "t")
+    assert [stored(node, "t") for node in brokers.nodes] == [without()] * count
 
 
 def test_damage_with_a_good_copy_is_repaired_instead(brokers):
