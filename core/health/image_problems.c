@@ -6,6 +6,7 @@
 
 #include "core/config/check.h"
 #include "core/controller/autopilot_state.h"
+#include "core/controller/given_up.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
 #include "core/metadata/min_isr.h"
@@ -73,6 +74,23 @@ static void examine_restores(struct problems *list, const struct image *image)
     }
 }
 
+struct examination {
+    struct problems *list;
+    const struct image *image;
+};
+
+static int examine_given_up(const struct image_config *section, void *data)
+{
+    const struct examination *e = data;
+    struct uuid id;
+    partition_id index = 0;
+    if (section->entries_count > 0 && given_up_section_parse(section->type, section->name, &id, &index) &&
+        image_partition(e->image, id, index))
+        problems_add_partition(e->list, PROBLEM_GIVE_UP_UNFINISHED, -1, topic_name(image_topic(e->image, id)),
+                               index);
+    return 0;
+}
+
 // At such a rate, a replica that has fallen behind never catches up, and a move never ends.
 static bool is_tiny_throttle(const struct image *image, broker_id id, const char *key)
 {
@@ -128,6 +146,7 @@ void problems_of_image(struct problems *list, const struct image *image, int32_t
                       brokers_up > 1);
     examine_losses(list, image);
     examine_restores(list, image);
+    (void)image_config_each(image, examine_given_up, &(struct examination){list, image});
     examine_releases(list, image);
     if (autopilot_paused(image))
         problems_add(list, PROBLEM_AUTOPILOT_PAUSED, OF_CLUSTER, NULL);

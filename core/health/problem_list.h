@@ -176,6 +176,10 @@ PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
     "{count} partitions were restored, and nothing expires from their topics",
     "'kraft-admin restores confirm {topic} --dry-run' shows what retention would now delete; without "
     "--dry-run it lifts the hold")
+PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
+    "1 partition has given-up records that a replica may still hold",
+    "{count} partitions have given-up records that a replica may still hold",
+    "start every replica of the partition, then run 'kraft-admin partitions give-up {topic} {partition}'")
 PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "a replica on broker {node} is damaged and awaits repair", "{count} replicas are damaged and await repair",
     "keep the other replicas running until it is repaired, and check the disk")

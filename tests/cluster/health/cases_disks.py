@@ -4,6 +4,7 @@ import os
 
 import kraft
 import replicated
+import test_give_up
 import test_losses
 import verifying
 import wire
@@ -62,6 +63,15 @@ def damage_in_the_only_copy(cluster, operator):
     verifying.verify(node)
     assert operator.sees(node).endswith(': alone-0')
     assert 'Gave up offsets 0-' in operator.follows()
+
+
+@case('give_up_unfinished', slow=False)
+def interrupted_give_up(cluster, operator):
+    node = cluster.single(extra=replicated.SETTINGS)
+    test_give_up.fill(replicated.Brokers([node]), 't', [1])
+    test_give_up.store(node, 't', 3, 6)
+    assert operator.sees(node).endswith(': t-0')
+    assert 'Gave up offsets 3-5' in operator.follows()
 
 
 @case('records_lost', slow=False)
