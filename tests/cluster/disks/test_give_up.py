@@ -230,6 +230,7 @@ def test_a_replica_that_is_down_needs_force_and_makes_the_gap_when_it_returns(cl
     brokers[13].stop()
     for node in brokers.running():
         damage(node, "t", 4)
+    kraft.wait_for("the fencing", lambda: "it is down" in give_up(brokers[11], "t", "--dry-run").stderr)
     refused = give_up(brokers[11], "t")
     assert refused.returncode == 1
     assert "broker 13 may have a good copy of offsets 4-4 of t-0, but cannot be asked: it is down" in refused.stderr
