@@ -2,7 +2,7 @@
 """Every kind of file in a log directory, with every fault, on a leader and on a follower, after a stop and after a kill.
 
 One run holds many cells: each has partitions of its own, or a log directory of its own. Afterwards every replica must return all
-committed records and no aborted one. test_damage.py covers the files without which a node refuses to start.
+committed records and no aborted one. Whole directories are replaced by copies in the same way. test_damage.py covers the files without which a node refuses to start.
 """
 import fnmatch
 import itertools
@@ -113,6 +113,42 @@ FAULTS = [deleted, cut_short, flipped, stale]
 BLOCK_FAULTS = [zeroed, foreign]  # of segments; the unit tests have garbage, read errors and the other files
 
 
+def older_copy(directory, old, peer):
+    return files_of(old)
+
+
+def copy_of_a_peer(directory, old, peer):
+    """It may have rolled and compacted otherwise."""
+    return files_of(peer)
+
+
+def copy_from_kafka(directory, old, peer):
+    return {name: data for name, data in files_of(peer).items() if name not in KRAFTS_OWN}
+
+
+def segments_alone(directory, old, peer):
+    return {name: data for name, data in files_of(directory).items() if name.endswith(('.log', '.metadata'))}
+
+
+def files_of(directory):
+    return {path.name: path.read_bytes() for path in directory.iterdir()}
+
+
+def written_over(directory, files):
+    directory.mkdir(exist_ok=True)
+    for name, data in files.items():
+        (directory / name).write_bytes(data)
+
+
+def put_instead(directory, files):
+    shutil.rmtree(directory, ignore_errors=True)
+    written_over(directory, files)
+
+
+KRAFTS_OWN = ('gap-limit', 'checksums', 'producer-batches')
+COPIES = [older_copy, copy_of_a_peer, copy_from_kafka, segments_alone]
+
+
 def pick(directory, old_directory, pattern, which):
     matches = sorted(directory.glob(pattern)) or [directory / pattern]
     path = matches[max(min(which, len(matches) - 1), -len(matches))]
@@ -125,6 +161,7 @@ class Load:
     def __init__(self, brokers, partitions):
         self.brokers, self.partitions = brokers, partitions
         self.start, self.count, self.committed = int(time.time() * 1000), 0, []
+        self.missing = {}  # by partition: places in `committed` that a restore has not brought back
 
     def write(self, producer, segment, key, value):
         for topic, partition in itertools.product(TOPICS, range(self.partitions)):
@@ -149,13 +186,14 @@ class Load:
             self.committed += pairs if commit else []
 
     def complaint(self, topic, partition, clients):
+        expected = [pair for i, pair in enumerate(self.committed) if i not in self.missing.get(partition, ())]
         for node_id, client in clients.items():
             try:
                 found = committed.read(client, topic, partition)
             except committed.Unreadable as e:
                 return f'broker {node_id}: {e}'
             assert not any(value and value.startswith(b'aborted') for _, value in found), f'broker {node_id} exposes {topic}-{partition}: {found}'
-            if found != self.committed if topic == 'plain' else dict(found) != dict(self.committed):
+            if found != expected if topic == 'plain' else dict(found) != dict(expected):
                 return f'broker {node_id} returns {found}'
         logs = {replicated.log_bytes(home(node, topic, partition).parent, topic, partition) for node in self.brokers.nodes}
         return 'the segments differ' if topic == 'plain' and len(logs) > 1 else None
@@ -238,18 +276,13 @@ def apply_faults(victim, files, cells):
     return names
 
 
-@pytest.mark.parametrize('role, end', [
-    pytest.param('leader', 'stop', marks=pytest.mark.slow), pytest.param('leader', 'kill', marks=pytest.mark.extended),
-    pytest.param('follower', 'stop', marks=pytest.mark.extended), pytest.param('follower', 'kill', marks=pytest.mark.slow)])
-@pytest.mark.parametrize('files', [PARTITION_FILES, DIRECTORY_FILES], ids=['partition', 'directory'])
-def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one(cluster, files, role, end):
-    cells = [(kind, fault) for kind in files for fault in FAULTS if not (kind in LEFTOVERS and fault is deleted)]
-    cells += [(kind, fault) for kind in files if kind.endswith('segment') for fault in BLOCK_FAULTS]
-    brokers = start_cluster(cluster, 1 if files is PARTITION_FILES else len(cells))
-    victim, others = brokers[VICTIM], [brokers[i] for i in OTHERS]
+def loaded_cluster(cluster, partitions, directories=1, role='leader'):
+    """The victim's files as they were after the first two transactions are beside its data, in `-old`."""
+    brokers = start_cluster(cluster, directories)
+    victim = brokers[VICTIM]
     for topic, configs in TOPICS.items():
-        brokers.create_topic(topic, [[VICTIM, *OTHERS]] * len(cells), configs)
-    load = Load(brokers, len(cells))
+        brokers.create_topic(topic, [[VICTIM, *OTHERS]] * partitions, configs)
+    load = Load(brokers, partitions)
     load.transactions((True, 0, 0), (False, 0, 1))
     victim.stop()
     shutil.copytree(victim.data, victim.data + '-old')
@@ -260,18 +293,86 @@ def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one
         kraft.wait_for('leadership', lambda: all(p.leader == VICTIM for topic in TOPICS for p in replicated.partitions(victim, topic)))
     load.transactions((False, 1, 1), (True, 1, 2), (False, 2, 3), (True, 3, 3))
     load.wait_intact({})
-    wait_checkpointed(victim, len(cells))
+    wait_checkpointed(victim, partitions)
+    return brokers, load
 
-    down = [*others, victim] if role == 'leader' else [victim]  # the leader goes last, and so it leads again
+
+def take_down(brokers, role, end):
+    """The leader goes last, and so it leads again."""
+    down = [brokers[i] for i in ((*OTHERS, VICTIM) if role == 'leader' else (VICTIM,))]
     for node in down:
         getattr(node, end)()
-    assert_tables_are_complete(victim)
-    names = apply_faults(victim, files, cells)
+    return down
+
+
+def assert_all_is_served(load, down, names):
+    victim = down[-1]
     start(victim)
     start(*down[:-1])
-
     kraft.admin(victim.address, 'partitions', 'verify', '--wait', '0', check=False)  # finds what no read would
     load.wait_intact(names)
     load.transactions((False, 3, 3), (True, 3, 4))
     load.wait_intact(names)
     kraft.admin(victim.address, 'partitions', 'verify')
+
+
+def sources(brokers, topic, partition):
+    """What a function in COPIES takes."""
+    victim = brokers[VICTIM]
+    directory = home(victim, topic, partition)
+    return directory, Path(victim.data + '-old', directory.relative_to(victim.data)), home(brokers[OTHERS[0]], topic, partition)
+
+
+ROLES_AND_ENDS = pytest.mark.parametrize('role, end', [
+    pytest.param('leader', 'stop', marks=pytest.mark.slow), pytest.param('leader', 'kill', marks=pytest.mark.extended),
+    pytest.param('follower', 'stop', marks=pytest.mark.extended), pytest.param('follower', 'kill', marks=pytest.mark.slow)])
+
+
+@ROLES_AND_ENDS
+@pytest.mark.parametrize('files', [PARTITION_FILES, DIRECTORY_FILES], ids=['partition', 'directory'])
+def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one(cluster, files, role, end):
+    cells = [(kind, fault) for kind in files for fault in FAULTS if not (kind in LEFTOVERS and fault is deleted)]
+    cells += [(kind, fault) for kind in files if kind.endswith('segment') for fault in BLOCK_FAULTS]
+    brokers, load = loaded_cluster(cluster, len(cells), 1 if files is PARTITION_FILES else len(cells), role)
+    down = take_down(brokers, role, end)
+    assert_tables_are_complete(brokers[VICTIM])
+    assert_all_is_served(load, down, apply_faults(brokers[VICTIM], files, cells))
+
+
+@ROLES_AND_ENDS
+def test_no_copy_in_place_of_one_replica_loses_a_committed_record_or_exposes_an_aborted_one(cluster, role, end):
+    cells = list(itertools.product(COPIES, (put_instead, written_over)))
+    brokers, load = loaded_cluster(cluster, len(cells), role=role)
+    down, names = take_down(brokers, role, end), {}
+    for topic, (partition, (copy, put)) in itertools.product(TOPICS, enumerate(cells)):
+        put(home(brokers[VICTIM], topic, partition), copy(*sources(brokers, topic, partition)))
+        names[topic, partition] = f'{copy.__name__} {put.__name__}'
+    assert_all_is_served(load, down, names)
+
+
+@pytest.mark.parametrize('target, end', [
+    pytest.param('same', 'stop', marks=pytest.mark.extended), pytest.param('same', 'kill', marks=pytest.mark.slow),
+    pytest.param('new', 'stop', marks=pytest.mark.slow), pytest.param('new', 'kill', marks=pytest.mark.extended)])
+def test_what_a_copy_in_place_of_all_replicas_holds_is_served(cluster, target, end):
+    """The topic has been trimmed since the copies were taken, or deleted and created again."""
+    brokers, load = loaded_cluster(cluster, len(COPIES))
+    address, partitions = brokers[VICTIM].address, range(len(COPIES))
+    copies = {(t, p): COPIES[p](*sources(brokers, t, p)) for t in TOPICS for p in partitions}
+    for topic, configs in TOPICS.items():
+        if target == 'new':
+            kraft.admin(address, 'topics', 'delete', topic)
+            kraft.wait_for('the removal', lambda t=topic: not any(home(n, t, p).exists() for n in brokers.nodes for p in partitions))
+            brokers.create_topic(topic, [[VICTIM, *OTHERS]] * len(COPIES), configs)
+    load.transactions((True, 3, 3))
+    if target == 'same':
+        kraft.admin(address, 'topics', 'trim', 'plain', '--all-partitions', '--before', '-1')
+    down = take_down(brokers, 'leader', end)
+    for node, ((topic, partition), files) in itertools.product(brokers.nodes, copies.items()):
+        directory = home(node, topic, partition)
+        put_instead(directory, {**files, 'partition.metadata': (directory / 'partition.metadata').read_bytes()})
+    load.committed = load.committed[:-2]
+    load.missing = {COPIES.index(older_copy): range(2, len(load.committed))}
+    names = {(t, p): COPIES[p].__name__ for t, p in copies}
+    assert_all_is_served(load, down, names)
+    start(*take_down(brokers, 'leader', 'kill'))
+    load.wait_intact(names)
