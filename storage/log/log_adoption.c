@@ -98,6 +98,11 @@ bool plog__is_copied_in(const struct partition_log *log, const struct log_files 
            (removed && (log->size < notes->size || !has_file(log, EPOCH_CACHE_NAME)));
 }
 
+bool plog__is_declared_a_copy(const struct partition_log *log, const struct log_files *files)
+{
+    return files->has_restored && !log->no_producers && log->size > 0 && log->adoption.kind != PLOG_COPIED_IN;
+}
+
 // A power failure can leave such a log too, but not a complete one that ends below its recovery point.
 bool plog__is_copied_in_below_start(const struct partition_log *log)
 {
@@ -384,7 +389,9 @@ int plog__adopt(struct partition_log *log, struct errmsg *msg)
         log->stamp_held = true;
         v.held_to = v.held_to > v.held_from ? v.held_to : 0;
         v.ends = mem_calloc(log->loaded->count, sizeof *v.ends);
-        rc = plog__unreported_note(log, v.held_from, log->notes.end, msg);
+        bool again = has_file(log, LOG_RESTORED_NAME) && has_file(log, LOG_UNREPORTED_NAME);
+        rc = again ? plog__unreported_load(log, msg)
+                   : plog__unreported_note(log, v.held_from, log->notes.end, msg);
         rc = rc ? rc : derive_notes(&v, &start, msg);
         mem_free(v.ends);
     }

@@ -31,6 +31,8 @@ struct log_notes plog__notes(const struct partition_log *log);
 
 // These are for a load that has listed the segments and read `checksums`.
 bool plog__is_copied_in(const struct partition_log *log, const struct log_files *files, bool clean);
+// Whether the operator has said so, which also covers a copy that a crash could have left.
+bool plog__is_declared_a_copy(const struct partition_log *log, const struct log_files *files);
 // The same for a log that has turned out to end below its start.
 bool plog__is_copied_in_below_start(const struct partition_log *log);
 // Sets the log's offsets and prepares the directory. The caller then loads it again, as after a crash. A

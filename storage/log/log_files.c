@@ -18,7 +18,7 @@ struct found {
 struct listing {
     struct found *list; // every file of a segment, whatever its state
     unsigned count, cap;
-    bool has_gap_limit, has_epoch_limit, has_damage, has_unreported, unsettled;
+    bool has_gap_limit, has_epoch_limit, has_damage, has_unreported, has_restored, unsettled;
 };
 
 static int collect(void *data, const char *name, bool is_dir)
@@ -28,6 +28,7 @@ static int collect(void *data, const char *name, bool is_dir)
     l->has_gap_limit |= strcmp(name, LOG_GAP_LIMIT_NAME) == 0;
     l->has_epoch_limit |= strcmp(name, LOG_EPOCH_LIMIT_NAME) == 0;
     l->has_damage |= strcmp(name, LOG_DAMAGE_NAME) == 0;
+    l->has_restored |= strcmp(name, LOG_RESTORED_NAME) == 0;
     l->has_unreported |= strcmp(name, LOG_UNREPORTED_NAME) == 0;
     l->unsettled |= strcmp(name, LOG_UNSETTLED_NAME) == 0;
     if (is_dir || (what.kind == LAYOUT_OTHER && what.state != LAYOUT_TMP))
@@ -228,6 +229,7 @@ int log_files_list(struct vfs *fs, const char *dir, struct log_files *out, struc
     out->has_gap_limit = l.has_gap_limit;
     out->has_epoch_limit = l.has_epoch_limit;
     out->has_damage = l.has_damage;
+    out->has_restored = l.has_restored;
     out->has_unreported = l.has_unreported;
     out->sets = mem_calloc(l.count + 1, sizeof(*out->sets));
     out->snapshots = mem_calloc(l.count + 1, sizeof(*out->snapshots));

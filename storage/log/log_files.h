@@ -13,6 +13,7 @@
 // Says that segments were being removed on purpose, from the moment a load clears their traces away until it
 // has rewritten the `checksums` file. Empty.
 #define LOG_UNSETTLED_NAME "checksums-outdated"
+#define LOG_RESTORED_NAME "restored"          // the operator says that the directory is a copy
 #define LOG_UNREPORTED_NAME "copy-unreported" // see log_unreported.h
 
 struct log_file_set {
@@ -33,6 +34,7 @@ struct log_files {
     bool changed;         // something was removed or renamed: the directory is not synced
     bool has_gap_limit;   // there is a LOG_GAP_LIMIT_NAME
     bool has_epoch_limit; // there is a LOG_EPOCH_LIMIT_NAME
+    bool has_restored;    // there is a LOG_RESTORED_NAME
     bool has_unreported;  // there is a LOG_UNREPORTED_NAME
     bool has_damage;      // there is a LOG_DAMAGE_NAME
     log_offset retired;   // highest segment that retention or compaction was just removing; -1 none,

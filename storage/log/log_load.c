@@ -128,7 +128,9 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__gap_limit_load(log, msg);
     if (rc == 0 && files.has_epoch_limit)
         rc = plog__epoch_limit_load(log, msg);
-    if (rc == 0 && plog__is_copied_in(log, &files, clean))
+    if (rc == 0 && files.has_restored && log->size == 0)
+        rc = plog__remove_file(log, LOG_RESTORED_NAME, msg);
+    if (rc == 0 && (plog__is_declared_a_copy(log, &files) || plog__is_copied_in(log, &files, clean)))
         rc = ERR_STATE;
     if (rc == 0 && files.has_unreported)
         rc = plog__unreported_load(log, msg);

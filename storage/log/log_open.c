@@ -378,10 +378,34 @@ int plog_materialize(struct partition_log *log, time_ms now, struct errmsg *msg)
     return rc ? plog__failed(log, rc, msg, "cannot start the log") : 0;
 }
 
+// An idle log has the manifest's topic id, which its files may no longer have.
+static bool has_files_of(const struct partition_log *log, struct uuid topic_id)
+{
+    char dir[LAYOUT_PATH_BYTES];
+    struct uuid found;
+    plog__dir(log, dir);
+    return plog_is_idle(log) && partition_metadata_read(log_dir_fs(log->dir), dir, &found, NULL) == 0 &&
+           uuid_equal(found, topic_id);
+}
+
+static int adopt_for_topic(struct partition_log *log, struct uuid topic_id, struct errmsg *msg)
+{
+    log->topic_id = topic_id;
+    log->notes = LOG_NOTES_NONE;
+    log->notes.unexpected = true;
+    plog__store(&log->start, 0);
+    plog__store(&log->end, 0);
+    plog__store(&log->recovery, 0);
+    plog__store(&log->watermark, 0);
+    return plog_load(log, msg);
+}
+
 int plog_set_topic_id(struct partition_log *log, struct uuid topic_id, struct errmsg *msg)
 {
     if (uuid_equal(log->topic_id, topic_id))
         return 0;
+    if (has_files_of(log, topic_id))
+        return adopt_for_topic(log, topic_id, msg);
     if (!uuid_is_zero(log->topic_id))
         return err_set(msg, ERR_INVALID, "%s-%d has a different topic id", log->topic, (int)log->partition);
     log->topic_id = topic_id;

@@ -53,6 +53,7 @@ void plog_copy_reported(struct partition_log *log)
 {
     if (log->adoption.kind != PLOG_COPIED_IN || !log->loaded)
         return;
-    if (plog__remove_file(log, LOG_UNREPORTED_NAME, NULL) == 0) // else the next start reports it again
+    if (plog__remove_file(log, LOG_RESTORED_NAME, NULL) == 0 &&
+        plog__remove_file(log, LOG_UNREPORTED_NAME, NULL) == 0) // else the next start reports it again
         log->loaded->names_changed++;
 }

@@ -8,7 +8,7 @@
 
 #include "storage/log/log.h"
 
-// Removes the file, if this process has adopted the log. Slow.
+// Removes the file and the operator's LOG_RESTORED_NAME, if this process has adopted the log. Slow.
 void plog_copy_reported(struct partition_log *log);
 
 // For the adoption. A full disk does not stop it.

@@ -22,6 +22,7 @@ struct sim_copies {
     unsigned restored;                          // the first so many came with the files
     unsigned trimmed;                           // the first so many may have been deleted on request
     unsigned served;                            // the next one that the client wants to see
+    log_offset deleted_below;                   // the highest start that was ever asked for
     leader_epoch epoch;                         // earlier leaders had other files
     bool paused;                                // the client begins nothing
     bool asking;                                // it has a request under way

@@ -191,8 +191,13 @@ static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct 
     bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0 && !copied;
     if (unknown)
         (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
-    if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0)
+    if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0) {
+        if (!copied && plog_adoption(s->log).kind == PLOG_COPIED_IN) {
+            plog_adoption_save(s->log);
+            partition_log_adoption(m->env->log, s->log);
+        }
         return true;
+    }
     log_write(m->env->log, copied ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
               "log belongs to an older topic of this name and was set aside",
               "log=%s reason=%s. " RESTORE_ADVICE, s->name, why.text);

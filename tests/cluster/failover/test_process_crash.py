@@ -94,6 +94,7 @@ def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster):
 
 
 def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluster):
+    """One whose offsets fit can pass for valid data; see docs/internals/storage.md."""
     brokers = replicated.start(cluster, brokers=1)
     node = brokers[11]
     values = {'source': b'other', 'same-layout': b'mine!', 'longer-batches': b'mine, longer', 'torn': b'mine'}
@@ -103,8 +104,9 @@ def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluste
             brokers.produce(topic, wire.batch([value]))
     node.kill()
     logs = {topic: Path(node.data, f'{topic}-0', f'{0:020}.log') for topic in values}
+    later = logs['source'].read_bytes()[logs['source'].stat().st_size // 4:]
     for topic in 'same-layout', 'longer-batches':
-        logs[topic].write_bytes(logs['source'].read_bytes()[:logs[topic].stat().st_size])
+        logs[topic].write_bytes(later[:logs[topic].stat().st_size])
     os.truncate(logs['torn'], logs['torn'].stat().st_size - 10)
     node.start()
     assert [brokers.produce(topic, wire.batch()) for topic in values] == [8, 0, 0, 3]

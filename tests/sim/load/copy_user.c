@@ -103,6 +103,7 @@ static void trim(struct copy_user *u)
     c->trimmed = client_chance(u->client, 50) ? c->count
                                               : (unsigned)client_between(u->client, c->trimmed + 1, c->count);
     struct kp_delete_records_request_delete_records_partition p = {.offset = c->owed[c->trimmed - 1].next};
+    c->deleted_below = p.offset > c->deleted_below ? p.offset : c->deleted_below;
     struct kp_delete_records_request_delete_records_topic t = {
         .name = slice_str(PLAN_COPY_TOPIC_NAME), .partitions = &p, .partitions_count = 1};
     struct kp_delete_records_request q = {.topics = &t, .topics_count = 1, .timeout_ms = ANSWER_MS / 2};

@@ -141,7 +141,11 @@ enum plan_copy {
     PLAN_COPY_NEWER, // what the last restore has replaced
     PLAN_COPY_KAFKA, // a backup as Kafka would have written it
 };
-enum plan_copy_way { PLAN_COPY_AFTER_KILL = 1, PLAN_COPY_INTO_NEW_TOPIC = 2 }; // bits
+enum plan_copy_way { // bits
+    PLAN_COPY_AFTER_KILL = 1,
+    PLAN_COPY_INTO_NEW_TOPIC = 2,
+    PLAN_COPY_UNDECLARED = 4, // the operator forgets the file that says that it is a copy
+};
 enum plan_damage {
     PLAN_DAMAGE_FLIP,
     PLAN_DAMAGE_CUT,

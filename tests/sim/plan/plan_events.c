@@ -161,7 +161,8 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         break;
     case PLAN_COPY:
         e->a = (int64_t)plan_between(r, PLAN_COPY_OLDER, PLAN_COPY_KAFKA);
-        e->b = (int64_t)plan_between(r, 0, PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC);
+        e->b = (int64_t)plan_between(r, 0,
+                                     PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC | PLAN_COPY_UNDECLARED);
         break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_UNMOUNTED:

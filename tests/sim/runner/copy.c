@@ -4,7 +4,7 @@
 #include "core/base/assert.h"
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
-#include "storage/layout.h"
+#include "storage/log/log_files.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/format.h"
@@ -124,7 +124,8 @@ static struct copied_file *duplicate(const struct copied_file *files)
 {
     struct copied_file *copy = NULL;
     for (const struct copied_file *f = files; f; f = f->next)
-        add_file(&copy, f->name, slice_of(f->bytes, f->size));
+        if (strcmp(f->name, LOG_RESTORED_NAME) != 0)
+            add_file(&copy, f->name, slice_of(f->bytes, f->size));
     return copy;
 }
 
@@ -184,6 +185,8 @@ static void put_files(struct run *r, const struct sim_node *n, const struct copi
         vfs_faulty_add(disk, dir, f->name,
                        strcmp(f->name, PARTITION_METADATA_NAME) == 0 ? slice_str(metadata)
                                                                      : slice_of(f->bytes, f->size));
+    if (!(r->copies->event->b & PLAN_COPY_UNDECLARED))
+        vfs_faulty_add(disk, dir, LOG_RESTORED_NAME, SLICE_NULL);
 }
 
 static void owe_files(struct sim_copies *book, const struct copied_file *files)
@@ -198,6 +201,20 @@ static void owe_files(struct sim_copies *book, const struct copied_file *files)
                                                             .crc = batch_crc(it.batch)};
         }
     book->restored = book->count;
+}
+
+// A crash can leave deleted records in the files. So a copy that is not declared need not bring them back,
+// unless every stop has been clean.
+static void excuse_deleted(struct run *r)
+{
+    struct sim_copies *book = &r->copies->book;
+    const struct plan *plan = r->sim.plan;
+    int64_t way = r->copies->event->b;
+    bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH) ||
+                   plan_has_event(plan, PLAN_POWER) || plan_has_event(plan, PLAN_CRASH_AT_CALL);
+    while ((way & PLAN_COPY_UNDECLARED) && crashes && book->trimmed < book->count &&
+           book->owed[book->trimmed].offset < book->deleted_below)
+        book->trimmed++;
 }
 
 // Returns whether all are down.
@@ -236,6 +253,7 @@ static void restore(struct run *r, const struct image_partition *p)
     for (int32_t i = 0; i < p->replicas_count; i++)
         put_files(r, sim_broker(&r->sim, partition_replicas(p)[i]), c->chosen);
     owe_files(&c->book, c->chosen);
+    excuse_deleted(r);
     c->book.epoch = p->epoch;
     r->sim.counts[PLAN_COPY]++;
     sim_note(&r->sim, &(struct sim_note){.kind = NOTE_FAULT, .client = -1, .event = c->event});

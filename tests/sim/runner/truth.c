@@ -130,7 +130,7 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
 {
     bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
-                                                     strstr(n->text, "log=" PLAN_COPY_TOPIC_NAME "-"));
+                                                     strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
     if (doubts && !restored && !may_have_lost_records(r))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
