@@ -39,9 +39,19 @@ static bool find_apart(const struct partition_change *b, broker_id id, struct re
     return restore_find_apart(b->c->image, topic_id(b->topic), b->index, id, out);
 }
 
-// Whether the replica's offsets and epochs may be of another history, and so say nothing about this one.
+// Whether the broker has a copy and no notes of a former log, as when the files were rescued to a new disk.
+static bool lacks_notes(const struct partition_change *b, broker_id id)
+{
+    struct restore r;
+    return find_apart(b, id, &r) && r.state == RESTORE_WAITING && r.log.former_end == 0;
+}
+
+// Whether the replica's offsets and epochs may be of another history, and so say nothing about this one. If
+// the last leader has no notes, such copies may be all that is left of the newest records.
 static bool is_foreign(const struct partition_change *b, broker_id id)
 {
+    if (lacks_notes(b, id) && lacks_notes(b, last_leader_of(b->p)))
+        return false;
     struct restore r;
     return find_apart(b, id, &r) && (r.state == RESTORE_REPLACED || r.log.end != r.log.former_end);
 }
@@ -300,8 +310,9 @@ static const char *cause_of_loss(const struct tally *t, broker_id leader)
     if (has_heir(b) || t->last_leader == LEADER_NONE)
         return LOSS_UNCLEAN_ELECTION;
     struct restore replaced; // the last leader knows where its log ended before it got a copy
+    bool knows_end = !lacks_notes(b, t->last_leader) || lacks_notes(b, leader);
     if (own && !is_short && find_apart(b, t->last_leader, &replaced) && replaced.state == RESTORE_WAITING &&
-        own->end >= replaced.log.former_end && t->silent.count == 0)
+        knows_end && own->end >= replaced.log.former_end && t->silent.count == 0)
         return NULL;
     if (is_lost(b, t->last_leader))
         return own && last && last->exact_former_end && makes_up_for_loss(t) && !is_short ? NULL

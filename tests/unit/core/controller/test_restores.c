@@ -172,6 +172,29 @@ static void the_partitions_own_records_go_before_a_longer_copy(void **state)
     assert_false(restores_hold_topic(k->img, topic()));
 }
 
+static void compare_with_a_last_leader_without_notes(log_offset others_end)
+{
+    all_die();
+    restart(1, 3);
+    put_copy(3, 5, 0);
+    answer(1, (struct log){.end = others_end});
+    answer(2, (struct log){.end = others_end - 1});
+    answer(3, (struct log){.end = 100});
+}
+
+static void the_last_leaders_files_on_a_new_disk_go_before_shorter_logs(void **state)
+{
+    compare_with_a_last_leader_without_notes(20);
+    assert_int_equal(leader(), 3);
+}
+
+static void an_older_copy_on_the_last_leaders_new_disk_hides_no_loss(void **state)
+{
+    compare_with_a_last_leader_without_notes(120);
+    assert_int_equal(leader(), 1);
+    assert_string_equal(listed(), "waiting 3;log_lost 3;");
+}
+
 static void replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy(void **state)
 {
     all_die();
@@ -215,6 +238,8 @@ TEST_GROUP("restores")
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_apart),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
+        BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
+        BOTH(an_older_copy_on_the_last_leaders_new_disk_hides_no_loss),
         BOTH(replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy),
         ONCE(the_producer_ids_of_a_copy_are_not_given_out_again),
     };
