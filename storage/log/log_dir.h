@@ -82,6 +82,11 @@ int log_dir_list(struct log_dir *d, int (*each)(void *data, const struct log_dir
 // The same without reading any partition.metadata: `topic_id` is zero unless the manifest has it.
 int log_dir_list_names(struct log_dir *d, int (*each)(void *data, const struct log_dir_entry *e), void *data,
                        struct errmsg *msg);
+// Before any log is opened. If `d` does not expect the partition `name` and the manifest of `from` has it, it
+// was moved by hand, and those notes go with it: it opens as after a clean stop, with *topic_id. False: not
+// so.
+bool log_dir_take_notes(struct log_dir *d, const struct log_dir *from, const char *name,
+                        struct uuid *topic_id);
 // "TOPIC-N" with N a number without sign or leading zeros; the last dash counts. False: no such name.
 bool log_dir_parse_name(const char *name, char topic[250], partition_id *partition, enum log_dir_kind *kind);
 

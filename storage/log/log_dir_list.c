@@ -131,6 +131,22 @@ int log_dir_list_names(struct log_dir *d, int (*each)(void *, const struct log_d
     return list(&(struct listing){d, each, data, msg, false});
 }
 
+bool log_dir_take_notes(struct log_dir *d, const struct log_dir *from, const char *name,
+                        struct uuid *topic_id)
+{
+    const struct log_dir_saved *noted = hmap_get(&from->saved, slice_str(name));
+    if (!noted || !noted->manifest || !(d->has_manifest || d->was_blank) ||
+        hmap_get(&d->saved, slice_str(name)))
+        return false;
+    struct log_dir_saved *own = log_dir__obtain(&d->saved, name, noted->topic_len, noted->partition);
+    char *key = own->name;
+    *own = *noted;
+    own->name = key;
+    *topic_id = own->topic_id;
+    log_dir__touch(d, false);
+    return true;
+}
+
 // ---- retiring ---------------------------------------------------------------------------------------------
 
 // TOPIC-N.UUID-SUFFIX. False: the parts make no name.

@@ -33,7 +33,7 @@ struct dir_recovery {
     atomic_size_t next;     // log to take in this phase
     atomic_uint recovered;  // logs that were scanned
     atomic_uint taken_over; // logs of other software
-    atomic_bool has_copies; // some log was copied in
+    atomic_bool has_copies; // some log was copied or moved in
     atomic_bool failed;
 };
 
@@ -73,6 +73,18 @@ static int note_entry(void *data, const struct log_dir_entry *e)
         (struct found_log){.name = mem_strdup(e->name), .topic_id = e->topic_id, .clean = e->clean};
     d->reads_logs |= !e->from_manifest;
     return 0;
+}
+
+// Without its notes, a partition that was moved from another directory would count as a copy.
+static void find_moved(struct dir_recovery *d, const struct dir_recovery *from)
+{
+    for (size_t i = 0; from != d && from->dir && i < d->count; i++) {
+        struct found_log *f = &d->logs[i];
+        if (log_dir_take_notes(d->dir, from->dir, f->name, &f->topic_id)) {
+            f->clean = true;
+            atomic_store(&d->has_copies, true);
+        }
+    }
 }
 
 static void measure_log(struct dir_recovery *d, struct found_log *f)
@@ -231,6 +243,9 @@ void replica_recover_all(struct replica_manager *m, struct dir_outcome *outcomes
         for (size_t k = 0; d->reads_logs && k < per_dir && k < d->count; k++)
             r.threads[r.threads_count++] = d;
     }
+    for (unsigned i = 0; i < m->dirs_count; i++)
+        for (unsigned from = 0; dirs[i].reads_logs && from < m->dirs_count; from++)
+            find_moved(&dirs[i], &dirs[from]);
     run_phase(&r, node, measure_log);
     run_phase(&r, node, open_beside_others);
     for (unsigned i = 0; i < m->dirs_count; i++)

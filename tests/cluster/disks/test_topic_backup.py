@@ -231,6 +231,37 @@ def test_a_copy_is_held_although_its_broker_stopped_before_the_controller_knew(c
     site.wait_restores(('held', '0 to 299', None))
 
 
+@pytest.mark.parametrize('new_disk', [False, True])
+def test_the_last_leaders_partition_is_moved_to_another_disk_by_hand(cluster, new_disk):
+    site = Site(cluster, 2)
+    leader, follower = site.nodes
+    disk = site.root / 'second-disk'
+
+    def add_disk():
+        leader.extra['log.dirs'] = f'{leader.data},{disk}'
+        leader.format(cluster.cluster_id, '--ignore-formatted')
+    site.brokers.create_topic('orders', [site.ids], {'retention.ms': -1})
+    site.write(SINCE)
+    site.admin('topics', 'trim', 'orders', '--partition', '0', '--before', '10')
+    if not new_disk:
+        leader.stop()
+        add_disk()
+        leader.start()
+        site.settle()
+    follower.stop()
+    site.write(SAVED[:10])
+    leader.stop()
+    if new_disk:
+        add_disk()
+    shutil.move(Path(leader.data, 'orders-0'), disk)
+    kraft.start_all(site.nodes)
+    site.settle()
+    assert site.read() == SINCE[10:] + SAVED[:10]
+    assert site.restores() == []
+    assert site.set_aside(follower) == b''
+    assert new_disk or site.health() == set()  # a broker with a new disk has no proof of its clean stop
+
+
 def restored_topic(cluster):
     """Its records are older than its retention."""
     site = Site(cluster, 1)
