@@ -14,6 +14,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "core/controller/restores.h"
 #include "core/metadata/delta.h"
 #include "core/server/controller_client/auto_topics.h"
 #include "core/server/replicas/replica_manager.h"
@@ -278,6 +279,17 @@ static void warn_of_lower_min_isr(struct server *s, const struct image *image)
     s->min_isr_seen = value;
 }
 
+// The controller keeps the producer ids of a copy out of later blocks only.
+static bool holds_a_new_restore(const struct image *image, const struct image_delta *delta)
+{
+    struct uuid topic;
+    for (int64_t i = 0; i < delta->configs_count; i++)
+        if (restore_section_parse(delta->configs[i].type, delta->configs[i].name, &topic) &&
+            restores_hold_topic(image, topic))
+            return true;
+    return false;
+}
+
 // The data path has this image now.
 static void react_to_image(struct server *s, const struct image *image)
 {
@@ -347,6 +359,8 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     if (delta->partitions_count > 0 || delta->brokers_count > 0)
         log_reports_wake(s->log_reports);
     tier_follow(s->broker.tier, delta);
+    if (holds_a_new_restore(image, delta))
+        producer_ids_discard(s->producer_ids);
     react_to_image(s, image);
 }
 

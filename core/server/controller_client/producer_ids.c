@@ -21,6 +21,7 @@ struct producer_ids {
     int64_t spare, spare_end;       // the block after it; equal: none
     struct channel_request request; // for a block
     bool in_flight;                 // it is under way
+    bool outdated;                  // its block is not to be used
     struct list waiting;            // struct wanted
 };
 
@@ -89,6 +90,10 @@ static enum channel_verdict answer(struct channel_request *r, int err, const voi
     if (a && a->error_code == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     p->in_flight = false;
+    if (p->outdated && a) {
+        ask(p);
+        return CHANNEL_DONE;
+    }
     if (!a || a->error_code != KE_NONE || a->producer_id_len <= 0) { // the client tries again
         while (!list_is_empty(&p->waiting))
             give(LIST_ENTRY(list_pop(&p->waiting), struct wanted, link), KE_COORDINATOR_LOAD_IN_PROGRESS, -1);
@@ -110,6 +115,7 @@ static void ask(struct producer_ids *p)
     p->request.encode = encode;
     p->request.answer = answer;
     p->in_flight = true;
+    p->outdated = false;
     controller_channel_send(p->ch, &p->request);
 }
 
@@ -117,6 +123,12 @@ void producer_ids_prefetch(struct producer_ids *p)
 {
     if (p->end - p->next < IDS_LEFT_MIN && p->spare == p->spare_end)
         ask(p);
+}
+
+void producer_ids_discard(struct producer_ids *p)
+{
+    p->next = p->end = p->spare = p->spare_end = 0;
+    p->outdated = true;
 }
 
 static void arrive(struct node_task *t)

@@ -15,6 +15,8 @@ void producer_ids_free(struct producer_ids *p); // what waits is dropped: the no
 // Asks for a block if few ids are left, so that producers can start while there is no active controller.
 // Call it now and then once the broker is registered: a failed request is not repeated.
 void producer_ids_prefetch(struct producer_ids *p);
+// Gives out no more ids of the blocks that it has or has asked for.
+void producer_ids_discard(struct producer_ids *p);
 // broker_ops.next_producer_id. Any thread; `done` on `loop`, in a later turn.
 void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,
                        void (*done)(void *data, int16_t error, int64_t producer_id));

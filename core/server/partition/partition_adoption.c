@@ -89,6 +89,7 @@ void partition_note_adoption_locked(struct partition *p)
     require_epoch(p, found.highest_epoch, is_copy);
     if (is_copy) {
         a->copy = COPY_DUE;
+        a->copy_end = found.end;
         a->fingerprint = fingerprint_of(p->log, &found);
     } else if (found.kind == PLOG_COPIED_IN) {
         plog_copy_reported(p->log);
@@ -113,6 +114,13 @@ void partition_set_apart(struct partition *p, log_offset id, bool may_repair)
     p->adoption.may_repair = may_repair;
     if (id != 0 || p->adoption.apart_id != APART_UNLISTED)
         p->adoption.apart_id = id;
+    mutex_unlock(&p->lock);
+}
+
+void partition_set_copy_end(struct partition *p, log_offset end)
+{
+    mutex_lock(&p->lock);
+    p->adoption.copy_end = end;
     mutex_unlock(&p->lock);
 }
 

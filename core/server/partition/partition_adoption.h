@@ -27,6 +27,8 @@ void partition_review_adoption_locked(struct partition *p);
 // Takes the lock. `id` is that of the entry that calls the replica apart; 0 none. `may_repair`: its log
 // passes for an earlier state of the leader's, so a damaged replica may still read it.
 void partition_set_apart(struct partition *p, log_offset id, bool may_repair);
+// Takes the lock. The partition goes on from a copy that ends at `end`.
+void partition_set_copy_end(struct partition *p, log_offset end);
 
 // Whether its records may be others than its leader's, so that clients must not read them.
 bool partition_is_apart_locked(const struct partition *p);

@@ -134,6 +134,11 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     if (verdict == PRODUCER_OK) {
         return true;
     }
+    // A producer of the cluster that a copy came from may have had the same id.
+    if (verdict == PRODUCER_DUPLICATE && dup.last_offset < s->p->adoption.copy_end &&
+        dup.timestamp != b.max_timestamp) {
+        verdict = PRODUCER_OUT_OF_ORDER;
+    }
     if (verdict == PRODUCER_DUPLICATE) {
         e->error = KE_NONE;
         e->duplicate = true;

@@ -332,8 +332,11 @@ static void set_apart(const struct image *image, struct partition *p)
     struct restore r;
     bool apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &r);
     struct restore held;
-    bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end &&
-                      !restore_find_held(image, p->topic_id, p->index, &held);
+    bool is_restored = restore_find_held(image, p->topic_id, p->index, &held);
+    if (is_restored) {
+        partition_set_copy_end(p, held.log.end);
+    }
+    bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end && !is_restored;
     partition_set_apart(p, apart ? r.id : 0, is_earlier);
 }
 

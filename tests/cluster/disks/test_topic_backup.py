@@ -4,8 +4,10 @@ import json
 import os
 import re
 import shutil
+import struct
 import subprocess
 import textwrap
+import time
 from pathlib import Path
 
 import kraft
@@ -229,6 +231,29 @@ def test_a_copy_is_held_although_its_broker_stopped_before_the_controller_knew(c
     node.start()
     assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', None))
+
+
+def test_a_producer_is_not_taken_for_one_in_the_copy(cluster):
+    site = Site(cluster, 1, {'log.retention.check.interval.ms': 300000})  # the broker has ids before it notices the copy
+    (node,), now = site.nodes, int(time.time() * 1000)
+    site.brokers.create_topic('other', [site.ids])
+    site.create()
+    site.write(SINCE)
+    theirs = wire.batch([b'theirs'], producer=(5000, 0, 0), time=now)
+    site.brokers.produce('other', theirs)
+    node.stop()
+    copy = shutil.copytree(Path(node.data, 'other-0'), site.root / 'orders-0')
+    node.start()
+    site.hand_out(copy)
+    site.put_back([node], [node])
+    assert site.read() == ['theirs']
+    with wire.Client(node.port) as client:
+        answer = client.call(22, 0, wire.string(None) + struct.pack('>i', 1000))  # InitProducerId
+        assert (answer.i32(), answer.i16()) == (0, wire.NONE) and answer.i64() > 5000
+    site.restart(node)
+    assert site.brokers.produce('orders', theirs) == 0
+    with wire.Client(node.port) as client:
+        assert client.produce('orders', wire.batch([b'ours'], producer=(5000, 0, 0), time=now + 1))[0] == 45  # out of order
 
 
 @pytest.mark.parametrize('new_disk', [False, True])
