@@ -91,14 +91,23 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
 {
     if (!log)
         return noted->end == 0;
-    if (log->adoption.kind == PLOG_COPIED_IN) // it is reported by itself, and says nothing of the other logs
-        return true;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
     if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
         return end == noted->end || noted->end <= plog__load(&log->start);
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
+}
+
+// A copy in the place of a slot's log is reported by itself, and says nothing of the other logs.
+static bool is_replaced(const struct keyed_log *first, const struct witness_table *t,
+                        const struct witness_slot *noted)
+{
+    for (const struct keyed_log *k = first; k; k = k->next)
+        if (k->log->adoption.kind == PLOG_COPIED_IN && k->log->stamp &&
+            &t->slots[k->log->stamp->next_free - 1] == noted)
+            return true;
+    return false;
 }
 
 static const char *compare_logs(struct log_dir *d, const struct witness_table *t)
@@ -115,8 +124,9 @@ static const char *compare_logs(struct log_dir *d, const struct witness_table *t
     }
     const char *doubt = NULL;
     for (const struct witness_slot *s = t->slots; !doubt && s < t->slots + t->count; s++) {
-        const struct partition_log *log = log_of(hmap_get_u64(&logs, s->key), s);
-        if (s->key == 0 || reaches(log, s))
+        const struct keyed_log *first = hmap_get_u64(&logs, s->key);
+        const struct partition_log *log = log_of(first, s);
+        if (s->key == 0 || reaches(log, s) || is_replaced(first, t, s))
             continue;
         doubt = "a log is missing, or differs from what the last process wrote";
         if (log) {

@@ -161,8 +161,9 @@ static void draw_numbers(struct plan_maker *m, struct plan_event *e)
         break;
     case PLAN_COPY:
         e->a = (int64_t)plan_between(r, PLAN_COPY_OLDER, PLAN_COPY_KAFKA);
-        e->b = (int64_t)plan_between(r, 0,
-                                     PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC | PLAN_COPY_UNDECLARED);
+        e->b = (int64_t)plan_between(r, 0, PLAN_COPY_AFTER_KILL | PLAN_COPY_INTO_NEW_TOPIC);
+        if (!m->kinds[PLAN_POWER] && !m->kinds[PLAN_CRASH_AT_CALL] && plan_chance(r, 70))
+            e->b |= PLAN_COPY_UNDECLARED;
         break;
     case PLAN_STORE_ERROR:
     case PLAN_STORE_UNMOUNTED:
@@ -354,6 +355,9 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
         bool named = f->only && (fault || operator_named);
         m->kinds[k] = (named ? f->kinds[k] : drawn) && makes_sense(m->p, (enum plan_kind)k);
     }
+    // A power failure takes the notes that give a copy away, so it must be declared in such a plan.
+    if (m->kinds[PLAN_COPY] && m->p->seed % 2 == 0)
+        m->kinds[PLAN_POWER] = m->kinds[PLAN_CRASH_AT_CALL] = false;
 }
 
 static int by_time(const void *a, const void *b)

@@ -210,8 +210,7 @@ static void excuse_deleted(struct run *r)
     struct sim_copies *book = &r->copies->book;
     const struct plan *plan = r->sim.plan;
     int64_t way = r->copies->event->b;
-    bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH) ||
-                   plan_has_event(plan, PLAN_POWER) || plan_has_event(plan, PLAN_CRASH_AT_CALL);
+    bool crashes = (way & PLAN_COPY_AFTER_KILL) || plan_has_event(plan, PLAN_CRASH);
     while ((way & PLAN_COPY_UNDECLARED) && crashes && book->trimmed < book->count &&
            book->owed[book->trimmed].offset < book->deleted_below)
         book->trimmed++;
