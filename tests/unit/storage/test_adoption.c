@@ -11,6 +11,7 @@
 #include "storage/format/partition_metadata.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_unreported.h"
 #include "storage/log/log_witness.h"
 #include "storage/repair/log_check.h"
 #include "storage/small_file.h"
@@ -133,6 +134,7 @@ static void start(struct broker *b)
     assert_int_equal(rc == ERR_CORRUPT ? plog_load_damaged(b->log, &report, NULL) : rc, 0);
     if (plog_adoption(b->log).kind == PLOG_COPIED_IN)
         plog_adoption_save(b->log);
+    plog_copy_reported(b->log);
 }
 
 // Appends every `step`th offset of [from, to), and rolls at each multiple of `per_segment`.
