@@ -137,6 +137,19 @@ struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags)
                                   has_retention ? (int64_t)bytes_load_be64(value.data + 12) : 0};
 }
 
+// KP_TAG_EPOCH_LIMIT.
+//   0  int64  offset
+void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena)
+{
+    bytes_store_be64(add_value(tags, KP_TAG_EPOCH_LIMIT, sizeof limit, arena), (uint64_t)limit);
+}
+
+log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags)
+{
+    struct slice value = kp_tag_get(tags, KP_TAG_EPOCH_LIMIT);
+    return value.len < sizeof(log_offset) ? 0 : (log_offset)bytes_load_be64(value.data);
+}
+
 // KP_TAG_INTACT, KP_TAG_HAND_OVER and KP_TAG_REPEATED_PROPOSAL. Each is set whatever its value, and so is
 // KP_TAG_HEARD_WITHIN, in which release 0.2.0 sends an int32.
 //   0  int8  1

@@ -107,6 +107,11 @@ struct kp_purged {
 void kp_tag_add_purged(struct kp_unknown_tags *tags, struct kp_purged purged, struct arena *arena);
 struct kp_purged kp_tag_get_purged(const struct kp_unknown_tags *tags);
 
+// Response to a follower, per partition with records below that offset: the leader's plog_epoch_limit().
+#define KP_TAG_EPOCH_LIMIT 10003
+void kp_tag_add_epoch_limit(struct kp_unknown_tags *tags, log_offset limit, struct arena *arena);
+log_offset kp_tag_get_epoch_limit(const struct kp_unknown_tags *tags); // 0 if it is absent
+
 // ---- AlterPartition request, per partition ----
 
 #define KP_TAG_REPEATED_PROPOSAL 10000

@@ -34,6 +34,12 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
            batch_base_offset(batch) < at->log_end && batch_last_offset(batch) >= at->log_end;
 }
 
+// -1 if it proves nothing.
+static leader_epoch epoch_of(const struct follower_response *r, const uint8_t *batch)
+{
+    return batch_base_offset(batch) < r->epoch_limit ? -1 : batch_leader_epoch(batch);
+}
+
 // One bad batch rejects the whole response. Offsets may have gaps, as in a compacted log.
 //
 // No checksum covers a base offset or a leader epoch. A batch that follows a gap or begins an epoch is
@@ -46,13 +52,14 @@ static struct follower_action on_records(const struct follower_position *at,
                                 .records = slice_of(r->records.data, 0),
                                 .high_watermark = r->high_watermark,
                                 .log_start = r->log_start,
+                                .epoch_limit = r->epoch_limit,
                                 .stock_leader = r->stock_leader};
     log_offset next = at->log_end;
-    leader_epoch epoch = at->last_epoch;
+    leader_epoch epoch = at->log_end < r->epoch_limit ? -1 : at->last_epoch;
     size_t seen = 0;
     struct batch_iter it = batch_iter_of(r->records);
     // A batch of a later epoch was written after the leader checked this fetch for divergence (KAFKA-18723).
-    while (batch_iter_next(&it) && batch_leader_epoch(it.batch) <= at->epoch) {
+    while (batch_iter_next(&it) && epoch_of(r, it.batch) <= at->epoch) {
         if (batch_check_crc(it.batch, why) != 0)
             return step(FOLLOWER_RETRY);
         if (seen == 0 && starts_inside(at, r->log_start, it.batch)) {
@@ -61,7 +68,7 @@ static struct follower_action on_records(const struct follower_position *at,
         }
         if (batch_base_offset(it.batch) < next || batch_base_offset(it.batch) > OFFSET_MAX)
             return pause_with(FOLLOWER_REJECT, why, "the offsets of the fetched batches are out of order");
-        leader_epoch stamp = batch_leader_epoch(it.batch);
+        leader_epoch stamp = epoch_of(r, it.batch);
         if (stamp < epoch && stamp != -1) // -1: written without an epoch by an old release of Kafka
             return pause_with(FOLLOWER_REJECT, why,
                               "the leader epochs of the fetched batches are out of order");

@@ -37,6 +37,7 @@ struct follower_response {
     struct slice records;         // batches; the last one may be incomplete
     log_offset purged_below;      // the leader's log may lack tombstones and markers below it; -1 not known
     uint32_t purge_count;         // changes when the leader purges more
+    log_offset epoch_limit;       // the leader epochs of batches below it may fall; 0 none
     bool stock_leader;            // it is Apache Kafka, or Kraft before 0.2
 };
 
@@ -70,6 +71,7 @@ struct follower_action {
     log_offset offset;         // TRUNCATE: where `epoch` or the leader's log ends. Else: its log start
     leader_epoch epoch;        // TRUNCATE: the diverging epoch; -1 none
     log_offset purged_below;   // as in the response that `records` come from
+    log_offset epoch_limit;    // as in that response
     bool stock_leader;         // as in that response
     const char *start_over;    // why a log that the leader's start has not passed is given up; or NULL
 };

@@ -170,6 +170,11 @@ void plog_adoption_save(struct partition_log *log);
 // as in log_prepare.h. Slow.
 void plog_note_start(struct partition_log *log, struct mutex *lock);
 
+// The offset below which the leader epochs of a loaded log may fall, and prove nothing; 0 none.
+log_offset plog_epoch_limit(const struct partition_log *log);
+// The batches of the next plog_append_copied come from a log with this limit.
+void plog_inherit_epoch_limit(struct partition_log *log, log_offset limit);
+
 // ---- state ------------------------------------------------------------------------------------------------
 const char *plog_topic(const struct partition_log *log);
 partition_id plog_partition(const struct partition_log *log);

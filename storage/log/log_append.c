@@ -243,7 +243,9 @@ static void note_run(struct partition_log *log, struct segment *s, const struct 
     log_offset next = batch_next_offset(batches[count - 1].data);
     plog__hint(log, next, s->base, s->size);
     plog__store(&log->end, next);
-    log_witness__note(log, batch_leader_epoch(batches[count - 1].data));
+    const uint8_t *last = batches[count - 1].data;
+    log_witness__note(log,
+                      batch_base_offset(last) < log->loaded->epoch_limit ? -1 : batch_leader_epoch(last));
 }
 
 // ---- append -----------------------------------------------------------------------------------------------
@@ -378,6 +380,7 @@ int plog_append_copied(struct partition_log *log, struct slice bytes, time_ms no
         struct plog_append_result written;
         rc = plog_append(log, run, count, PLOG_AS_FOLLOWER | (ready ? PLOG_NO_ROLL : 0), now, &written, msg);
     }
+    plog_inherit_epoch_limit(log, 0);
     return rc;
 }
 

@@ -39,21 +39,36 @@ int plog__epoch_limit_load(struct partition_log *log, struct errmsg *msg)
     return rc;
 }
 
+log_offset plog_epoch_limit(const struct partition_log *log)
+{
+    return log->loaded ? log->loaded->epoch_limit : 0;
+}
+
+void plog_inherit_epoch_limit(struct partition_log *log, log_offset limit)
+{
+    if (log->loaded)
+        log->loaded->epoch_limit_told = limit;
+}
+
+// A limit above the end holds only while the batches come from a log that has it.
 int plog__epochs_before_append(struct partition_log *log, const struct slice *batches, unsigned count,
                                struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
-    log_offset before = l->epoch_limit, limit = before;
-    leader_epoch last = epoch_cache_at(&l->epochs, plog_end_offset(log) - 1);
+    log_offset before = l->epoch_limit, end = plog_end_offset(log), told = l->epoch_limit_told;
+    log_offset limit = told > end ? told : before < end ? before : end;
+    leader_epoch last = epoch_cache_at(&l->epochs, end - 1);
     for (unsigned i = 0; i < count && !log->no_producers; i++) {
         leader_epoch epoch = batch_leader_epoch(batches[i].data);
-        if (epoch >= 0 && epoch < last)
+        if (epoch >= 0 && epoch < last && batch_base_offset(batches[i].data) > limit)
             limit = batch_base_offset(batches[i].data);
         last = epoch >= 0 ? epoch : last;
     }
     int rc = plog__epoch_limit_set(log, limit, msg);
     if (rc)
         apply_limit(l, before);
+    else if (told > end) // the leader would take the last of them for that of the batches to come
+        epoch_cache_clear(&l->epochs);
     return rc;
 }
 

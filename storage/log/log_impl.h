@@ -71,6 +71,7 @@ struct log_loaded {
     log_offset history_below;                      // `epochs` can be relied on below this offset
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     log_offset epoch_limit;                        // see log_epochs.c; 0 none
+    log_offset epoch_limit_told;                   // the leader's, for the next append; 0 none
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one

@@ -162,6 +162,7 @@ struct partition_read {
     struct chunk *memory;         // replicas only: `range` lies in it instead of a file; release it
     bool tells_purge;             // `purge` is set: a replica or a mirror reads a compacted log
     struct log_purge purge;       // at the moment of the read
+    log_offset epoch_limit;       // for a replica that reads below it; else 0
     int64_t delete_retention_ms;  // of the topic, with `purge`
     struct plog_aborted *aborted; // mem_alloc, NULL none
     unsigned aborted_count;       // number of them

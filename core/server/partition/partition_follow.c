@@ -96,6 +96,7 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     struct partition_state *s = &p->state;
     p->damage.start_over = NULL;
     plog_purge_inherit(p->log, a->purged_below, a->records);
+    plog_inherit_epoch_limit(p->log, a->epoch_limit);
     int err = plog_append_copied(p->log, a->records, now, why);
     if (err == 0)
         partition_appended_locked(p, a->records.len);

@@ -317,6 +317,9 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         out->delete_retention_ms = p->rules->log->delete_retention_ms;
         out->purge = plog_purge_state(p->log);
         out->tells_purge = out->purge.below > 0 || p->rules->log->cleanup_compact;
+        // A follower cannot find a divergence below the limit, so that must all be committed.
+        log_offset limit = plog_epoch_limit(p->log);
+        out->epoch_limit = args->offset < limit && limit <= p->state.high_watermark ? limit : 0;
     }
     if (args->watch != NULL) {
         args->watch->wakes_on = args->wakes_on;

@@ -193,6 +193,7 @@ static void read_partition(struct fetcher *f, struct uuid topic_id,
     struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
     response.purged_below = purged.below;
     response.purge_count = purged.count;
+    response.epoch_limit = kp_tag_get_epoch_limit(&p->unknown_tags);
     struct errmsg why;
     why.text[0] = '\0';
     struct follower_action action = follower_on_fetch(&e->at, &response, &why);

@@ -2,6 +2,7 @@
 """A leader writes only in an epoch above those in its log, also if the metadata has gone back."""
 import shutil
 import struct
+from pathlib import Path
 
 import disaster
 import kraft
@@ -60,3 +61,30 @@ def test_records_written_under_older_metadata_survive_a_crash(cluster, tmp_path,
     found = epochs(brokers.nodes[0])
     assert len(found) == 7
     assert found == sorted(set(found))
+
+
+@pytest.mark.parametrize('fetch_bytes', [1, 1 << 20])
+def test_a_log_whose_epochs_fall_gets_a_new_replica(cluster, fetch_bytes):
+    falling = [0, 5, 5, 1, 7, 2, 2, 3]
+    brokers = replicated.start(cluster, 2, extra={'replica.fetch.max.bytes': fetch_bytes})
+    first, second = brokers.nodes
+    brokers.create_topic('t', [[first.id]])
+    brokers.produce('t', wire.batch())
+    first.stop()
+    for path in Path(first.data, 't-0').iterdir():
+        if path.name != 'partition.metadata':
+            path.unlink()
+    batches = [wire.batch(base=offset) for offset in range(len(falling))]
+    stored = b''.join(b[:12] + struct.pack('>i', epoch) + b[16:] for b, epoch in zip(batches, falling, strict=True))
+    Path(first.data, 't-0', f'{0:020}.log').write_bytes(stored)
+    first.start()
+    assert brokers.produce('t', wire.batch()) == len(falling)
+
+    kraft.admin(first.address, 'topics', 'alter', '--topic', 't', '--replication-factor', '2')
+    brokers.wait_isr('t', [first.id, second.id])
+    second.kill()
+    second.start()
+    assert brokers.produce('t', wire.batch()) == len(falling) + 1
+    brokers.wait_equal('t', [first.id, second.id])
+    assert epochs(second)[:len(falling)] == falling
+    assert not list(Path(second.data).glob('t-0/*.cutoff'))

@@ -127,6 +127,9 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
     if (r->tells_purge && rq->version >= TAGS_FROM) {
         tell_purge(op, r, a);
     }
+    if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
+        kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
+    }
     if (rq->loop->stats != NULL) {
         request_stats_error(rq, a->error_code);
         traffic_add(s->item->partition, TRAFFIC_FETCHES, 1);
