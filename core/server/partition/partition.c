@@ -515,10 +515,11 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
 }
 
 // In a tiered log, a local start that is saved without its log start looks like lost segments.
-int16_t partition_persist_log_start(struct partition *p)
+int partition_note_log_start(struct partition *p)
 {
-    if (partition_save_log_start(p) != 0) {
-        return KE_KAFKA_STORAGE_ERROR;
+    int err = partition_save_log_start(p);
+    if (err != 0) {
+        return err;
     }
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
@@ -527,6 +528,14 @@ int16_t partition_persist_log_start(struct partition *p)
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
+    return 0;
+}
+
+int16_t partition_persist_log_start(struct partition *p)
+{
+    if (partition_note_log_start(p) != 0) {
+        return KE_KAFKA_STORAGE_ERROR;
+    }
     struct log_dir *dir = atomic_load(&p->dir);
     return dir != NULL && log_dir_checkpoint_now(dir, NULL) == 0 ? KE_NONE : KE_KAFKA_STORAGE_ERROR;
 }

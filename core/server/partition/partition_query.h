@@ -53,6 +53,8 @@ int16_t partition_guard_producer(struct partition *p, const struct producer_batc
 
 // Makes the log start of a tiered log durable unless the head has it. Returns an ERR_ code. Blocks.
 int partition_save_log_start(struct partition *p);
+// The same, and writes the log start into the partition's own directory (plog_note_start).
+int partition_note_log_start(struct partition *p);
 
 // The end offset of the largest epoch at or below `epoch` (KIP-101). Both results are -1 if there is none.
 int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, bool leader_only,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A partition whose directory was replaced answers from its files, whichever request comes first."""
 import shutil
+import struct
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ import wire
 
 VALUES = [b'%d' % i for i in range(5)]
 EARLIEST = -2
+DELETE_RECORDS = 21
 
 
 def eventually(call, expected):
@@ -47,3 +49,28 @@ def test_the_first_request_sees_the_copy(cluster, end):
     log = node.log_tail(1000)
     assert log.count('adopted a log that was copied in log=end-0 start_offset=0 end_offset=5 ') == 1, log
     assert 'If it is a backup' in log and len(list(Path(node.data).glob('foreign-0.*-stray/*.log'))) == 1, log
+
+
+def test_a_backup_undoes_a_trim_of_several_partitions_after_a_kill(cluster, tmp_path):
+    node = cluster.single()
+    partitions = range(2)
+    with wire.Client(node.port) as c:
+        c.create_topics(['t'], partitions=len(partitions), configs=[('retention.ms', '-1')])
+        for partition in partitions:
+            assert c.produce('t', wire.batch(VALUES), partition) == (0, 0)
+    node.stop()
+    shutil.copytree(node.data, tmp_path / 'backup')
+    node.start()
+    with wire.Client(node.port) as c:
+        for partition in partitions:
+            eventually(lambda partition=partition: c.list_offset('t', EARLIEST, partition), 0)
+        trims = wire.array([struct.pack('>iq', partition, 3) for partition in partitions])
+        c.call(DELETE_RECORDS, 0, wire.array([wire.string('t') + trims]) + struct.pack('>i', 10000))
+        assert [c.list_offset('t', EARLIEST, partition)[-1] for partition in partitions] == [3, 3]
+    node.kill()
+    for partition in partitions:
+        shutil.copytree(tmp_path / 'backup' / f't-{partition}', Path(node.data, f't-{partition}'), dirs_exist_ok=True)
+    node.start()
+    with wire.Client(node.port) as c:
+        for partition in partitions:
+            eventually(lambda partition=partition: c.list_offset('t', EARLIEST, partition), 0)

@@ -83,13 +83,12 @@ static void look_again(struct node_timer *t)
     look((struct delete_op *)(void *)((char *)t - offsetof(struct delete_op, timer)));
 }
 
-// One checkpoint for each directory covers all of its partitions. A tiered one first writes a file of its
-// own.
+// One checkpoint for each directory covers all of its partitions. Each first writes its own files.
 static void persist(struct node_job *j)
 {
     struct delete_op *op = LIST_ENTRY(j, struct delete_op, job);
     for (int32_t i = 0; i < op->parts_count; i++) {
-        if (partition_save_log_start(op->parts[i].partition) != 0)
+        if (partition_note_log_start(op->parts[i].partition) != 0)
             op->parts[i].disk_error = KE_KAFKA_STORAGE_ERROR;
     }
     struct hmap by_dir; // the latest part in each directory
