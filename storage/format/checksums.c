@@ -13,7 +13,7 @@ void checksums_format(const struct checksums *c, struct strbuf *out)
 {
     strbuf_init(out);
     strbuf_printf(out, FIRST_LINE "\n%lld %lld", (long long)c->epochs, (long long)c->purged_below);
-    if (c->start > 0)
+    if (c->start >= 0)
         strbuf_printf(out, " %lld", (long long)c->start);
     strbuf_printf(out, "\n");
     for (unsigned i = 0; i < c->count; i++) {
@@ -43,6 +43,8 @@ static bool parse(struct checksums *c, struct slice text)
         !text_word_number(&line, &c->epochs) || !text_word_number(&line, &c->purged_below) ||
         c->purged_below < 0)
         return false;
+    if (!text_word_number(&line, &c->start))
+        c->start = -1;
     c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
     while (text_line(&rest, &line)) {
         struct slice words = line, word;

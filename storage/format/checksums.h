@@ -2,7 +2,7 @@
 // The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
 //
 //   kraft-checksums 1
-//   EPOCHS-CRC PURGED-BELOW [START]                        the log start, if it is above the first base
+//   EPOCHS-CRC PURGED-BELOW [START]                        a log start above the first base, or 0; since 0.4
 //   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
 //   end CRC                                                of all bytes before this line
 //
@@ -31,7 +31,7 @@ struct checksums {
     log_offset purged_below;            // see log_purge.h
     struct checksums_segment *segments; // by mem_alloc
     unsigned count;                     // of them
-    log_offset start;                   // 0 none; never parsed, it only makes a trim change the file
+    log_offset start;                   // -1: the file does not say
 };
 
 void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`

@@ -5,6 +5,7 @@
 #include "core/record/crc32c.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
+#include "storage/log/log_prepare.h"
 #include "storage/log/log_witness.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
@@ -139,7 +140,7 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
 {
     const struct log_loaded *l = log->loaded;
     struct checksums c = {l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments),
-                          l->count, 0};
+                          l->count, -1};
     if (l->count && plog_start_offset(log) > l->segments[0]->base)
         c.start = plog_start_offset(log);
     for (unsigned i = 0; i < l->count; i++) {
@@ -152,6 +153,12 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
              s->has_aborted ? segment_checksum(s, LAYOUT_TXNINDEX) : 0}};
     }
     checksums_format(&c, text);
+    if (c.start < 0 &&
+        crc32c(text->data, text->len) != l->checksums.written) { // else an older release's stays
+        c.start = 0;
+        strbuf_fini(text);
+        checksums_format(&c, text);
+    }
     mem_free(c.segments);
 }
 
@@ -174,7 +181,7 @@ static int replace_or_remove(struct partition_log *log, struct slice text, struc
     return rc;
 }
 
-int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+static int bring_up_to_date(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
     if (log->no_producers || l->count == 0)
@@ -183,7 +190,7 @@ int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *loc
     int rc = l->holes_unstored ? plog__holes_store(log, msg) : 0;
     if (rc && plog_is_damaged(log) && plog__may_be_compacted(log)) {
         l->checksums.written = CHECKSUM_UNKNOWN;
-        return rc == ERR_NOSPACE ? 0 : rc;
+        return rc;
     }
     struct strbuf text;
     plog__checksums_format(log, &text);
@@ -196,6 +203,12 @@ int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *loc
         l->checksums.names = names + outdated; // with its own
     }
     log_witness__stamp(log, l->checksums.written);
+    return rc;
+}
+
+int plog__checksums_write_unlocking(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    int rc = bring_up_to_date(log, lock, msg);
     return rc == ERR_NOSPACE ? 0 : rc;
 }
 
@@ -206,11 +219,31 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
 
 void plog_note_start(struct partition_log *log, struct mutex *lock)
 {
+    log_offset start = plog_start_offset(log);
+    if (!plog__active(log) || log->no_producers || log_dir_is_offline(log->dir) ||
+        start <= plog__load(&log->proven_start))
+        return;
+    log_offset first = log->loaded->segments[0]->base;
+    char dir[LAYOUT_PATH_BYTES];
+    struct segment_place at;
+    plog__place(log, dir, &at);
     struct errmsg why = {""};
-    int rc =
-        log->loaded && !log_dir_is_offline(log->dir) ? plog__checksums_write_unlocking(log, lock, &why) : 0;
-    if (rc)
+    plog_prepare_flush(log, lock); // for the epoch file
+    int rc = bring_up_to_date(log, lock, &why);
+    if (rc == 0) {
+        if (lock)
+            mutex_unlock(lock);
+        rc = plog__checksums_sync(&at, &why);
+        if (lock)
+            mutex_lock(lock);
+    }
+    if (rc == 0) {
+        plog__store(&log->proven_first, first);
+        plog__store(&log->proven_start, start);
+        log_dir__touch(log->dir, false);
+    } else if (rc != ERR_NOSPACE) {
         (void)plog__failed(log, rc, &why, "cannot note the log start");
+    }
 }
 
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)

@@ -515,6 +515,8 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->topic_id = log->topic_id;
         s->start = plog__load(&log->start);
         s->first_base = plog__load(&log->first_base);
+        s->proven_first = plog__load(&log->proven_first);
+        s->proven_start = plog__load(&log->proven_start);
         s->end = plog__load(&log->end);
         s->watermark = plog__load(&log->watermark);
         s->recovery = plog__load(&log->recovery);
@@ -570,6 +572,10 @@ static int sync_closed(struct log_dir *d, struct errmsg *msg)
         struct log_dir_saved *s = slot->value;
         if (s->manifest)
             s->recovery = s->end;
+        if (s->manifest && s->changed && s->stamp >= 0) {
+            s->proven_first = s->first;
+            s->proven_start = s->start;
+        }
     }
     return rc;
 }

@@ -24,6 +24,7 @@ struct log_dir_saved {
     partition_id partition;
     log_offset recovery, watermark, start; // -1: not in that file
     log_offset clean_offset;               // of the cleaner checkpoint; 0: not in it
+    log_offset proven_first, proven_start; // as in struct partition_log
     bool damaged;                          // the log was closed with a hole
     bool manifest;                         // the rest is known as well
     bool changed;                          // written to since the directory was opened

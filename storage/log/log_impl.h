@@ -98,6 +98,8 @@ struct partition_log {
     _Atomic int64_t clean_offset;     // compacted below this offset; 0 never
     _Atomic int64_t first_base;       // base offset of the first segment, once its name tells it after a
                                       // crash too; -1 not known
+    _Atomic int64_t proven_first;     // after any crash, no segment with records begins below it; 0 not known
+    _Atomic int64_t proven_start;     // the same for the start that first segment and `checksums` show
     _Atomic int64_t recovery_on_disk; // recovery point that the checkpoint file has
     int64_t recovery_pending;         // the one being written to it (checkpoint writer only)
     uint64_t size;                    // bytes of all segments

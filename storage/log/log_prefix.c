@@ -7,6 +7,7 @@
 #include "core/base/mem.h"
 #include "storage/format/remote_prefix.h"
 #include "storage/log/log_holes.h"
+#include "storage/log/log_witness.h"
 
 #define BATCH_OFFSETS_MAX (1 << 24) // more records than producers put into one batch
 
@@ -204,6 +205,7 @@ static int add_front(struct partition_log *log, log_offset offset, struct errmsg
     }
     vfs_file_unref(file);
     plog__store(&log->first_base, -1);
+    log_witness__stamp(log, LOG_STAMP_UNKNOWN); // it names the first segment
     l->generation++;
     l->names_changed++;
     return 0;
@@ -215,7 +217,10 @@ int plog_prefix_reclaim(struct partition_log *log, log_offset offset, struct err
     if (rc || offset >= plog_start_offset(log))
         return rc;
     struct log_loaded *l = log->loaded;
-    rc = offset < l->segments[0]->base ? add_front(log, offset, msg) : 0;
+    if (plog__withdraw_proven(log, 0)) // a repair fills the front without an append
+        rc = log_dir_checkpoint_now(log->dir, msg);
+    if (rc == 0 && offset < l->segments[0]->base)
+        rc = add_front(log, offset, msg);
     if (rc)
         return plog__failed(log, rc, msg, "cannot lower the local start");
     struct epoch_cache epochs;

@@ -100,9 +100,11 @@ static bool replace_unlocking(struct partition_log *log, const char *name, struc
                               struct mutex *lock)
 {
     struct errmsg why = {""};
-    mutex_unlock(lock);
+    if (lock)
+        mutex_unlock(lock);
     int rc = plog__replace_file(log, name, bytes, false, &why);
-    mutex_lock(lock);
+    if (lock)
+        mutex_lock(lock);
     if (rc && rc != ERR_NOSPACE)
         (void)plog__failed(log, rc, &why, "flush failed");
     log->loaded->names_changed += rc == 0;

@@ -308,6 +308,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
     plog__store(&log->end, offset);
     plog__store(&log->recovery, offset);
     plog__store(&log->watermark, offset);
+    (void)plog__withdraw_proven(log, offset);
     l->unflushed_since = -1;
     log->changed = true;
     log_dir__touch(log->dir, false);

@@ -49,6 +49,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
         partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete || partition_starts_remotely_locked(p)) {
             (void)replica_retention_step_locked(m, p, &files, &wl);
+            plog_note_start(p->log, &p->lock);
         }
     }
     mutex_unlock(&p->lock);

@@ -21,7 +21,7 @@ def eventually(call, expected):
     assert answer[-1] == expected
 
 
-@pytest.mark.parametrize('end', ['stop', 'kill'])
+@pytest.mark.parametrize('end', ['stop', 'kill', 'reboot'])
 def test_the_first_request_sees_the_copy(cluster, end):
     node = cluster.single()
     homes = {name: Path(node.data, f'{name}-0') for name in ('start', 'end', 'write', 'foreign')}
@@ -32,7 +32,9 @@ def test_the_first_request_sees_the_copy(cluster, end):
         for name in homes:
             assert c.produce(name, wire.batch([b'trimmed'])) == (0, 0)
             assert c.delete_records(name, 1) == (1, 0)
-    getattr(node, end)()
+    (node.stop if end == 'stop' else node.kill)()
+    if end == 'reboot':
+        node.reboot()
     for name, home in homes.items():
         shutil.rmtree(home)
         shutil.copytree(Path(node.data, 'source-0'), home)

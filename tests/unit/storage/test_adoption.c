@@ -360,6 +360,98 @@ static void a_backup_of_a_running_broker_ends_with_its_last_whole_batch(void **s
     end(&b);
 }
 
+static void crash_machine(struct broker *b)
+{
+    stop(b, KILLED);
+    vfs_faulty_crash_hard(b->store.disk);
+    clear_memory(&b->memory);
+}
+
+static void a_backup_returns_deleted_records_after_a_power_failure(void **state)
+{
+    static const log_offset starts[] = {5, 13, 25};
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        for (enum copying copying = REPLACE; copying < COPYINGS; copying++) {
+            if (starts[i] < PER_SEGMENT && copying == OVERWRITE_LOGS) // changes nothing
+                continue;
+            struct broker b;
+            begin(&b);
+            write_up_to(&b, 25, 1);
+            stop_and_back_up(&b);
+            delete_below(&b, starts[i]);
+            plog_note_start(b.log, NULL);
+            crash_machine(&b);
+            put_back(&b, copying);
+            start(&b);
+            assert_adopted(&b, 0, 25, 25);
+            end(&b);
+        }
+    }
+}
+
+static void a_backup_that_was_not_looked_at_before_a_power_failure_is_adopted(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    delete_below(&b, 10);
+    stop_and_back_up(&b);
+    delete_below(&b, 23);
+    stop(&b, STOPPED);
+    put_back(&b, REPLACE);
+    store_open_dir(&b.store);
+    b.log = store_reopen(&b.store, "t", true, NULL);
+    stop(&b, KILLED);
+    clear_memory(&b.memory);
+    start(&b);
+    assert_adopted(&b, 10, 25, 15);
+    end(&b);
+}
+
+static void a_log_that_has_started_over_lower_is_no_copy(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    delete_below(&b, 23);
+    plog_note_start(b.log, NULL);
+    assert_int_equal(log_dir_checkpoint(b.store.dir, NULL), 0);
+    assert_int_equal(plog_truncate_fully(b.log, 1, NULL), 0);
+    write_up_to(&b, 30, 1);
+    assert_int_equal(plog_flush_all(b.log, NULL), 0);
+    plog_drop(b.log);
+    store_drop_dir(&b.store);
+    vfs_faulty_crash_hard(b.store.disk);
+    start(&b);
+    assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+    assert_serves(&b, 1, 30, 29);
+    end(&b);
+}
+
+// It writes `checksums` without the start, and may crash before its first checkpoint.
+static void an_older_release_undoes_no_trim(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    assert_int_equal(plog_flush_all(b.log, NULL), 0);
+    delete_below(&b, 13);
+    plog_note_start(b.log, NULL);
+    crash_machine(&b);
+    struct checksums listed;
+    struct strbuf text;
+    assert_true(checksums_parse(&listed, vfs_faulty_peek(b.store.disk, path_of(CHECKSUMS_NAME), false)));
+    listed.start = -1;
+    checksums_format(&listed, &text);
+    assert_int_equal(small_file_write(fs_of(&b), path_of(CHECKSUMS_NAME), strbuf_slice(&text), NULL), 0);
+    strbuf_fini(&text);
+    mem_free(listed.segments);
+    start(&b);
+    assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+    assert_serves(&b, 13, 25, 12);
+    end(&b);
+}
+
 // ---- copies of other logs
 static void three_epochs(struct broker *b)
 {
@@ -642,6 +734,10 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_backup_undoes_a_trim_inside_a_segment),
         cmocka_unit_test(a_backup_serves_all_that_its_segments_hold),
         cmocka_unit_test(a_backup_of_a_running_broker_ends_with_its_last_whole_batch),
+        cmocka_unit_test(a_backup_returns_deleted_records_after_a_power_failure),
+        cmocka_unit_test(a_backup_that_was_not_looked_at_before_a_power_failure_is_adopted),
+        cmocka_unit_test(a_log_that_has_started_over_lower_is_no_copy),
+        cmocka_unit_test(an_older_release_undoes_no_trim),
         cmocka_unit_test(a_longer_copy_takes_the_place_of_a_short_log_or_of_none),
         cmocka_unit_test(records_of_a_lower_epoch_behind_a_copy_survive_a_kill),
         cmocka_unit_test(kafkas_copy_may_have_gaps_and_falling_epochs),
