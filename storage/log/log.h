@@ -294,7 +294,9 @@ int plog_locate(struct partition_log *log, log_offset offset, log_offset *segmen
                 struct errmsg *msg);
 
 // ---- leader epochs ----------------------------------------------------------------------------------------
-leader_epoch plog_last_epoch(struct partition_log *log);                  // -1 none
+leader_epoch plog_last_epoch(struct partition_log *log); // -1 none
+// The same, but at most what the epoch file had when the log was loaded. No flipped bit can raise it.
+leader_epoch plog_confirmed_epoch(struct partition_log *log);
 leader_epoch plog_epoch_of(struct partition_log *log, log_offset offset); // epoch of a record; -1 not known
 // Largest epoch <= `epoch` and its end offset (start of the next one, or the log end). Returns false (-1, -1)
 // if there is none.

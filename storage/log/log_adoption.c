@@ -351,7 +351,8 @@ static bool has_same_bounds(const struct survey *v)
 {
     const struct partition_log *log = v->log;
     const struct log_loaded *l = log->loaded;
-    return l->segments[0]->base == log->notes.first && v->end == log->notes.end &&
+    return !has_file(log, LOG_RESTORED_NAME) && l->segments[0]->base == log->notes.first &&
+           v->end == log->notes.end &&
            (l->checksums.found ? !is_other_list(log) : has_file(log, EPOCH_CACHE_NAME));
 }
 

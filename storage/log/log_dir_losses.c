@@ -128,11 +128,17 @@ static log_offset former_end_of(const struct log_dir_saved *s, log_offset end)
     return had > end ? had : 0;
 }
 
+// A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
+static bool ends_as_noted(const struct partition_log *log)
+{
+    return log && log->stamp && log->notes.exact && log->notes.end == plog_end_offset(log);
+}
+
 void log_dir_find_losses(struct log_dir *d)
 {
     struct hmap open;
     hmap_init(&open, HMAP_SLICE);
-    bool urgent = d->was_blank; // the lock file has erased the evidence, or the next sync note will
+    bool urgent = d->was_blank; // the lock file has erased the evidence, or the next notes will
     mutex_lock(&d->mutex);
     LIST_FOR_EACH(it, &d->logs)
     {
@@ -153,8 +159,10 @@ void log_dir_find_losses(struct log_dir *d)
         const struct partition_log *log = hmap_get(&open, slice_str(s->name));
         struct slice topic = slice_of(s->name, s->topic_len);
         log_offset former_end = former_end_of(s, log ? plog_end_offset(log) : 0);
-        if (former_end > 0 && !slice_equal_str(topic, "__cluster_metadata"))
+        if (former_end > 0 && !ends_as_noted(log) && !slice_equal_str(topic, "__cluster_metadata")) {
             (void)add(d, topic, s->partition, former_end);
+            urgent = true;
+        }
     }
     if (d->was_blank)
         (void)add(d, SLICE_LIT(BLANK_TOPIC), 0, LOG_LOST_WHOLE);

@@ -79,6 +79,12 @@ void plog__begin_epoch(struct partition_log *log, leader_epoch epoch, log_offset
         log->changed = true;
 }
 
+leader_epoch plog_confirmed_epoch(struct partition_log *log)
+{
+    leader_epoch last = plog_last_epoch(log);
+    return log->loaded && log->loaded->filed_epoch < last ? log->loaded->filed_epoch : last;
+}
+
 // The epoch of the last batch in front of `offset`, or of the first one from there on; -1 if its segment has
 // none.
 static leader_epoch epoch_beside(struct partition_log *log, log_offset offset, bool in_front)
@@ -221,6 +227,7 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
         l->checksums.epochs = crc32c(text, len);
         rc = epoch_cache_parse(&l->epochs, slice_of(text, len), &why);
         mem_free(text);
+        l->filed_epoch = rc == 0 ? epoch_cache_last(&l->epochs) : 0;
         if (rc == 0 && recorded != CHECKSUM_UNKNOWN && recorded != l->checksums.epochs) {
             rc = ERR_CORRUPT;
             upto = plog_recovery_point(log); // a power failure may be the cause; recovery judges the rest

@@ -69,6 +69,7 @@ struct log_loaded {
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
     log_offset history_below;                      // `epochs` can be relied on below this offset
+    leader_epoch filed_epoch;                      // the last one in its file, at the load
     log_offset gap_limit;                          // see log_gaps.c; -1 none
     log_offset epoch_limit;                        // see log_epochs.c; 0 none
     log_offset epoch_limit_told;                   // the leader's, for the next append; 0 none

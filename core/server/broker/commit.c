@@ -56,6 +56,8 @@ static void start_wait(struct commit *c, struct commit_part *part)
                                       .replicate = c->acks == -1 && !part->entry.acked,
                                       .hold = c->acks == 1 && !part->entry.acked,
                                       .flush = c->acks != 0 && part->entry.flush_due};
+    if (c->acks == 0 && part->entry.flush_due)
+        partition_want_flush(part->partition);
     commit_wait_start(&part->wait);
     if (part->wait.active) {
         c->waiting++;

@@ -404,6 +404,11 @@ bool partition_await_flush(struct partition *p, struct partition_ack *ack)
     return waits;
 }
 
+void partition_want_flush(struct partition *p)
+{
+    p->env->want_flush(p);
+}
+
 bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error, struct wake_list *wl)
 {
     mutex_lock(&p->lock);

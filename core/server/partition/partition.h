@@ -112,6 +112,7 @@ static inline bool partition_needs_load(struct partition *p)
 }
 // Waits for the disk; the manager's flusher is told. False: it is there already.
 bool partition_await_flush(struct partition *p, struct partition_ack *ack);
+void partition_want_flush(struct partition *p); // starts one that nobody waits for
 void partition_forget_ack(struct partition *p,
                           struct partition_ack *ack); // takes it out again, if it is still in
 bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack); // ack->error is final

@@ -71,8 +71,9 @@ static bool can_report(const struct partition *p)
 void partition_note_epochs_locked(struct partition *p, bool older_metadata, bool alone)
 {
     MUST_HOLD(&p->lock);
-    if (can_report(p) && (older_metadata || alone || !plog_is_loaded(p->log)))
-        require_epoch(p, plog_last_epoch(p->log), older_metadata);
+    if (can_report(p))
+        require_epoch(p, older_metadata || alone ? plog_last_epoch(p->log) : plog_confirmed_epoch(p->log),
+                      older_metadata);
 }
 
 void partition_note_adoption_locked(struct partition *p)

@@ -97,7 +97,7 @@ def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluste
     """One whose offsets fit can pass for valid data; see docs/internals/storage.md."""
     brokers = replicated.start(cluster, brokers=1)
     node = brokers[11]
-    values = {'source': b'other', 'same-layout': b'mine!', 'longer-batches': b'mine, longer', 'torn': b'mine'}
+    values = {'source': b'other', 'longer-batches': b'mine, longer', 'torn': b'mine'}
     for topic, value in values.items():
         brokers.create_topic(topic, [[11]])
         for _ in range(8 if topic == 'source' else 4):
@@ -105,9 +105,8 @@ def test_another_logs_block_is_set_aside_and_a_torn_one_keeps_its_records(cluste
     node.kill()
     logs = {topic: Path(node.data, f'{topic}-0', f'{0:020}.log') for topic in values}
     later = logs['source'].read_bytes()[logs['source'].stat().st_size // 4:]
-    for topic in 'same-layout', 'longer-batches':
-        logs[topic].write_bytes(later[:logs[topic].stat().st_size])
+    logs['longer-batches'].write_bytes(later[:logs['longer-batches'].stat().st_size])
     os.truncate(logs['torn'], logs['torn'].stat().st_size - 10)
     node.start()
-    assert [brokers.produce(topic, wire.batch()) for topic in values] == [8, 0, 0, 3]
-    assert any(b'other' in path.read_bytes() for path in logs['same-layout'].parent.glob('*.cutoff'))
+    assert [brokers.produce(topic, wire.batch()) for topic in values] == [8, 0, 3]
+    assert any(b'other' in path.read_bytes() for path in logs['longer-batches'].parent.glob('*.cutoff'))

@@ -176,7 +176,9 @@ void sim_ledger_lost(struct ledger_partition *p, uint64_t since_ms)
 void sim_ledger_check_told(struct sim_ledger *l, const struct ledger_partition *p,
                            const struct ledger_slot *slot)
 {
-    sim_ledger_lost(sim_ledger_find(l, p->topic_id, p->partition), slot->since_ms);
+    // A topic that flushes serves a record while its sync is under way, and has promised nothing yet.
+    if ((slot->flags & SLOT_ACKED) || !plan_topic_is_flushed(l->sim->plan, p->topic))
+        sim_ledger_lost(sim_ledger_find(l, p->topic_id, p->partition), slot->since_ms);
     struct ledger_partition without = *p;
     without.disk_ms = 0;
     if (p->told_ms >= p->disk_ms || sim_ledger_may_be_lost(&without, slot))

@@ -67,17 +67,6 @@ struct world_host *sim_load_operator_host(const struct sim_load *l)
     return l->operator_client->host;
 }
 
-bool topic_is_flushed(const struct sim_load *l, const char *name)
-{
-    char flushed[PLAN_NAME_BYTES];
-    for (uint32_t number = 0; number < l->sim->plan->flushed_topics; number++) {
-        plan_topic_name(l->sim->plan, number, flushed);
-        if (strcmp(name, flushed) == 0)
-            return true;
-    }
-    return sim_topic_is_restored(name);
-}
-
 // ---- one client -----------------------------------------------------------------------------------------
 static void on_tick(struct node_timer *t)
 {

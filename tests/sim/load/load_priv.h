@@ -77,7 +77,6 @@ void client_note(struct client *c, struct sim_note *n); // fills in the client a
 // Runs `fn` on the client's loop; from outside of the world's events.
 void client_run(struct client *c, void (*fn)(void *data), void *data);
 bool client_rests(const struct client *c); // a writer of a mirror plan begins nothing new for now
-bool topic_is_flushed(const struct sim_load *l, const char *name);
 
 // ---- what kinds tell each other ----
 // Producer: a batch that is surely in a flushed log under an older epoch of a producer id; for ghosts.

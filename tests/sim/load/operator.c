@@ -223,7 +223,7 @@ static void create_topic(struct client *c, const char *name, int32_t partitions)
 {
     struct operation *op = operation_add(c, ADMIN_CREATE, name);
     op->admin.partitions = partitions;
-    op->admin.flushed = topic_is_flushed(c->load, name);
+    op->admin.flushed = plan_topic_is_flushed(c->load->sim->plan, name);
     draw_placement(op);
 }
 

@@ -121,7 +121,7 @@ static struct sim_note note_of(const struct batch *b, enum sim_note_kind kind)
                              .producer_epoch = batch_producer_epoch(b->bytes),
                              .sequence = batch_base_sequence(b->bytes),
                              .acks = p->idempotent ? -1 : l->client->plan.acks,
-                             .flushed = topic_is_flushed(l->client->load, l->topic),
+                             .flushed = plan_topic_is_flushed(l->client->load->sim->plan, l->topic),
                              .asked_epoch = b->asked_epoch,
                              .first = b->first,
                              .count = b->count,
@@ -586,8 +586,9 @@ static bool idle(const struct client *c)
 static bool old_epoch_is_known(const struct client *c, const struct lane *l)
 {
     const struct sim_node *n = sim_cluster_node(c->load->sim->cluster, l->acked_node);
-    return l->has_older && l->has_acked && l->epoch > 0 && topic_is_flushed(c->load, l->topic) &&
-           n->disk_number == l->acked_disk && vfs_faulty_rotten(world_host_disk(n->host)) == 0;
+    return l->has_older && l->has_acked && l->epoch > 0 &&
+           plan_topic_is_flushed(c->load->sim->plan, l->topic) && n->disk_number == l->acked_disk &&
+           vfs_faulty_rotten(world_host_disk(n->host)) == 0;
 }
 
 bool producer_old_epoch(const struct client *c, uint64_t draw, struct old_producer *out)

@@ -76,6 +76,17 @@ void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BY
     out[p->name_bytes] = '\0';
 }
 
+bool plan_topic_is_flushed(const struct plan *p, const char *name)
+{
+    char flushed[PLAN_NAME_BYTES];
+    for (uint32_t number = 0; number < p->flushed_topics; number++) {
+        plan_topic_name(p, number, flushed);
+        if (strcmp(name, flushed) == 0)
+            return true;
+    }
+    return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
+}
+
 bool plan_has_event(const struct plan *p, enum plan_kind kind)
 {
     for (size_t i = 0; i < p->events_count; i++)

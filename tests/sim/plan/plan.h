@@ -277,6 +277,7 @@ broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id parti
 // All `count` replicas of that partition, the broker above first.
 void plan_place(const struct plan *p, uint64_t draw, partition_id partition, broker_id *out, uint32_t count);
 void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES]);
+bool plan_topic_is_flushed(const struct plan *p, const char *name);
 bool plan_has_event(const struct plan *p, enum plan_kind kind);
 bool plan_has_group(const struct plan *p);
 bool plan_has_streams_group(const struct plan *p);

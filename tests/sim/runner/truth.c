@@ -115,7 +115,7 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
 static bool may_have_lost_records(const struct run *r)
 {
     const struct sim *s = &r->sim;
-    if (r->power_cut_at_call)
+    if (r->power_cut_at_call || r->copy_looked_lost)
         return true;
     static const enum plan_kind harmful[] = {
         PLAN_POWER,       PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,  PLAN_WIPE,
@@ -131,6 +131,7 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
     bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
+    r->copy_looked_lost |= restored && strstr(n->text, "differs from what the last process wrote");
     if (doubts && !restored && !may_have_lost_records(r))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
