@@ -163,8 +163,26 @@ static void acknowledged_records_survive_a_loss_of_power(void **unused)
     }
 }
 
+static void records_without_an_acknowledgement_are_synced_too(void **unused)
+{
+    (void)unused;
+    for (uint64_t seed = 1; seed <= 8; seed++) {
+        fixture_start(&f, seed);
+        struct client *c = fixture_connect(&f, 0);
+        for (int i = 0; i < PARTITIONS; i++)
+            client_send_produce(c, "wide", i, 0, numbered(i));
+        world_run(f.world, 300);
+        fixture_lose_power(&f);
+        c = fixture_connect(&f, 0);
+        for (int i = 0; i < PARTITIONS; i++)
+            assert_int_equal(client_fetch_of(c, "wide", i, 0)->high_watermark, 1);
+        fixture_stop(&f);
+    }
+}
+
 TEST_GROUP("broker_power")
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(acknowledged_records_survive_a_loss_of_power)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(acknowledged_records_survive_a_loss_of_power),
+                                       cmocka_unit_test(records_without_an_acknowledgement_are_synced_too)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
