@@ -131,6 +131,12 @@ bool partition_is_apart_locked(const struct partition *p)
     return p->adoption.apart_id != 0 && p->state.role != REPLICA_LEADER;
 }
 
+bool partition_is_unsettled_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return p->adoption.copy != COPY_NONE || p->adoption.apart_id != 0 || partition_is_outdated_locked(p);
+}
+
 bool partition_must_empty_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);

@@ -81,8 +81,11 @@ struct topic_rules *topic_rules_make(const struct image *image, const struct bro
     struct topic_rules *r = mem_zalloc(sizeof *r);
     atomic_init(&r->refs, 1);
     tier_config_resolve(&chain, &r->tier);
-    if (config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY) || is_restored(image, topic))
+    bool held = is_restored(image, topic);
+    if (held || config_resolve_bool(&chain, CONFIG_KIND_BROKER, CLEANUP_PAUSED_KEY))
         pause_cleanup(topic, &log, &r->tier);
+    if (held) // the operator may yet take the copy back
+        r->tier.frozen = r->tier.enabled;
     if (follows_source_start(image, topic))
         log.retention_ms = log.retention_bytes = -1;
     r->log = log_config_new(&log);

@@ -9,6 +9,7 @@
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
 #include "core/recovery/generation.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_manager.h"
 
@@ -223,9 +224,11 @@ struct tier_view tier__view_locked(const struct tier *t, struct partition *p, lo
         return v;
     const struct log_config *log = p->rules->log;
     v.epoch = p->state.epoch;
+    bool unsettled = partition_is_unsettled_locked(p);
     v.config = p->rules->tier;
-    v.retention_ms = log->cleanup_delete ? log->retention_ms : -1;
-    v.retention_bytes = log->cleanup_delete ? log->retention_bytes : -1;
+    v.config.frozen = v.config.frozen || (v.config.enabled && unsettled);
+    v.retention_ms = log->cleanup_delete && !unsettled ? log->retention_ms : -1;
+    v.retention_bytes = log->cleanup_delete && !unsettled ? log->retention_bytes : -1;
     v.delete_delay_ms = log->file_delete_delay_ms;
     v.compacted = log->cleanup_compact;
     v.log_start = p->state.log_start;

@@ -10,6 +10,7 @@
 // The last step waits for the store, so it runs on the realigner's pool. Its result is never kept.
 #include "core/server/upkeep/local_retention.h"
 
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_objects.h"
@@ -55,10 +56,10 @@ static struct plog_local_retention rules_of(const struct partition *p, time_ms n
 }
 
 // Asked again whenever the lock was released, because the tier may have been turned off meanwhile.
-static bool may_drop_below(const struct partition *p, log_offset offset)
+static bool may_drop_below(struct partition *p, log_offset offset)
 {
-    return !p->deleted && offset > partition_local_start_locked(p) && offset <= bound_of(p) &&
-           partition_fit_locked(p, &p->tier->head) == REMOTE_FITS;
+    return !p->deleted && !partition_is_unsettled_locked(p) && offset > partition_local_start_locked(p) &&
+           offset <= bound_of(p) && partition_fit_locked(p, &p->tier->head) == REMOTE_FITS;
 }
 
 // `below` is 0 unless segments may go.

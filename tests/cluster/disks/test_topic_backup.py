@@ -345,3 +345,40 @@ def test_a_copy_with_the_leaders_offsets_and_epochs_but_other_records_is_set_asi
     site.wait_restores(('set_aside', '0 to 0', '0 to 0'))
     assert b'theirs' in site.set_aside(follower)
     site.check_that_it_goes_on(['ours'])
+
+
+@pytest.mark.slow
+def test_a_copy_is_not_compacted_while_it_waits_for_the_other_replicas(cluster):
+    site = Site(cluster, 2, {'log.cleaner.backoff.ms': 20})
+    first, second = site.nodes
+    site.brokers.create_topic('orders', [site.ids], {'retention.ms': -1})
+    site.brokers.create_topic('other', [[first.id]], {'cleanup.policy': 'compact', 'segment.ms': 1})
+
+    def write_keyed(topic):
+        for text in SINCE[:3]:
+            site.run(f'echo key={text} | kraft-admin produce {topic} --key-separator =')
+
+    def passes(topic):
+        return Path(first.log_path).read_text().count(f'compacted a partition topic={topic} ')
+    write_keyed('orders')
+    first.stop()
+    site.run(BACK_UP)
+    first.start()
+    site.settle()
+    site.hand_out(site.backup(first) / 'orders-0')
+    saved = replicated.log_bytes(site.backup(first), 'orders')
+    site.admin('topics', 'alter', 'orders', '-c', 'cleanup.policy=compact', '-c', 'segment.ms=1')
+    kraft.wait_for('compaction', lambda: site.read() == SINCE[2:3], step=0.05)
+    for node in site.nodes:
+        node.stop()
+        site.run(PUT_BACK, node)
+    first.start()
+    kraft.wait_for('the report', lambda: site.restores() == [('waiting', '0 to 2', '0 to 2')], step=0.05)
+    for _ in range(2):  # the second pass follows a survey that began after the report
+        before = passes('other')
+        write_keyed('other')
+        kraft.wait_for('a pass', lambda before=before: passes('other') > before)
+    assert replicated.log_bytes(first.data, 'orders') == saved
+    second.start()
+    assert site.read() == SINCE[:3]
+    site.wait_restores(('held', '0 to 2', '0 to 2'))
