@@ -60,13 +60,34 @@ static void hold(struct controller *c, const struct restore *r, struct record_li
     controller__note_loss(c, loss, records);
 }
 
+// Whether the partition goes on from the same copy, which is then the beginning of its leader's log.
+static bool is_held_copy(const struct controller *c, const struct restore *r)
+{
+    struct restore held;
+    return restore_find_held(c->image, r->topic_id, r->partition, &held) &&
+           held.log.fingerprint == r->log.fingerprint;
+}
+
+// After a restore is repeated, the first replica to report keeps its copy, and may lead those that wait.
+static void keep_held_copies(const struct partition_change *b, struct record_list *records)
+{
+    for (int32_t i = 0; i < b->replicas_count; i++) {
+        struct restore r;
+        if (restore_find_apart(b->c->image, topic_id(b->topic), b->index, b->replicas[i], &r) &&
+            r.state == RESTORE_WAITING && is_held_copy(b->c, &r))
+            restore_delete(records, &r);
+    }
+}
+
 void controller__elect_adopted(const struct partition_change *b, broker_id leader,
                                struct record_list *records)
 {
     struct controller *c = b->c;
     struct restore own;
-    if (!restore_find_apart(c->image, topic_id(b->topic), b->index, leader, &own))
+    if (!restore_find_apart(c->image, topic_id(b->topic), b->index, leader, &own)) {
+        keep_held_copies(b, records);
         return;
+    }
     restore_delete(records, &own);
     if (own.state == RESTORE_WAITING)
         hold(c, &own, records);
@@ -89,10 +110,8 @@ static void take_copy(struct controller *c, const struct restore *r, struct reco
 {
     const struct image_topic *t = image_topic(c->image, r->topic_id);
     broker_id leader = controller__retire_log(c, t, r->partition, r->broker, records);
-    struct restore held;
     struct restore apart;
-    if (leader == LEADER_NONE || !restore_find_held(c->image, r->topic_id, r->partition, &held) ||
-        held.log.fingerprint != r->log.fingerprint)
+    if (leader == LEADER_NONE || !is_held_copy(c, r))
         store(c, *r, RESTORE_WAITING, records);
     else if (restore_find_apart(c->image, r->topic_id, r->partition, r->broker, &apart))
         restore_delete(records, &apart);

@@ -140,6 +140,23 @@ static void the_same_copy_on_all_replicas_is_held_until_it_is_confirmed(void **s
     assert_false(restores_hold_topic(k->img, topic()));
 }
 
+static void a_repeated_restore_sets_no_copy_aside(void **state)
+{
+    for (broker_id id = 1; id <= 3; id++)
+        put_copy(id, 5, 100);
+    all_answer();
+    all_die();
+    restart(2, 3);
+    put_copy(2, 5, 100);
+    put_copy(3, 5, 100);
+    assert_non_null(strstr(listed(), "waiting 2;waiting 3;"));
+    restart(1, 1);
+    all_answer();
+    assert_int_equal(leader(), 1);
+    assert_null(strstr(listed(), "waiting"));
+    assert_true(restores_hold_topic(k->img, topic()));
+}
+
 static void another_copy_with_the_same_offsets_and_epochs_stays_apart(void **state)
 {
     put_copy(1, 5, 0);
@@ -235,6 +252,7 @@ TEST_GROUP("restores")
         BOTH(a_raised_epoch_keeps_the_marks_of_lost_logs),
         BOTH(a_copy_gives_way_to_a_whole_log_and_a_late_report_is_refused),
         BOTH(the_same_copy_on_all_replicas_is_held_until_it_is_confirmed),
+        BOTH(a_repeated_restore_sets_no_copy_aside),
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_apart),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
