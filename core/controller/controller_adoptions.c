@@ -45,27 +45,29 @@ static void store(struct controller *c, struct restore r, enum restore_state sta
     restore_store(records, &r);
 }
 
-// A copy that ends elsewhere than the log before it cannot be told from one that lacks that log's records.
-static void hold(struct controller *c, const struct restore *r, struct record_list *records)
-{
-    store(c, *r, RESTORE_HELD, records);
-    given_up_clear(c->image, r->topic_id, r->partition, records); // they were ranges of the log before it
-    if (r->log.former_start >= r->log.former_end || r->log.former_end == r->log.end)
-        return;
-    struct record_loss loss =
-        controller__loss(image_topic(c->image, r->topic_id), r->partition, LOSS_LOG_LOST, r->broker);
-    bool is_older = r->log.start <= r->log.former_start && r->log.end < r->log.former_end;
-    loss.from = is_older && r->log.end > r->log.former_start ? r->log.end : r->log.former_start;
-    loss.to = r->log.former_end;
-    controller__note_loss(c, loss, records);
-}
-
 // Whether the partition goes on from the same copy, which is then the beginning of its leader's log.
 static bool is_held_copy(const struct controller *c, const struct restore *r)
 {
     struct restore held;
     return restore_find_held(c->image, r->topic_id, r->partition, &held) &&
            held.log.fingerprint == r->log.fingerprint;
+}
+
+// A copy that ends elsewhere than the log before it cannot be told from one that lacks that log's records.
+// Another topic's copy has none of them, wherever it ends.
+static void hold(struct controller *c, const struct restore *r, struct record_list *records)
+{
+    store(c, *r, RESTORE_HELD, records);
+    given_up_clear(c->image, r->topic_id, r->partition, records); // they were ranges of the log before it
+    bool is_unrelated = r->log.other_topic && !is_held_copy(c, r);
+    if (r->log.former_start >= r->log.former_end || (r->log.former_end == r->log.end && !is_unrelated))
+        return;
+    struct record_loss loss =
+        controller__loss(image_topic(c->image, r->topic_id), r->partition, LOSS_LOG_LOST, r->broker);
+    bool is_older = !is_unrelated && r->log.start <= r->log.former_start && r->log.end < r->log.former_end;
+    loss.from = is_older && r->log.end > r->log.former_start ? r->log.end : r->log.former_start;
+    loss.to = r->log.former_end;
+    controller__note_loss(c, loss, records);
 }
 
 // After a restore is repeated, the first replica to report keeps its copy, and may lead those that wait.
@@ -170,11 +172,11 @@ enum kafka_error controller__take_adoption(struct controller *c, broker_id id, c
     // applied.
     if (in->partition_epoch != p->partition_epoch)
         return KE_INVALID_UPDATE_VERSION;
-    struct restore r = {
-        .topic_id = in->topic_id,
-        .partition = in->partition_index,
-        .broker = id,
-        .log = {in->start_offset, in->end_offset, in->former_start, in->former_end, in->fingerprint}};
+    struct restore r = {.topic_id = in->topic_id,
+                        .partition = in->partition_index,
+                        .broker = id,
+                        .log = {in->start_offset, in->end_offset, in->former_start, in->former_end,
+                                in->fingerprint, in->other_topic}};
     if (p->replicas_count > 1 && in->kind == ADOPTION_COPY) {
         take_copy(c, &r, records);
         return KE_NONE;

@@ -64,6 +64,7 @@ static struct restore parse(struct uuid topic, struct slice key, struct slice va
     r.log.former_start = private_state_take_number(&value);
     r.log.former_end = private_state_take_number(&value);
     r.log.fingerprint = private_state_take_number(&value);
+    r.log.other_topic = private_state_take_number(&value) > 0;
     return r;
 }
 
@@ -77,10 +78,11 @@ static void set(struct record_list *records, const struct restore *r, struct sli
 void restore_store(struct record_list *records, const struct restore *r)
 {
     const struct restored_log *log = &r->log;
-    const char *value = arena_printf(
-        records->arena, "%s %d %lld %lld %lld %lld %lld %lld %lld", restore_state_name(r->state), r->broker,
-        (long long)r->id, (long long)r->time, (long long)log->start, (long long)log->end,
-        (long long)log->former_start, (long long)log->former_end, (long long)log->fingerprint);
+    const char *value =
+        arena_printf(records->arena, "%s %d %lld %lld %lld %lld %lld %lld %lld %d",
+                     restore_state_name(r->state), r->broker, (long long)r->id, (long long)r->time,
+                     (long long)log->start, (long long)log->end, (long long)log->former_start,
+                     (long long)log->former_end, (long long)log->fingerprint, log->other_topic);
     set(records, r, slice_str(value));
 }
 

@@ -25,6 +25,7 @@ struct restored_log {
     log_offset start, end;               // of the copy
     log_offset former_start, former_end; // of the log in whose place it was put
     int64_t fingerprint;                 // equal for equal copies; above 0
+    bool other_topic;                    // it is known to be of a topic with another id
 };
 
 struct restore {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
+#include "storage/format/partition_metadata.h"
 #include "storage/format/text_scan.h"
 #include "storage/log/log_files.h"
 #include "storage/log/log_impl.h"
@@ -47,6 +48,19 @@ int plog__unreported_load(struct partition_log *log, struct errmsg *msg)
         set_former(log, start, end);
     mem_free(text);
     return 0;
+}
+
+bool plog__is_copy_of_other_topic(const struct partition_log *log)
+{
+    char *text = NULL;
+    size_t len = 0;
+    struct uuid origin;
+    if (uuid_is_zero(log->topic_id) || plog__read_file(log, LOG_RESTORED_NAME, &text, &len, NULL) != 0)
+        return false;
+    bool other = partition_metadata_parse(slice_of(text, len), &origin, NULL) == 0 &&
+                 !uuid_equal(origin, log->topic_id);
+    mem_free(text);
+    return other;
 }
 
 void plog_copy_reported(struct partition_log *log)

@@ -16,5 +16,7 @@ int plog__unreported_note(struct partition_log *log, log_offset former_start, lo
                           struct errmsg *msg);
 // For a load that has found the file.
 int plog__unreported_load(struct partition_log *log, struct errmsg *msg);
+// Whether LOG_RESTORED_NAME is the partition.metadata of another topic. The file may also be empty.
+bool plog__is_copy_of_other_topic(const struct partition_log *log);
 
 #endif

@@ -222,6 +222,7 @@ static struct kp_report_logs_request_adoption describe(const struct partition *p
         out.former_start = found.former_start;
         out.former_end = found.former_end;
         out.fingerprint = a->fingerprint;
+        out.other_topic = found.other_topic;
         out.next_producer_id = next_producer_id(p->log);
     } else if (a->emptied_due) {
         out.kind = ADOPTION_EMPTIED;

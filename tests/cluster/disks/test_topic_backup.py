@@ -194,6 +194,21 @@ def test_into_a_topic_that_was_created_again(cluster, count):
     site.check_that_it_goes_on(SAVED + SINCE)
 
 
+@pytest.mark.parametrize('written', [300, 320])
+def test_all_records_of_a_topic_that_was_created_again_are_listed_as_lost(cluster, written):
+    site = Site(cluster, 1)
+    copy = site.fill_and_back_up()
+    site.admin('topics', 'delete', 'orders')
+    kraft.wait_for('deletion', lambda: not Path(site.nodes[0].data, 'orders-0').exists())
+    site.create()
+    site.keep_all()
+    site.write(values('since', written))
+    site.hand_out(copy)
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    assert [loss['offsets'] for loss in json.loads(site.admin('losses', '-o', 'json'))] == [f'0 to {written - 1}']
+
+
 @pytest.mark.parametrize('count', counts())
 def test_into_a_new_cluster(cluster, count):
     with kraft.Cluster() as old:
