@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import struct
 import subprocess
@@ -397,3 +398,24 @@ def test_a_copy_is_not_compacted_while_it_waits_for_the_other_replicas(cluster):
     second.start()
     assert site.read() == SINCE[:3]
     site.wait_restores(('held', '0 to 2', '0 to 2'))
+
+
+@pytest.mark.slow
+def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
+    site = Site(cluster, 2)
+    site.hand_out(site.fill_and_back_up())
+    site.write(SINCE[:10])
+    second = site.nodes[1]
+    second.stop()
+    shutil.rmtree(site.backup(second) / 'orders-0')
+    site.run(BACK_UP, second)
+    second.start()
+    site.settle()
+    site.write(SINCE[10:])
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED + SINCE[:10]
+    site.settle()
+    (source,) = [source for loss in json.loads(site.admin('losses', '-o', 'json')) for source in loss['set_aside']]
+    assert ' --from 310 ' in source['replay']
+    site.admin(*shlex.split(source['replay'])[1:])
+    assert site.read() == SAVED + SINCE[:10]

@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/storage/loss_sources.h"
 
 #include "core/base/strbuf.h"
+#include "core/controller/losses.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
@@ -30,12 +31,29 @@ static void add_quoted(struct strbuf *out, struct slice text)
     }
 }
 
-static json_t *source_json(const json_t *loss, broker_id broker, const aside_dir *d, const aside_item *item)
+// The offset below which the partition still has its records, or 0. After an election they may be others.
+static json_int_t intact_below(const json_t *losses)
 {
+    json_int_t lowest = INT64_MAX;
+    for (size_t i = 0; i < json_array_size(losses); i++) {
+        const json_t *loss = json_array_get(losses, i);
+        bool is_shorter = strcmp(json_string_value(json_object_get(loss, "cause")), LOSS_LOG_LOST) == 0;
+        json_int_t from = is_shorter ? json_integer_value(json_object_get(loss, "from_offset")) : 0;
+        lowest = from < lowest ? from : lowest;
+    }
+    return lowest;
+}
+
+static json_t *source_json(const json_t *losses, broker_id broker, const aside_dir *d, const aside_item *item)
+{
+    const json_t *loss = json_array_get(losses, 0);
     struct strbuf command = {0};
-    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld '",
+    strbuf_printf(&command, "kraft-admin replay --topic=%s --partition %lld ",
                   json_string_value(json_object_get(loss, "topic")),
                   (long long)json_integer_value(json_object_get(loss, "partition")));
+    if (item->offset >= 0 && item->offset < intact_below(losses))
+        strbuf_printf(&command, "--from %lld ", (long long)intact_below(losses));
+    strbuf_add_char(&command, '\'');
     add_quoted(&command, d->path);
     strbuf_add_char(&command, '/');
     add_quoted(&command, item->name);
@@ -48,17 +66,17 @@ static json_t *source_json(const json_t *loss, broker_id broker, const aside_dir
     return row;
 }
 
-// `by_name` has the first loss of each partition.
+// `by_name` has the losses of each partition. The first one lists the items.
 static void add_directory(json_t *by_name, broker_id broker, const aside_dir *d)
 {
     for (int32_t i = 0; i < d->items_count; i++) {
         const aside_item *item = &d->items[i];
         struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
-        const json_t *loss =
+        const json_t *losses =
             name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        if (loss && item->bytes > 0)
-            (void)json_array_append_new(json_object_get(loss, "set_aside"),
-                                        source_json(loss, broker, d, item));
+        if (losses && item->bytes > 0)
+            (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
+                                        source_json(losses, broker, d, item));
     }
 }
 
@@ -82,13 +100,15 @@ static void ask_brokers(struct admin *a, json_t *by_name)
 void loss_sources_add(struct admin *a, json_t *losses)
 {
     json_t *by_name = json_object();
-    for (size_t i = json_array_size(losses); i-- > 0;) {
+    for (size_t i = 0; i < json_array_size(losses); i++) {
         json_t *loss = json_array_get(losses, i);
         const char *name =
             arena_printf(&a->arena, "%s-%lld", json_string_value(json_object_get(loss, "topic")),
                          (long long)json_integer_value(json_object_get(loss, "partition")));
         (void)json_object_set_new(loss, "set_aside", json_array());
-        (void)json_object_set(by_name, name, loss);
+        if (!json_object_get(by_name, name))
+            (void)json_object_set_new(by_name, name, json_array());
+        (void)json_array_append(json_object_get(by_name, name), loss);
     }
     if (json_object_size(by_name) > 0)
         ask_brokers(a, by_name);
