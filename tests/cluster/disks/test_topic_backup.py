@@ -372,7 +372,7 @@ def test_a_copy_is_not_compacted_while_it_waits_for_the_other_replicas(cluster):
 
     def write_keyed(topic):
         for text in SINCE[:3]:
-            site.run(f'echo key={text} | kraft-admin produce {topic} --key-separator =')
+            site.run(f'echo key={text} | kraft-admin produce --topic {topic} --key-separator =')
 
     def passes(topic):
         return Path(first.log_path).read_text().count(f'compacted a partition topic={topic} ')
@@ -385,8 +385,9 @@ def test_a_copy_is_not_compacted_while_it_waits_for_the_other_replicas(cluster):
     saved = replicated.log_bytes(site.backup(first), 'orders')
     site.admin('topics', 'alter', 'orders', '-c', 'cleanup.policy=compact', '-c', 'segment.ms=1')
     kraft.wait_for('compaction', lambda: site.read() == SINCE[2:3], step=0.05)
+    first.kill()  # so that its start loads the log
+    second.stop()
     for node in site.nodes:
-        node.stop()
         site.run(PUT_BACK, node)
     first.start()
     kraft.wait_for('the report', lambda: site.restores() == [('waiting', '0 to 2', '0 to 2')], step=0.05)
@@ -415,7 +416,8 @@ def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
     site.put_back(site.nodes, site.nodes)
     assert site.read() == SAVED + SINCE[:10]
     site.settle()
-    (source,) = [source for loss in json.loads(site.admin('losses', '-o', 'json')) for source in loss['set_aside']]
-    assert ' --from 310 ' in source['replay']
-    site.admin(*shlex.split(source['replay'])[1:])
+    (loss,) = json.loads(site.admin('losses', '-o', 'json'))
+    assert loss['offsets'] == '310 to 319' and loss['set_aside']
+    for source in loss['set_aside']:
+        site.admin(*shlex.split(source['replay'])[1:])
     assert site.read() == SAVED + SINCE[:10]
