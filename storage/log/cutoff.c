@@ -37,6 +37,8 @@ static bool take_number(const char **at, int64_t *out)
 static bool is_recovery_suffix(const char *at)
 {
     int64_t copy;
+    if (strcmp(at, "log" CUTOFF_FOUND_SUFFIX) == 0)
+        return true;
     (void)take_text(&at, "log.");
     return take_text(&at, "cutoff") && (!take_text(&at, ".") || take_number(&at, &copy)) && *at == '\0';
 }

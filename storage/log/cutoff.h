@@ -3,6 +3,7 @@
 //
 //   OFFSET.cutoff[.N], BASE.log.cutoff[.N]   cut off by recovery; removed only on request
 //   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); the same
+//   BASE.log.found                           was put in the place of an open segment; the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
@@ -12,6 +13,7 @@
 #include "core/base/types.h"
 
 #define CUTOFF_NAME_BYTES 64 // of the longest name, with its NUL
+#define CUTOFF_FOUND_SUFFIX ".found"
 
 // Why data was set aside. When space is short, the first three go in this order.
 enum aside_reason {

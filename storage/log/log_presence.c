@@ -11,13 +11,13 @@
 #include "storage/format/meta_properties.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/remote_prefix.h"
+#include "storage/log/cutoff.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prefix.h"
 
 #define COPY_BYTES (1U << 20)
 #define SPARE_BYTES (1U << 20) // a copy leaves this much more than appends do
 #define MTIME_STEP_MS 2000     // a second change within this time may leave a directory's time as it is
-#define FOUND_SUFFIX ".found"  // for a shorter file that somebody has put in the place of an open one
 
 struct review {
     const struct plog_owner *owner;
@@ -152,12 +152,12 @@ static bool is_current(const struct review *r, const struct segment_view *v)
 static int take_copy(struct review *r, const struct segment_view *v, struct vfs_file *open,
                      struct vfs_file *copy, const char *copy_path)
 {
-    char found[LAYOUT_PATH_BYTES + sizeof FOUND_SUFFIX];
+    char found[LAYOUT_PATH_BYTES + sizeof CUTOFF_FOUND_SUFFIX];
     if (!is_current(r, v))
         return ERR_AGAIN;
     struct segment *s = v->segment;
     int rc = s->size > v->size ? copy_durably(open, copy, v->size, s->size) : 0;
-    (void)snprintf(found, sizeof found, "%s" FOUND_SUFFIX, v->path);
+    (void)snprintf(found, sizeof found, "%s" CUTOFF_FOUND_SUFFIX, v->path);
     if (rc == 0)
         rc = r->fs->ops->rename(r->fs, v->path, found);
     if (rc == 0 || rc == ERR_NOTFOUND)

@@ -36,6 +36,8 @@ enum plog_files file_watch_review(struct partition *p, struct errmsg *why)
     plog_review_files(&owner, &p->presence, node_wall(p->env->node), &review);
     log_review(p, &review);
     p->files = review.files;
+    if (review.restored > 0) // a file in a segment's place was set aside
+        p->env->aside_changed = true;
     if (review.must_load)
         (void)partition_load(p);
     for (unsigned i = 0; i < review.lost_count; i++) {
