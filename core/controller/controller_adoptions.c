@@ -176,7 +176,7 @@ enum kafka_error controller__take_adoption(struct controller *c, broker_id id, c
                         .partition = in->partition_index,
                         .broker = id,
                         .log = {in->start_offset, in->end_offset, in->former_start, in->former_end,
-                                in->fingerprint, in->other_topic}};
+                                in->fingerprint, in->other_topic, p->epoch}};
     if (p->replicas_count > 1 && in->kind == ADOPTION_COPY) {
         take_copy(c, &r, records);
         return KE_NONE;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Stored restores: section "restore/TOPIC-ID", key = "PARTITION" if held and else "PARTITION BROKER",
-// value = "STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT".
+// value = "STATE BROKER ID TIME START END FORMER-START FORMER-END FINGERPRINT OTHER-TOPIC NEXT-EPOCH".
 #include "core/controller/restores.h"
 
 #include <stdio.h>
@@ -65,6 +65,7 @@ static struct restore parse(struct uuid topic, struct slice key, struct slice va
     r.log.former_end = private_state_take_number(&value);
     r.log.fingerprint = private_state_take_number(&value);
     r.log.other_topic = private_state_take_number(&value) > 0;
+    r.log.next_epoch = (leader_epoch)private_state_take_number(&value);
     return r;
 }
 
@@ -78,11 +79,11 @@ static void set(struct record_list *records, const struct restore *r, struct sli
 void restore_store(struct record_list *records, const struct restore *r)
 {
     const struct restored_log *log = &r->log;
-    const char *value =
-        arena_printf(records->arena, "%s %d %lld %lld %lld %lld %lld %lld %lld %d",
-                     restore_state_name(r->state), r->broker, (long long)r->id, (long long)r->time,
-                     (long long)log->start, (long long)log->end, (long long)log->former_start,
-                     (long long)log->former_end, (long long)log->fingerprint, log->other_topic);
+    const char *value = arena_printf(records->arena, "%s %d %lld %lld %lld %lld %lld %lld %lld %d %d",
+                                     restore_state_name(r->state), r->broker, (long long)r->id,
+                                     (long long)r->time, (long long)log->start, (long long)log->end,
+                                     (long long)log->former_start, (long long)log->former_end,
+                                     (long long)log->fingerprint, log->other_topic, log->next_epoch);
     set(records, r, slice_str(value));
 }
 

@@ -26,6 +26,7 @@ struct restored_log {
     log_offset former_start, former_end; // of the log in whose place it was put
     int64_t fingerprint;                 // equal for equal copies; above 0
     bool other_topic;                    // it is known to be of a topic with another id
+    leader_epoch next_epoch;             // above those of the copy, and at most that of any later batch
 };
 
 struct restore {

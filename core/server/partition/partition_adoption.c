@@ -4,8 +4,10 @@
 
 #include "core/base/mem.h"
 #include "core/controller/restores.h"
+#include "core/metadata/topic_name.h"
 #include "core/protocol/gen/report_logs_request.h"
 #include "core/record/batch.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_priv.h"
 #include "storage/log/log_unreported.h"
 #include "storage/repair/log_verify.h"
@@ -23,7 +25,7 @@ static bool is_due(const struct partition *p)
 static void report(struct partition *p)
 {
     const struct broker_env *env = p->env;
-    if (p->adoption.queued || p->state.epoch < 0 || !is_due(p))
+    if (p->adoption.queued || p->state.epoch < 0 || (!is_due(p) && !partition_void_transaction_locked(p)))
         return;
     p->adoption.queued = true;
     env->ops->report_adoption(env->broker, &p->topic_id, p->index);
@@ -83,8 +85,10 @@ void partition_note_adoption_locked(struct partition *p)
         return;
     struct partition_adoption *a = &p->adoption;
     struct plog_adoption found = plog_adoption(p->log);
-    if (found.kind == PLOG_NOT_ADOPTED || a->noted)
+    if (found.kind == PLOG_NOT_ADOPTED || a->noted) {
+        report(p);
         return;
+    }
     a->noted = true;
     bool is_copy = found.kind == PLOG_COPIED_IN && found.start < found.end;
     require_epoch(p, found.highest_epoch, is_copy);
@@ -118,11 +122,35 @@ void partition_set_apart(struct partition *p, log_offset id, bool may_repair)
     mutex_unlock(&p->lock);
 }
 
-void partition_set_copy_end(struct partition *p, log_offset end)
+// A copy that ends where the log before it did lacks no marker, so the coordinator still ends its
+// transactions. The coordinators also have those of their own topics in memory.
+void partition_note_restore(struct partition *p, const struct restored_log *copy)
 {
     mutex_lock(&p->lock);
-    p->adoption.copy_end = end;
+    bool is_current = copy->end == copy->former_end && !copy->other_topic;
+    bool aborts = !is_current && can_report(p) && !topic_name_is_internal(slice_str(plog_topic(p->log)));
+    p->adoption.copy_end = copy->end;
+    p->adoption.abort_below = aborts ? copy->next_epoch : 0;
+    report(p);
     mutex_unlock(&p->lock);
+}
+
+// The offset alone would also fit a later transaction, once the log has been lost or cut.
+const struct producer_entry *partition_void_transaction_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_adoption *a = &p->adoption;
+    if (a->abort_below <= 0 || partition_check_locked(p, -1, true) != KE_NONE || !plog_is_loaded(p->log) ||
+        partition_is_outdated_locked(p) || partition_epoch_is_low(p))
+        return NULL;
+    if (p->mirror != NULL && partition_mirror_admit_locked(p, false) != MIRROR_ADMIT)
+        return NULL;
+    const struct producer_states *states = plog_producers(p->log);
+    const struct producer_entry *oldest = states != NULL ? producer_states_oldest_open(states) : NULL;
+    if (oldest == NULL || oldest->txn_first_offset >= a->copy_end)
+        return NULL;
+    log_offset later = plog_start_after_epoch(p->log, a->abort_below - 1);
+    return later < 0 || oldest->txn_first_offset < later ? oldest : NULL;
 }
 
 bool partition_is_apart_locked(const struct partition *p)
@@ -244,6 +272,9 @@ enum loss_state partition_adoption_advance(struct partition *p, enum loss_state 
     bool due = p->adoption.queued = is_due(p);
     if (due)
         *report = describe(p);
+    bool aborts = partition_void_transaction_locked(p) != NULL;
     mutex_unlock(&p->lock);
+    if (aborts)
+        partition_abort_void_transactions(p, node_wall(p->env->node));
     return due ? LOSS_DUE : LOSS_ENDED;
 }

@@ -16,6 +16,7 @@
 #include "core/server/partition/partition_loss.h"
 
 struct kp_report_logs_request_adoption;
+struct restored_log;
 
 // Call it when the partition is created. `older_metadata`: the broker was told to accept metadata that its
 // logs may be ahead of. `alone`: it is the only replica.
@@ -27,8 +28,13 @@ void partition_review_adoption_locked(struct partition *p);
 // Takes the lock. `id` is that of the entry that calls the replica apart; 0 none. `may_repair`: its log
 // passes for an earlier state of the leader's, so a damaged replica may still read it.
 void partition_set_apart(struct partition *p, log_offset id, bool may_repair);
-// Takes the lock. The partition goes on from a copy that ends at `end`.
-void partition_set_copy_end(struct partition *p, log_offset end);
+// Takes the lock. The partition goes on from this copy.
+void partition_note_restore(struct partition *p, const struct restored_log *copy);
+// The oldest transaction that was open in that copy and that this leader has yet to abort; NULL none. The
+// partition takes no other batch before, since its producer's next marker would decide it too.
+const struct producer_entry *partition_void_transaction_locked(struct partition *p);
+// Takes the locks and aborts them all. If that fails, the next append tries again. Blocks.
+void partition_abort_void_transactions(struct partition *p, time_ms now);
 
 // Whether its records may be others than its leader's, so that clients must not read them.
 bool partition_is_apart_locked(const struct partition *p);

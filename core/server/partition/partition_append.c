@@ -11,11 +11,13 @@
 #include "core/server/partition/partition_priv.h"
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
+#include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
+#include "core/record/builder.h"
 #include "storage/log/log_prepare.h"
 
 #define STRETCH_MAX 256 // batches of one write; more would only lengthen the critical section
@@ -244,6 +246,8 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             fail(p, e, KE_NOT_ENOUGH_REPLICAS);
         } else if (s.failed != KE_NONE) {
             fail(p, e, s.failed);
+        } else if (p->adoption.abort_below > 0 && !e->admitted && partition_void_transaction_locked(p)) {
+            break;
         } else if (check_producer(&s, e)) {
             if (!is_ready(&s, e) && !(prepared && e == first)) {
                 break;
@@ -311,6 +315,60 @@ int partition_prepare_append(struct partition *p, const uint8_t *header, time_ms
     return err;
 }
 
+// The marker raises no epoch: a coordinator would repeat its own marker for ever if that were fenced.
+static int abort_locked(struct partition *p, struct producer_entry txn, time_ms now, struct wake_list *wl)
+{
+    MUST_HOLD(&p->lock);
+    struct txn_marker marker = {.producer_id = txn.producer_id,
+                                .producer_epoch = txn.producer_epoch,
+                                .coordinator_epoch = txn.coordinator_epoch > 0 ? txn.coordinator_epoch : 0};
+    struct builder_options options = BUILDER_OPTIONS_DEFAULT;
+    options.producer_id = marker.producer_id;
+    options.producer_epoch = marker.producer_epoch;
+    struct builder builder;
+    struct slice batch;
+    builder_init(&builder, &options);
+    int err = builder_marker(&builder, &options, false, marker.coordinator_epoch, now, &batch);
+    MUST(err == 0);
+    struct append_entry entry = {
+        .batch = (uint8_t *)(uintptr_t)batch.data, .size = batch.len, .marker = &marker, .admitted = true};
+    err = prepare_locked(p, entry.batch, now); // it releases the lock
+    const struct producer_entry *still = err == 0 ? partition_void_transaction_locked(p) : NULL;
+    if (still != NULL && still->producer_id == txn.producer_id) {
+        struct append_entry *rest = &entry;
+        err = append_locked(p, &rest, true, now, wl);
+        err = err == 0 && entry.error != KE_NONE ? ERR_IO : err;
+        if (err == 0) {
+            log_warn(p->env->log, "log", "aborted a transaction that was open in a restored copy",
+                     "log=%s-%d producer_id=%lld first_offset=%lld", plog_topic(p->log), p->index,
+                     (long long)txn.producer_id, (long long)txn.txn_first_offset);
+        }
+    }
+    builder_fini(&builder);
+    return err;
+}
+
+static int abort_void_locked(struct partition *p, time_ms now, struct wake_list *wl)
+{
+    int err = 0;
+    for (const struct producer_entry *txn;
+         err == 0 && (txn = partition_void_transaction_locked(p)) != NULL;) {
+        err = abort_locked(p, *txn, now, wl);
+    }
+    return err;
+}
+
+void partition_abort_void_transactions(struct partition *p, time_ms now)
+{
+    struct wake_list wl = {.count = 0};
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    (void)abort_void_locked(p, now, &wl);
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+    wake_list_send(&wl);
+}
+
 int partition_append(struct partition *p, struct append_entry *first, time_ms now, struct wake_list *wl)
 {
     int err = partition_try_append(p, &first, now, wl);
@@ -320,7 +378,8 @@ int partition_append(struct partition *p, struct append_entry *first, time_ms no
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     while (first != NULL) {
-        err = prepare_locked(p, first->batch, now);
+        err = abort_void_locked(p, now, wl);
+        err = err != 0 ? err : prepare_locked(p, first->batch, now);
         for (; err != 0 && first != NULL; first = first->next) {
             first->duplicate = first->flush_due = first->acked = false;
             fail(p, first, (int16_t)error_map(err));

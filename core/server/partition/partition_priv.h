@@ -38,6 +38,7 @@ struct partition_adoption {
     log_offset emptied_id;                 // of the one for which the log was set aside
     log_offset emptied_start, emptied_end; // its committed records
     log_offset copy_end;                   // the batches below it may be of another cluster
+    leader_epoch abort_below;              // transactions that began in the copy, in a lower epoch, are void
     enum copy_state copy;
     bool may_repair;              // although it is apart
     bool noted;                   // the log's adoption was seen

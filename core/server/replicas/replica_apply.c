@@ -334,7 +334,7 @@ static void set_apart(const struct image *image, struct partition *p)
     struct restore held;
     bool is_restored = restore_find_held(image, p->topic_id, p->index, &held);
     if (is_restored) {
-        partition_set_copy_end(p, held.log.end);
+        partition_note_restore(p, &held.log);
     }
     bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end && !is_restored;
     partition_set_apart(p, apart ? r.id : 0, is_earlier);

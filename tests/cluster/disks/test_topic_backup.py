@@ -14,6 +14,7 @@ from pathlib import Path
 import kraft
 import pytest
 import replicated
+import txn_wire
 import wire
 
 PAGE = Path(kraft.TOP, 'docs/backup.md').read_text()
@@ -223,6 +224,62 @@ def test_into_a_new_cluster(cluster, count):
     assert site.health() == {'restore_unconfirmed'}
     site.run(CONFIRM)
     site.check_that_it_goes_on(SAVED)
+
+
+@pytest.mark.parametrize('count', counts())
+def test_transactions_that_are_open_in_the_copy_are_aborted_and_replayed_whole(cluster, count):
+    site = Site(cluster, count, {'transaction.state.log.num.partitions': 1, 'transaction.state.log.min.isr': 1,
+                                 'transaction.state.log.replication.factor': count})
+    site.brokers.create_topic('orders', [site.ids], {'retention.ms': -1})
+    aborted, committed, early = (txn_wire.Producer(site.nodes, name, version=1) for name in ('aborted', 'committed', 'early'))
+    assert [aborted.send('orders', 'aborted'), committed.send('orders', 'debit'), early.send('orders', 'early'), early.end()] == [0] * 4
+
+    def wait_end(offset):
+        def end():
+            with wire.Client(site.brokers.wait_leader('orders').port) as client:
+                return client.list_offset('orders', -1)[-1]
+        kraft.wait_for(f'the end at {offset}', lambda: end() == offset, step=0.05)
+
+    def read():
+        return txn_wire.read(site.nodes[0], 'orders')
+    wait_end(4)
+    site.write(['plain'])
+    site.nodes[0].stop()
+    site.run(BACK_UP)
+    site.nodes[0].start()
+    site.settle()
+    assert [aborted.end(commit=False), committed.send('orders', 'credit'), committed.end()] == [0] * 3
+    wait_end(8)
+    site.hand_out(site.backup(site.nodes[0]) / 'orders-0')
+    site.put_back(site.nodes, site.nodes)
+    kraft.wait_for('the records behind the open transactions', lambda: read() == ['early', 'plain'], step=0.05)
+    site.wait_restores(('held', '0 to 4', '0 to 7'))
+    assert [loss['offsets'] for loss in json.loads(site.admin('losses', '-o', 'json'))] == ['5 to 7']
+    site.run(CONFIRM)
+    site.restart(site.brokers.wait_leader('orders'))
+    again = txn_wire.Producer(site.nodes, 'aborted', version=1)
+    assert [again.id, again.send('orders', 'new'), again.end()] == [aborted.id, 0, 0]
+    wait_end(9)
+    assert read() == ['early', 'new', 'plain']
+    site.run(REPLAY.replace('--from 300', '--from 5'))
+    assert read() == ['credit', 'debit', 'early', 'new', 'plain']
+    site.brokers.wait_equal('orders', site.ids)
+
+
+def test_a_copy_that_lacks_nothing_keeps_its_transaction_open(cluster):
+    site = Site(cluster, 1, {'transaction.state.log.num.partitions': 1, 'transaction.state.log.min.isr': 1,
+                             'transaction.state.log.replication.factor': 1})
+    site.brokers.create_topic('orders', [site.ids], {'retention.ms': -1})
+    producer = txn_wire.Producer(site.nodes)
+    assert producer.send('orders', 'debit') == 0
+    site.nodes[0].stop()
+    site.run(BACK_UP)
+    site.nodes[0].start()
+    site.hand_out(site.backup(site.nodes[0]) / 'orders-0')
+    site.put_back(site.nodes, site.nodes)
+    assert [producer.send('orders', 'credit'), producer.end()] == [0, 0]
+    site.wait_restores(('held', '0 to 0', '0 to 0'))
+    kraft.wait_for('the commit', lambda: txn_wire.read(site.nodes[0], 'orders') == ['credit', 'debit'], step=0.05)
 
 
 def test_a_confirmation_lets_the_records_expire(cluster):

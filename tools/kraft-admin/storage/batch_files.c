@@ -127,10 +127,8 @@ void batch_files_close(struct batch_files *f)
 }
 
 // The producer's next marker ends the transaction, unless an earlier one may be missing in between.
-enum batch_outcome batch_files_outcome(const struct batch_files *f, const struct batch_cursor *at)
+static const struct found_marker *find_marker(const struct batch_files *f, const struct batch_cursor *at)
 {
-    if (!batch_is_transactional(at->batch))
-        return BATCH_VISIBLE;
     struct found_marker key = {.producer_id = batch_producer_id(at->batch),
                                .offset = batch_base_offset(at->batch)};
     size_t low = 0, high = f->ends_count;
@@ -143,6 +141,22 @@ enum batch_outcome batch_files_outcome(const struct batch_files *f, const struct
     }
     if (low == f->ends_count || f->ends[low].producer_id != key.producer_id ||
         f->ends[low].breaks != at->breaks)
+        return NULL;
+    return &f->ends[low];
+}
+
+enum batch_outcome batch_files_outcome(const struct batch_files *f, const struct batch_cursor *at)
+{
+    if (!batch_is_transactional(at->batch))
+        return BATCH_VISIBLE;
+    const struct found_marker *end = find_marker(f, at);
+    if (!end)
         return BATCH_UNDECIDED;
-    return f->ends[low].commit ? BATCH_VISIBLE : BATCH_ABORTED;
+    return end->commit ? BATCH_VISIBLE : BATCH_ABORTED;
+}
+
+log_offset batch_files_decided_at(const struct batch_files *f, const struct batch_cursor *at)
+{
+    const struct found_marker *end = batch_is_transactional(at->batch) ? find_marker(f, at) : NULL;
+    return end ? end->offset : -1;
 }

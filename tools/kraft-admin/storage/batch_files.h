@@ -36,5 +36,7 @@ void batch_files_close(struct batch_files *f);
 // Moves to the next batch with a valid checksum. False after the last.
 bool batch_files_next(const struct batch_files *f, struct batch_cursor *at);
 enum batch_outcome batch_files_outcome(const struct batch_files *f, const struct batch_cursor *at);
+// The offset of the marker that ends the batch's transaction; -1 if it has none, or the files lack that.
+log_offset batch_files_decided_at(const struct batch_files *f, const struct batch_cursor *at);
 
 #endif

@@ -52,7 +52,7 @@ static json_t *source_json(const json_t *losses, broker_id broker, const aside_d
                   json_string_value(json_object_get(loss, "topic")),
                   (long long)json_integer_value(json_object_get(loss, "partition")));
     if (item->offset >= 0 && item->offset < intact_below(losses))
-        strbuf_printf(&command, "--from %lld ", (long long)intact_below(losses));
+        strbuf_printf(&command, "--from %lld --whole-transactions ", (long long)intact_below(losses));
     strbuf_add_char(&command, '\'');
     add_quoted(&command, d->path);
     strbuf_add_char(&command, '/');

@@ -9,12 +9,12 @@ struct replay {
     struct producer producer;             // sends the records
     struct codec_cache *codecs;           // for reading batches
     int64_t from, to;                     // the offsets to replay, both included
-    bool dry_run, undecided;              // options
+    bool dry_run, undecided, whole;       // options
     int64_t selected;                     // records that were to be sent
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
 };
 
-static int replay_batch(struct replay *c, const uint8_t *batch, enum batch_outcome outcome)
+static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, enum batch_outcome outcome)
 {
     struct admin *a = c->producer.a;
     bool wanted = outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
@@ -23,7 +23,7 @@ static int replay_batch(struct replay *c, const uint8_t *batch, enum batch_outco
     int err = 0, status = ADMIN_OK;
     record_iter_init(&it, batch, c->codecs, NULL);
     while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
-        if (r.offset < c->from || r.offset > c->to)
+        if (r.offset < from || r.offset > c->to)
             continue;
         c->selected += wanted;
         c->skipped[outcome] += !wanted;
@@ -42,10 +42,12 @@ static int replay_batch(struct replay *c, const uint8_t *batch, enum batch_outco
 static int replay_files(struct replay *c, const struct batch_files *files)
 {
     int status = ADMIN_OK;
-    for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);)
-        if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= c->from &&
+    for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);) {
+        log_offset from = c->whole && batch_files_decided_at(files, &at) >= c->from ? 0 : c->from;
+        if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= from &&
             batch_base_offset(at.batch) <= c->to)
-            status = replay_batch(c, at.batch, batch_files_outcome(files, &at));
+            status = replay_batch(c, at.batch, from, batch_files_outcome(files, &at));
+    }
     return status == ADMIN_OK ? producer_flush(&c->producer) : status;
 }
 
@@ -74,7 +76,8 @@ static int replay(struct admin *a)
                                     .batch_bytes = BATCH_BYTES,
                                     .position_name = "offset"},
                        .dry_run = args_flag(&a->args, "dry-run"),
-                       .undecided = args_flag(&a->args, "include-undecided")};
+                       .undecided = args_flag(&a->args, "include-undecided"),
+                       .whole = args_flag(&a->args, "whole-transactions")};
     int64_t partition;
     if (!c.producer.topic)
         return ADMIN_USAGE;
@@ -108,6 +111,7 @@ static const struct args_option options[] = {
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
+    {"whole-transactions", NULL, "also send the earlier records of transactions that were open at --from"},
     {"include-undecided", NULL, "also send records of transactions whose end is not in the files"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
