@@ -261,6 +261,10 @@ def test_transactions_that_are_open_in_the_copy_are_aborted_and_replayed_whole(c
     assert [again.id, again.send('orders', 'new'), again.end()] == [aborted.id, 0, 0]
     wait_end(9)
     assert read() == ['early', 'new', 'plain']
+    trial = ['replay', '--topic', 'orders', '--dry-run', *map(str, sorted(site.backup(site.nodes[0]).glob('replaced/orders-0/*.log')))]
+    advice = '--whole-transactions --from 5 --to 4'
+    assert advice in kraft.admin(site.brokers.bootstrap, *trial, '--from', '5').stderr
+    assert 'Would produce 1 record ' in site.admin(*trial, *advice.split())
     site.run(REPLAY.replace('--from 300', '--from 5'))
     assert read() == ['credit', 'debit', 'early', 'new', 'plain']
     site.brokers.wait_equal('orders', site.ids)

@@ -39,6 +39,15 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
                          (long long)batch_base_offset(batch), why.text, (long long)batch_next_offset(batch));
 }
 
+static bool splits_commit(const struct batch_files *files, log_offset from)
+{
+    for (struct batch_cursor at = {0}; batch_files_next(files, &at) && batch_base_offset(at.batch) < from;)
+        if (!batch_is_control(at.batch) && batch_files_decided_at(files, &at) >= from &&
+            batch_files_outcome(files, &at) == BATCH_VISIBLE)
+            return true;
+    return false;
+}
+
 static int replay_files(struct replay *c, const struct batch_files *files)
 {
     int status = ADMIN_OK;
@@ -85,7 +94,7 @@ static int replay(struct admin *a)
         !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
         !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
         return admin_usage(a, "%s", a->args.error);
-    if (c.from > c.to)
+    if (c.from - c.whole > c.to)
         return admin_usage(a, "--from is greater than --to");
     if (a->args.words_count == 0)
         return admin_usage(a, "no file was given");
@@ -99,6 +108,12 @@ static int replay(struct admin *a)
         c.codecs = codec_cache_create();
         status = replay_files(&c, &files);
         report(&c, &files);
+        if (!c.whole && splits_commit(&files, c.from))
+            (void)fprintf(
+                stderr,
+                "kraft-admin replay: --from leaves out the beginning of a committed transaction; if "
+                "the topic lacks it, send it with --whole-transactions --from %lld --to %lld\n",
+                (long long)c.from, (long long)c.from - 1);
         codec_cache_destroy(c.codecs);
     }
     producer_close(&c.producer);
