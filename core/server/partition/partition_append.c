@@ -350,6 +350,7 @@ static int abort_locked(struct partition *p, struct producer_entry txn, time_ms 
 
 static int abort_void_locked(struct partition *p, time_ms now, struct wake_list *wl)
 {
+    MUST_HOLD(&p->lock);
     int err = 0;
     for (const struct producer_entry *txn;
          err == 0 && (txn = partition_void_transaction_locked(p)) != NULL;) {
