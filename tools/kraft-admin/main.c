@@ -113,7 +113,7 @@ static const struct args_section sections[] = {
     {"Access", "users,tokens,acls,quotas"},
     {"Brokers and replicas",
      "brokers list,brokers describe,brokers,brokers unregister,rebalance,autopilot,partitions"},
-    {"Storage", "log-dirs,tier,cleanup,losses,replay"},
+    {"Storage", "log-dirs,tier,cleanup,losses,restores,replay"},
     {"Mirrors of other clusters", "mirror create,mirror status,mirror promote,mirror reverse,mirror"},
     {"Controllers and upgrades", "quorum describe,quorum,features,apis,migrate"},
     {"Benchmarks", "bench"},
