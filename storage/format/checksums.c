@@ -15,6 +15,11 @@ void checksums_format(const struct checksums *c, struct strbuf *out)
     strbuf_printf(out, FIRST_LINE "\n%lld %lld", (long long)c->epochs, (long long)c->purged_below);
     if (c->start >= 0)
         strbuf_printf(out, " %lld", (long long)c->start);
+    if (c->start >= 0 && !uuid_is_zero(c->topic_id)) {
+        char id[UUID_TEXT_BYTES];
+        uuid_format(c->topic_id, id);
+        strbuf_printf(out, " %s", id);
+    }
     strbuf_printf(out, "\n");
     for (unsigned i = 0; i < c->count; i++) {
         const struct checksums_segment *s = &c->segments[i];
@@ -45,6 +50,9 @@ static bool parse(struct checksums *c, struct slice text)
         return false;
     if (!text_word_number(&line, &c->start))
         c->start = -1;
+    struct slice id;
+    if (text_word(&line, &id))
+        (void)uuid_parse(id, &c->topic_id);
     c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
     while (text_line(&rest, &line)) {
         struct slice words = line, word;

@@ -2,7 +2,7 @@
 // The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
 //
 //   kraft-checksums 1
-//   EPOCHS-CRC PURGED-BELOW [START]                        a log start above the first base, or 0; since 0.4
+//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID]]             a log start above the first base, or 0; since 0.4
 //   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
 //   end CRC                                                of all bytes before this line
 //
@@ -13,6 +13,7 @@
 #include "core/base/slice.h"
 #include "core/base/strbuf.h"
 #include "core/base/types.h"
+#include "core/base/uuid.h"
 
 #define CHECKSUMS_NAME "checksums"
 #define CHECKSUM_UNKNOWN (-1)
@@ -32,6 +33,7 @@ struct checksums {
     struct checksums_segment *segments; // by mem_alloc
     unsigned count;                     // of them
     log_offset start;                   // -1: the file does not say
+    struct uuid topic_id;               // tells whose a copy is; zero: the file does not say
 };
 
 void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`

@@ -160,7 +160,7 @@ struct plog_adoption {
     leader_epoch highest_epoch;          // of its batches then; -1 none
     uint64_t aside_bytes;                // of overlapping segments, which are now in cutoff files
     log_offset former_start, former_end; // of the log that the broker's notes describe; 0 without notes
-    bool other_topic;                    // the operator's file `restored` has the id of another topic
+    bool other_topic;                    // the copy's files have the id of another topic
 };
 // Whether this process has adopted the log. An idle log is not adopted before it is loaded.
 struct plog_adoption plog_adoption(const struct partition_log *log);

@@ -139,8 +139,9 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
 void plog__checksums_format(const struct partition_log *log, struct strbuf *text)
 {
     const struct log_loaded *l = log->loaded;
-    struct checksums c = {l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments),
-                          l->count, -1};
+    struct checksums c = {
+        l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments), l->count, -1,
+        log->topic_id};
     if (l->count && plog_start_offset(log) > l->segments[0]->base)
         c.start = plog_start_offset(log);
     for (unsigned i = 0; i < l->count; i++) {

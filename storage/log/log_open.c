@@ -6,7 +6,6 @@
 #include "storage/log/log_impl.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_sync_point.h"
-#include "storage/log/log_unreported.h"
 #include "storage/log/log_witness.h"
 #include "storage/log/log_presence.h"
 #include "storage/format/partition_metadata.h"
@@ -168,7 +167,6 @@ static void describe_adoption(struct partition_log *log)
     leader_epoch last = epoch_cache_at(&log->loaded->epochs, plog_end_offset(log) - 1);
     a->start = plog_start_offset(log);
     a->end = plog_end_offset(log);
-    a->other_topic = a->kind == PLOG_COPIED_IN && plog__is_copy_of_other_topic(log);
     a->highest_epoch = last > a->highest_epoch ? last : a->highest_epoch;
 }
 

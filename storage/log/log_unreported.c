@@ -18,13 +18,28 @@ static void set_former(struct partition_log *log, log_offset start, log_offset e
     log->adoption.former_end = end > 0 ? end : 0;
 }
 
+// `checksums` names the copy's topic since 0.4. LOG_RESTORED_NAME may be its former partition.metadata.
+static bool is_of_other_topic(const struct partition_log *log)
+{
+    char *text = NULL;
+    size_t len = 0;
+    struct uuid origin = log->loaded->checksums.recorded.topic_id;
+    if (uuid_is_zero(origin) && plog__read_file(log, LOG_RESTORED_NAME, &text, &len, NULL) == 0) {
+        if (partition_metadata_parse(slice_of(text, len), &origin, NULL) != 0)
+            origin = UUID_ZERO;
+        mem_free(text);
+    }
+    return !uuid_is_zero(origin) && !uuid_is_zero(log->topic_id) && !uuid_equal(origin, log->topic_id);
+}
+
 int plog__unreported_note(struct partition_log *log, log_offset former_start, log_offset former_end,
                           struct errmsg *msg)
 {
     char text[TEXT_BYTES];
     set_former(log, former_start, former_end);
-    (void)snprintf(text, sizeof text, "%lld %lld\n", (long long)log->adoption.former_start,
-                   (long long)log->adoption.former_end);
+    log->adoption.other_topic = is_of_other_topic(log);
+    (void)snprintf(text, sizeof text, "%lld %lld %d\n", (long long)log->adoption.former_start,
+                   (long long)log->adoption.former_end, log->adoption.other_topic);
     int rc = plog__replace_file(log, LOG_UNREPORTED_NAME, slice_str(text), true, msg);
     return rc == ERR_NOSPACE ? 0 : rc;
 }
@@ -41,26 +56,15 @@ int plog__unreported_load(struct partition_log *log, struct errmsg *msg)
         return rc;
     log->adoption = (struct plog_adoption){.kind = PLOG_COPIED_IN, .highest_epoch = -1};
     struct slice rest = slice_of(text, len);
-    struct slice line;
+    struct slice line = SLICE_NULL;
     int64_t start = 0;
     int64_t end = 0;
+    int64_t other_topic = 0;
     if (text_line(&rest, &line) && text_word_number(&line, &start) && text_word_number(&line, &end))
         set_former(log, start, end);
+    log->adoption.other_topic = text_word_number(&line, &other_topic) && other_topic > 0;
     mem_free(text);
     return 0;
-}
-
-bool plog__is_copy_of_other_topic(const struct partition_log *log)
-{
-    char *text = NULL;
-    size_t len = 0;
-    struct uuid origin;
-    if (uuid_is_zero(log->topic_id) || plog__read_file(log, LOG_RESTORED_NAME, &text, &len, NULL) != 0)
-        return false;
-    bool other = partition_metadata_parse(slice_of(text, len), &origin, NULL) == 0 &&
-                 !uuid_equal(origin, log->topic_id);
-    mem_free(text);
-    return other;
 }
 
 void plog_copy_reported(struct partition_log *log)

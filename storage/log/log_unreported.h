@@ -2,7 +2,8 @@
 // Remembers that a log was copied in, until the cluster knows.
 //
 // An adoption replaces the notes that gave the copy away. So it first writes LOG_UNREPORTED_NAME, a line with
-// the start and the end of the former log. While that file exists, each load counts as the adoption again.
+// the start and the end of the former log, and whether the copy is another topic's. While that file exists,
+// each load counts as the adoption again.
 #ifndef KRAFT_STORAGE_LOG_UNREPORTED_H
 #define KRAFT_STORAGE_LOG_UNREPORTED_H
 
@@ -16,7 +17,5 @@ int plog__unreported_note(struct partition_log *log, log_offset former_start, lo
                           struct errmsg *msg);
 // For a load that has found the file.
 int plog__unreported_load(struct partition_log *log, struct errmsg *msg);
-// Whether LOG_RESTORED_NAME is the partition.metadata of another topic. The file may also be empty.
-bool plog__is_copy_of_other_topic(const struct partition_log *log);
 
 #endif
