@@ -171,6 +171,11 @@ PROBLEM(RESTORE_SET_ASIDE, "restore_set_aside", WARNING, "partitions",
     "{count} restored copies were set aside, because other replicas kept their partitions' logs",
     "'kraft-admin restores {topic}' lists them; stop all brokers of the partition and put the same copy on "
     "each, or else confirm the restore")
+PROBLEM(FILES_REPLACED, "files_replaced", WARNING, "disks",
+    "broker {node} kept its log and set aside files that were copied in while it ran",
+    "{count} brokers kept their logs and set aside files that were copied in while they ran",
+    "'kraft-admin log-dirs --broker {node}' lists them. To restore a backup, stop all brokers of the partition "
+    "and copy it in again; otherwise run 'kraft-admin log-dirs remove --broker {node} --reason found'")
 PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
     "1 partition was restored, and nothing expires from its topic",
     "{count} partitions were restored, and nothing expires from their topics",

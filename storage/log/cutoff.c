@@ -13,7 +13,8 @@ const char *aside_reason_name(enum aside_reason reason)
 {
     static const char *const names[ASIDE_REASONS] = {
         [ASIDE_REPLACED] = "replaced", [ASIDE_UNCONFIRMED] = "unconfirmed", [ASIDE_COMMITTED] = "committed",
-        [ASIDE_RECOVERY] = "recovery", [ASIDE_DAMAGED] = "damaged",         [ASIDE_STRAY] = "stray",
+        [ASIDE_RECOVERY] = "recovery", [ASIDE_DAMAGED] = "damaged",         [ASIDE_FOUND] = "found",
+        [ASIDE_STRAY] = "stray",
     };
     return names[reason];
 }
@@ -37,8 +38,6 @@ static bool take_number(const char **at, int64_t *out)
 static bool is_recovery_suffix(const char *at)
 {
     int64_t copy;
-    if (strcmp(at, "log" CUTOFF_FOUND_SUFFIX) == 0)
-        return true;
     (void)take_text(&at, "log.");
     return take_text(&at, "cutoff") && (!take_text(&at, ".") || take_number(&at, &copy)) && *at == '\0';
 }
@@ -58,6 +57,8 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
     }
     if (take_text(&at, "damaged."))
         out->reason = ASIDE_DAMAGED;
+    else if (take_text(&at, "found."))
+        out->reason = ASIDE_FOUND;
     return is_recovery_suffix(at);
 }
 

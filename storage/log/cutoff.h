@@ -3,7 +3,7 @@
 //
 //   OFFSET.cutoff[.N], BASE.log.cutoff[.N]   cut off by recovery; removed only on request
 //   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); the same
-//   BASE.log.found                           was put in the place of an open segment; the same
+//   BASE.found.cutoff[.N]                    found in the place of an open segment (log_presence.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
@@ -13,7 +13,6 @@
 #include "core/base/types.h"
 
 #define CUTOFF_NAME_BYTES 64 // of the longest name, with its NUL
-#define CUTOFF_FOUND_SUFFIX ".found"
 
 // Why data was set aside. When space is short, the first three go in this order.
 enum aside_reason {
@@ -23,6 +22,7 @@ enum aside_reason {
     ASIDE_COMMITTED,   // the leader lacks these records, and some are below the follower's high watermark
     ASIDE_RECOVERY,    // recovery found a torn or damaged batch
     ASIDE_DAMAGED,     // an operator has given the range up
+    ASIDE_FOUND,       // somebody has put the file in the place of an open segment
     ASIDE_STRAY,       // a whole partition directory that the metadata does not assign to this broker
     ASIDE_REASONS
 };

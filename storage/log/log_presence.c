@@ -5,15 +5,13 @@
 // owner's lock only between its uses of the disk, and to copy what was appended during a copy.
 #include "storage/log/log_presence.h"
 
-#include <stdio.h>
-
 #include "core/base/mem.h"
 #include "storage/format/meta_properties.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/remote_prefix.h"
-#include "storage/log/cutoff.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_salvage.h"
 
 #define COPY_BYTES (1U << 20)
 #define SPARE_BYTES (1U << 20) // a copy leaves this much more than appends do
@@ -152,14 +150,13 @@ static bool is_current(const struct review *r, const struct segment_view *v)
 static int take_copy(struct review *r, const struct segment_view *v, struct vfs_file *open,
                      struct vfs_file *copy, const char *copy_path)
 {
-    char found[LAYOUT_PATH_BYTES + sizeof CUTOFF_FOUND_SUFFIX];
+    struct segment_place at = {.fs = r->fs, .dir = r->dir};
     if (!is_current(r, v))
         return ERR_AGAIN;
     struct segment *s = v->segment;
     int rc = s->size > v->size ? copy_durably(open, copy, v->size, s->size) : 0;
-    (void)snprintf(found, sizeof found, "%s" CUTOFF_FOUND_SUFFIX, v->path);
     if (rc == 0)
-        rc = r->fs->ops->rename(r->fs, v->path, found);
+        rc = log_salvage_found(&(struct salvage_args){.at = &at, .base = v->base}, v->path);
     if (rc == 0 || rc == ERR_NOTFOUND)
         rc = r->fs->ops->rename(r->fs, copy_path, v->path);
     if (rc)

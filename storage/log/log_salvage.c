@@ -145,6 +145,14 @@ int log_salvage_damage(const struct salvage_args *a, struct vfs_file *file, char
     return rc ? err_set(msg, rc, "cannot write %s/%s: %s", a->at->dir, name, err_text(rc)) : 0;
 }
 
+int log_salvage_found(const struct salvage_args *a, const char *path)
+{
+    char stem[32], name[CUTOFF_NAME_BYTES], kept[LAYOUT_PATH_BYTES];
+    (void)snprintf(stem, sizeof(stem), "%020lld.found", (long long)a->base);
+    int rc = free_name(a, stem, name, sizeof(name), kept);
+    return rc ? rc : a->at->fs->ops->rename(a->at->fs, path, kept);
+}
+
 int log_salvage_segment(const struct salvage_args *a, struct salvage *out, struct errmsg *msg)
 {
     *out = (struct salvage){0};

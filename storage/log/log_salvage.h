@@ -34,6 +34,8 @@ int log_salvage_tail(const struct salvage_args *args, struct salvage *out, struc
 // is left after an error, or if they are all zeros.
 int log_salvage_damage(const struct salvage_args *args, struct vfs_file *file, char kept[LAYOUT_PATH_BYTES],
                        struct errmsg *msg);
+// Renames the file `path`, which is not the segment that has this name, to BASE.found.cutoff.
+int log_salvage_found(const struct salvage_args *args, const char *path);
 // Renames a whole segment to BASE.log.cutoff and removes its indexes.
 int log_salvage_segment(const struct salvage_args *args, struct salvage *out, struct errmsg *msg);
 

@@ -9,6 +9,7 @@
 #include "core/server/partition/image_configs.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_outages.h"
+#include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/file_watch.h"
@@ -29,6 +30,15 @@ static void add_deleted_files(void *data, struct uuid id, partition_id index, en
         problems_add_partition(e->list,
                                files == PLOG_FILES_OPEN ? PROBLEM_FILES_DELETED : PROBLEM_DIRECTORY_GONE,
                                e->broker, topic_name(t), index);
+}
+
+static void examine_found_files(struct problems *list, struct broker *b)
+{
+    int64_t bytes = 0;
+    for (unsigned dir = 0; dir < replica_manager_dirs(b->replicas); dir++)
+        bytes += replica_aside_bytes(b->replicas, dir, ASIDE_FOUND);
+    if (bytes > 0)
+        problems_add(list, PROBLEM_FILES_REPLACED, OF_NODE(b->settings.id), "%lld bytes", (long long)bytes);
 }
 
 static void examine_batch_limit(struct problems *list, struct broker *b, const struct image *image,
@@ -115,6 +125,7 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
 {
     examine_damage(list, b, image);
     file_watch_list(b->replicas, add_deleted_files, &(struct file_examination){list, image, b->settings.id});
+    examine_found_files(list, b);
     examine_access(list, b, image);
     problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;

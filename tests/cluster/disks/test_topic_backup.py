@@ -118,7 +118,7 @@ class Site:
     def health(self):
         report = json.loads(self.admin('health', '-o', 'json', check=False))
         return {problem['problem'] for problem in report['problems'] + report['warnings']} & {
-            'records_lost', 'restore_unconfirmed', 'restore_set_aside', 'unreadable_records', 'damaged_replicas'}
+            'records_lost', 'restore_unconfirmed', 'restore_set_aside', 'unreadable_records', 'damaged_replicas', 'files_replaced'}
 
     def set_aside(self, node):
         return b''.join(path.read_bytes() for path in sorted(Path(node.data, 'orders-0').glob('*.cutoff')))
@@ -196,10 +196,12 @@ def test_into_a_topic_that_was_created_again(cluster, count):
     site.check_that_it_goes_on(SAVED + SINCE)
 
 
-@pytest.mark.parametrize('written', [300, 320])
-def test_all_records_of_a_topic_that_was_created_again_are_listed_as_lost(cluster, written):
+@pytest.mark.parametrize(('written', 'missing'), [(300, 'checksums'), (320, 'partition.metadata')])
+def test_all_records_of_a_topic_that_was_created_again_are_listed_as_lost(cluster, written, missing):
+    """Either file tells whose the copy is."""
     site = Site(cluster, 1)
     copy = site.fill_and_back_up()
+    (copy / missing).write_text('')
     site.admin('topics', 'delete', 'orders')
     kraft.wait_for('deletion', lambda: not Path(site.nodes[0].data, 'orders-0').exists())
     site.create()
@@ -482,3 +484,44 @@ def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
     for source in loss['set_aside']:
         site.admin(*shlex.split(source['replay'])[1:])
     assert site.read() == SAVED + SINCE[:10]
+
+
+@pytest.mark.slow
+def test_a_copy_that_is_put_in_under_a_running_broker_is_reported_until_the_restore_is_repeated(cluster):
+    site = Site(cluster, 1)
+    site.hand_out(site.fill_and_back_up())
+    site.write(SINCE)
+    site.run(PUT_BACK)
+    kraft.wait_for('the warning', lambda: site.health() == {'files_replaced'}, step=0.1)
+    assert site.read() == SAVED + SINCE
+    site.put_back(site.nodes, site.nodes)
+    assert site.read() == SAVED
+    site.wait_restores(('held', '0 to 299', '0 to 319'))
+    assert site.health() == {'records_lost', 'restore_unconfirmed'}
+    site.run(REPLAY)
+    assert site.read() == SAVED + SINCE
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('count', [1, 2])
+def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, count):
+    site = Site(cluster, count)
+    site.fill_and_back_up()
+    for node in site.nodes:
+        node.stop()
+    for node in site.nodes:
+        shutil.copytree(node.data, site.backup(node) / 'all', ignore=shutil.ignore_patterns('__cluster_metadata-0'))
+        node.start()
+    site.settle()
+    site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
+    kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+    for node in site.nodes:
+        node.stop()
+    for node in site.nodes:
+        shutil.move(Path(node.data, '__cluster_metadata-0'), site.backup(node) / 'all')
+        shutil.rmtree(node.data)
+        shutil.move(site.backup(node) / 'all', node.data)
+        Path(node.data, 'orders-0', 'restored').touch()
+        node.start()
+    site.wait_restores(('held', '0 to 299', '0 to 299'))
+    assert site.read() == SAVED

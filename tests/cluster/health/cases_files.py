@@ -40,6 +40,22 @@ def segment_deleted_on_a_full_disk(cluster, operator, stack):
     assert segment.read_bytes() == records
 
 
+@case('files_replaced', slow=False)
+def shorter_copies_in_the_place_of_an_open_segment(cluster, operator, tmp_path):
+    node, _ = test_losses.one_node(cluster)
+    segment, = Path(node.data, 't-0').glob('*.log')
+    records = segment.read_bytes()
+    for size in (10, 20):
+        (tmp_path / 'copy').write_bytes(records[:size])
+        segment.unlink()
+        shutil.move(tmp_path / 'copy', segment)
+        assert verifying.verify(node).returncode == 0
+    assert [path.stat().st_size for path in sorted(segment.parent.glob('*.found.cutoff*'))] == [10, 20]
+    operator.sees(node)
+    assert '.found.cutoff.1' in operator.follows()
+    assert segment.read_bytes() == records
+
+
 @case('directory_gone', slow=False)
 def directory_of_an_idle_log_moved_away(cluster, operator, tmp_path):
     node, _ = test_losses.one_node(cluster)

@@ -181,7 +181,7 @@ static void eviction_goes_by_reason_and_age_and_spares_recovery_files_and_strays
         {"a-0", "00000000000000000001.committed-10.cutoff"},
         {"a-0", "00000000000000000001.cutoff"},
         {"a-0", "00000000000000000001.log.cutoff.2"},
-        {"a-0", "00000000000000000001.log.found"},
+        {"a-0", "00000000000000000001.found.cutoff"},
         {"c-0.0123-stray", "00000000000000000001.committed-1.cutoff"},
     };
     const size_t count = sizeof order / sizeof order[0], evictable = 4;

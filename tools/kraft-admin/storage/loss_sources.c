@@ -74,7 +74,7 @@ static void add_directory(json_t *by_name, broker_id broker, const aside_dir *d)
         struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
         const json_t *losses =
             name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        if (losses && item->bytes > 0)
+        if (losses && item->bytes > 0 && !slice_equal_str(item->reason, "found")) // it never was in the log
             (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
                                         source_json(losses, broker, d, item));
     }

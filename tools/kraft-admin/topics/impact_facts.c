@@ -262,6 +262,7 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
             continue;
         c.held -= stray ? bytes : 0;
         bool stays = stray || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ||
+                     slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_FOUND)) ||
                      slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_DAMAGED));
         c.evictable -= stays ? bytes : 0;
     }

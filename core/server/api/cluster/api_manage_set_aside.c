@@ -132,7 +132,7 @@ static bool accept_request(struct aside_op *op)
         op->only_reason++;
     if (!slice_is_null(in->reason) && op->only_reason == ASIDE_REASONS)
         return refuse(op, KE_INVALID_REQUEST,
-                      "the reason is replaced, unconfirmed, committed, recovery, damaged or stray");
+                      "the reason is replaced, unconfirmed, committed, recovery, damaged, found or stray");
     if (slice_is_null(in->directory))
         return true;
     op->only_dir = replica_manager_dir_named(m, in->directory);
