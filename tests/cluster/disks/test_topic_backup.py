@@ -510,7 +510,7 @@ def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, cou
     for node in site.nodes:
         node.stop()
     for node in site.nodes:
-        shutil.copytree(node.data, site.backup(node) / 'all', ignore=shutil.ignore_patterns('__cluster_metadata-0'))
+        shutil.copytree(node.data, site.backup(node) / 'all')
         node.start()
     site.settle()
     site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
@@ -518,10 +518,10 @@ def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, cou
     for node in site.nodes:
         node.stop()
     for node in site.nodes:
-        shutil.move(Path(node.data, '__cluster_metadata-0'), site.backup(node) / 'all')
         shutil.rmtree(node.data)
         shutil.move(site.backup(node) / 'all', node.data)
         Path(node.data, 'orders-0', 'restored').touch()
         node.start()
+    assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', '0 to 299'))
     assert site.read() == SAVED
