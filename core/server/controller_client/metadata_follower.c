@@ -147,6 +147,9 @@ static bool is_dense(struct slice batches, log_offset at)
 
 static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
 {
+    int loaded = plog_load(mf->plog, msg); // until then the end is the manifest's, which may be older
+    if (loaded != 0)
+        return loaded;
     log_offset at = image_offset(mf->image) + 1, end = plog_end_offset(mf->plog);
     if (at < plog_start_offset(mf->plog))
         return err_set(msg, ERR_CORRUPT,

@@ -503,8 +503,8 @@ def test_a_copy_that_is_put_in_under_a_running_broker_is_reported_until_the_rest
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize('count', [1, 2])
-def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, count):
+@pytest.mark.parametrize(('count', 'keeps_metadata'), [(1, False), (1, True), (2, False)])
+def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, count, keeps_metadata):
     site = Site(cluster, count)
     site.fill_and_back_up()
     for node in site.nodes:
@@ -518,6 +518,9 @@ def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, cou
     for node in site.nodes:
         node.stop()
     for node in site.nodes:
+        if keeps_metadata:  # which is then longer than the manifest says
+            shutil.rmtree(site.backup(node) / 'all' / '__cluster_metadata-0')
+            shutil.move(Path(node.data, '__cluster_metadata-0'), site.backup(node) / 'all')
         shutil.rmtree(node.data)
         shutil.move(site.backup(node) / 'all', node.data)
         Path(node.data, 'orders-0', 'restored').touch()
@@ -525,3 +528,4 @@ def test_whole_log_directories_that_are_marked_as_restored_are_held(cluster, cou
     assert site.read() == SAVED
     site.wait_restores(('held', '0 to 299', '0 to 299'))
     assert site.read() == SAVED
+    assert not any('could not be applied' in Path(node.log_path).read_text() for node in site.nodes)
