@@ -479,6 +479,10 @@ def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
     site.put_back(site.nodes, site.nodes)
     assert site.read() == SAVED + SINCE[:10]
     site.settle()
+    kraft.wait_for('the decision', lambda: 'restore_set_aside' in site.health(), step=0.05)
+    assert [loss['set_aside'] for loss in json.loads(site.admin('losses', '-o', 'json'))] == [[]]
+    site.keep_all()
+    site.admin('restores', 'confirm', 'orders')  # the copy's end is not known any more
     (loss,) = json.loads(site.admin('losses', '-o', 'json'))
     assert loss['offsets'] == '310 to 319' and loss['set_aside']
     for source in loss['set_aside']:
@@ -488,7 +492,7 @@ def test_the_advised_replay_of_a_shorter_copy_stores_nothing_twice(cluster):
 
 @pytest.mark.slow
 def test_a_copy_that_is_put_in_under_a_running_broker_is_reported_until_the_restore_is_repeated(cluster):
-    site = Site(cluster, 1)
+    site = Site(cluster, 1, {'log.roll.ms': 2**60})  # so the open segment has a namesake in the copy
     site.hand_out(site.fill_and_back_up())
     site.write(SINCE)
     site.run(PUT_BACK)

@@ -4,13 +4,17 @@
 
 #include "core/base/strbuf.h"
 #include "core/controller/losses.h"
+#include "core/controller/restores.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
+#include "core/protocol/gen/describe_restores_request.h"
+#include "core/protocol/gen/describe_restores_response.h"
 #include "core/protocol/gen/manage_set_aside_request.h"
 #include "core/protocol/gen/manage_set_aside_response.h"
 
 typedef struct kp_manage_set_aside_response_set_aside_dir aside_dir;
 typedef struct kp_manage_set_aside_response_set_aside_item aside_item;
+typedef struct kp_describe_restores_response restore_list;
 
 // "TOPIC-N" of "TOPIC-N/FILE" or "TOPIC-N.ID-stray".
 static struct slice partition_of(const aside_item *item, bool is_stray)
@@ -66,15 +70,32 @@ static json_t *source_json(const json_t *losses, broker_id broker, const aside_d
     return row;
 }
 
+// Whether the item is from a restored copy that was set aside, and that ends in front of the losses.
+static bool is_short_copy(const restore_list *restores, const json_t *losses, broker_id broker,
+                          const aside_item *item)
+{
+    const json_t *loss = json_array_get(losses, 0);
+    for (int32_t i = 0; i < restores->restores_count; i++) {
+        const struct kp_describe_restores_response_restore *r = &restores->restores[i];
+        if (r->broker_id == broker && slice_equal_str(r->state, restore_state_name(RESTORE_SET_ASIDE)) &&
+            r->partition_index == json_integer_value(json_object_get(loss, "partition")) &&
+            slice_equal_str(r->topic, json_string_value(json_object_get(loss, "topic"))))
+            return item->offset >= 0 && item->offset < r->end_offset && r->end_offset <= intact_below(losses);
+    }
+    return false;
+}
+
 // `by_name` has the losses of each partition. The first one lists the items.
-static void add_directory(json_t *by_name, broker_id broker, const aside_dir *d)
+// A `found` file never was in the log.
+static void add_directory(json_t *by_name, const restore_list *restores, broker_id broker, const aside_dir *d)
 {
     for (int32_t i = 0; i < d->items_count; i++) {
         const aside_item *item = &d->items[i];
         struct slice name = partition_of(item, slice_equal_str(item->reason, "stray"));
         const json_t *losses =
             name.len > 0 ? json_object_getn(by_name, (const char *)name.data, name.len) : NULL;
-        if (losses && item->bytes > 0 && !slice_equal_str(item->reason, "found")) // it never was in the log
+        if (losses && item->bytes > 0 && !slice_equal_str(item->reason, "found") &&
+            !is_short_copy(restores, losses, broker, item))
             (void)json_array_append_new(json_object_get(json_array_get(losses, 0), "set_aside"),
                                         source_json(losses, broker, d, item));
     }
@@ -87,13 +108,17 @@ static void ask_brokers(struct admin *a, json_t *by_name)
     struct kp_describe_cluster_response cluster;
     if (kclient_refresh(a->client, &a->err) != 0 || admin_call(a, KP_API_DESCRIBE_CLUSTER, &q, &cluster) != 0)
         return;
+    const struct kp_describe_restores_request of_all = {.topic = SLICE_NULL};
+    restore_list restores;
+    if (admin_call(a, KP_API_DESCRIBE_RESTORES, &of_all, &restores) != 0)
+        restores.restores_count = 0;
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
         broker_id id = cluster.brokers[i].broker_id;
         struct kp_manage_set_aside_response r;
         if (admin_call_node(a, id, KP_API_MANAGE_SET_ASIDE, -1, &all, &r) != 0)
             continue;
         for (int32_t k = 0; k < r.dirs_count; k++)
-            add_directory(by_name, id, &r.dirs[k]);
+            add_directory(by_name, &restores, id, &r.dirs[k]);
     }
 }
 
