@@ -119,7 +119,7 @@ static void make_failing(struct plan *p)
 {
     struct plan_filter f = {.only = true, .faults_ms = 60000};
     for (int k = 0; k < PLAN_KINDS_COUNT; k++)
-        f.kinds[k] = k != PLAN_WIPE && k != PLAN_READ_ROT && k != PLAN_RESTORE_OLD;
+        f.kinds[k] = k != PLAN_WIPE && k != PLAN_READ_ROT && k != PLAN_RESTORE_OLD && k != PLAN_COPY;
     for (uint64_t seed = 1;; seed++) {
         plan_make(p, seed, &f);
         struct child *c = run_with(run_artificial, p);

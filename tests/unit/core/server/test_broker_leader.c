@@ -681,7 +681,8 @@ static void a_follower_reaches_a_log_end_that_lies_in_a_gap(void **state)
     assert_int_equal(small_file_write(fs, "/data/" TOPIC "-0/00000000000000000005.log", SLICE_LIT(""), NULL),
                      0);
     assert_int_equal(small_file_write(fs, "/data/" TOPIC "-0/gap-limit", SLICE_LIT("5\n"), NULL), 0);
-    fixture_restart(&f, false);
+    assert_int_equal(fs->ops->sync_fs(fs, "/data"), 0);
+    fixture_lose_power(&f); // which takes the notes, so the files count as the broker's own
     open_session(&follower, 1, FOLLOWER);
     struct slice end = fetch_from(&follower, 1)->records.bytes;
     assert_int_equal(end.len, BATCH_HEADER_BYTES);
