@@ -9,6 +9,7 @@
 #include "storage/format/meta_properties.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/format/remote_prefix.h"
+#include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_salvage.h"
@@ -74,7 +75,14 @@ bool plog__directory_was_deleted(const struct partition_log *log)
            is_mounted(log->dir);
 }
 
-bool plog_needs_review(const struct plog_owner *owner, const struct plog_presence *p, time_ms opened)
+static bool is_declared_a_copy(struct vfs *fs, const char *dir)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    return layout_join(path, dir, LOG_RESTORED_NAME) && fs->ops->stat(fs, path, &st) == 0;
+}
+
+bool plog_needs_review(const struct plog_owner *owner, struct plog_presence *p, time_ms opened)
 {
     char dir[LAYOUT_PATH_BYTES];
     char active[LAYOUT_PATH_BYTES];
@@ -82,6 +90,8 @@ bool plog_needs_review(const struct plog_owner *owner, const struct plog_presenc
     mutex_lock(owner->lock);
     const struct partition_log *log = *owner->log;
     struct vfs *fs = has_files(log) ? log_dir_fs(log->dir) : NULL;
+    bool may_be_copy = fs && !log->loaded && !p->visited;
+    p->visited = true;
     if (fs) {
         const struct segment *s = plog__active(log);
         plog__dir(log, dir);
@@ -92,7 +102,7 @@ bool plog_needs_review(const struct plog_owner *owner, const struct plog_presenc
     struct vfs_stat st;
     if (!fs)
         return false;
-    if (fs->ops->stat(fs, dir, &st) != 0)
+    if (fs->ops->stat(fs, dir, &st) != 0 || (may_be_copy && is_declared_a_copy(fs, dir)))
         return true;
     bool changed = p->reviewed_mtime ? st.mtime != p->reviewed_mtime : st.mtime >= opened;
     return changed || (active_size > 0 && is_missing_or_short(fs, active, active_size));
@@ -315,6 +325,7 @@ static void review_idle_log(struct review *r, uint64_t size)
 {
     struct size_count count = {.review = r};
     r->out->must_load = r->fs->ops->list(r->fs, r->dir, count_segment, &count) == 0 && count.bytes < size;
+    r->out->must_load |= is_declared_a_copy(r->fs, r->dir);
 }
 
 static void review_directory(struct review *r, bool is_loaded, uint64_t size, time_ms now)
@@ -350,7 +361,7 @@ static void review_directory(struct review *r, bool is_loaded, uint64_t size, ti
 void plog_review_files(const struct plog_owner *owner, struct plog_presence *p, time_ms now,
                        struct plog_review *out)
 {
-    struct review r = {.owner = owner, .out = out, .next.reviewed_mtime = -1};
+    struct review r = {.owner = owner, .out = out, .next = {.reviewed_mtime = -1, .visited = true}};
     *out = (struct plog_review){.files = PLOG_FILES_PRESENT};
     mutex_lock(owner->io_lock);
     mutex_lock(owner->lock);

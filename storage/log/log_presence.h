@@ -21,20 +21,21 @@ struct plog_presence {
     time_ms reviewed_mtime; // of the directory when all was last found present; 0 never
     struct vfs_file **held; // deleted files, which the file cache must not close
     unsigned held_count;    // of them
+    bool visited;           // it has been looked at since the start
 };
 
 struct plog_review {
     enum plog_files files;
     unsigned restored;              // segments that were written back
-    bool must_load;                 // the log is idle and its segments have shrunk; a load finds out more
+    bool must_load;                 // the log is idle, and its segments have shrunk or it is declared a copy
     log_offset lost[PLOG_LOST_MAX]; // the last offset of each segment that is gone or short, to be verified
     unsigned lost_count;            // of them
     struct errmsg why;              // unless PLOG_FILES_PRESENT
 };
 
 // Whether a review may find something, by at most two lookups. A directory that was last changed before
-// `opened` has been judged by the start.
-bool plog_needs_review(const struct plog_owner *owner, const struct plog_presence *p, time_ms opened);
+// `opened` has been judged by the start, but for the file that declares it a copy.
+bool plog_needs_review(const struct plog_owner *owner, struct plog_presence *p, time_ms opened);
 void plog_review_files(const struct plog_owner *owner, struct plog_presence *p, time_ms now,
                        struct plog_review *out);
 void plog_presence_fini(struct plog_presence *p);

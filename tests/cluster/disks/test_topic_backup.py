@@ -288,6 +288,14 @@ def test_a_copy_that_lacks_nothing_keeps_its_transaction_open(cluster):
     kraft.wait_for('the commit', lambda: txn_wire.read(site.nodes[0], 'orders') == ['credit', 'debit'], step=0.05)
 
 
+@pytest.mark.slow
+def test_a_copy_is_held_although_nobody_uses_it(cluster):
+    site = Site(cluster, 1, {'log.retention.check.interval.ms': 300000})
+    site.hand_out(site.fill_and_back_up())
+    site.put_back(site.nodes, site.nodes)
+    site.wait_restores(('held', '0 to 299', '0 to 299'))
+
+
 def test_a_confirmation_lets_the_records_expire(cluster):
     site = restored_topic(cluster)
     site.admin('restores', 'confirm', 'orders')
