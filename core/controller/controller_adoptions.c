@@ -50,7 +50,7 @@ static bool is_held_copy(const struct controller *c, const struct restore *r)
 {
     struct restore held;
     return restore_find_held(c->image, r->topic_id, r->partition, &held) &&
-           held.log.fingerprint == r->log.fingerprint;
+           restored_logs_agree(&held.log, &r->log);
 }
 
 // A copy that ends elsewhere than the log before it cannot be told from one that lacks that log's records.
@@ -101,7 +101,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
         if (!restore_find_apart(c->image, own.topic_id, b->index, b->replicas[i], &other)) {
             other.log = (struct restored_log){0};
             store(c, other, RESTORE_REPLACED, records);
-        } else if (own.state == RESTORE_WAITING && other.log.fingerprint == own.log.fingerprint) {
+        } else if (own.state == RESTORE_WAITING && restored_logs_agree(&other.log, &own.log)) {
             restore_delete(records, &other);
         }
     }

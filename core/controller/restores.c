@@ -21,6 +21,28 @@ const char *restore_state_name(enum restore_state state)
     return names[state];
 }
 
+#define DIGEST_BITS 31
+#define DIGEST_MASK 0x7fffffffU
+
+int64_t restore_fingerprint(uint32_t first, uint32_t last)
+{
+    return ((int64_t)1 << (2 * DIGEST_BITS)) | ((int64_t)(first & DIGEST_MASK) << DIGEST_BITS) |
+           (last & DIGEST_MASK);
+}
+
+bool restored_logs_agree(const struct restored_log *a, const struct restored_log *b)
+{
+    bool matched = a->fingerprint == b->fingerprint;
+    for (unsigned shift = 0; shift <= DIGEST_BITS; shift += DIGEST_BITS) {
+        uint64_t left = ((uint64_t)a->fingerprint >> shift) & DIGEST_MASK;
+        uint64_t right = ((uint64_t)b->fingerprint >> shift) & DIGEST_MASK;
+        if (left != 0 && right != 0 && left != right)
+            return false;
+        matched = matched || (left != 0 && left == right);
+    }
+    return matched && a->start == b->start && a->end == b->end;
+}
+
 static const char *section_of(struct uuid topic, char out[SECTION_BYTES])
 {
     char id[UUID_TEXT_BYTES];

@@ -24,10 +24,15 @@ const char *restore_state_name(enum restore_state state);
 struct restored_log {
     log_offset start, end;               // of the copy
     log_offset former_start, former_end; // of the log in whose place it was put
-    int64_t fingerprint;                 // equal for equal copies; above 0
+    int64_t fingerprint;                 // from restore_fingerprint; above 0
     bool other_topic;                    // it is known to be of a topic with another id
     leader_epoch next_epoch;             // above those of the copy, and at most that of any later batch
 };
+
+// Of the digests of a copy's first and last batch, each 0 if the batch cannot be read.
+int64_t restore_fingerprint(uint32_t first, uint32_t last);
+// Whether they are copies of one log. One of the two batches may be unreadable, so that it can be repaired.
+bool restored_logs_agree(const struct restored_log *a, const struct restored_log *b);
 
 struct restore {
     struct uuid topic_id;

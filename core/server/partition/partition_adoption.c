@@ -43,14 +43,16 @@ static uint32_t checksum_at(struct partition_log *log, log_offset offset)
     return checksum;
 }
 
+static uint32_t digest_at(struct partition_log *log, log_offset offset, leader_epoch highest_epoch)
+{
+    uint32_t checksum = checksum_at(log, offset);
+    return checksum == 0 ? 0 : (checksum ^ ((uint32_t)highest_epoch * 0x9e3779b1U)) | 1;
+}
+
 static int64_t fingerprint_of(struct partition_log *log, const struct plog_adoption *found)
 {
-    const uint64_t parts[] = {(uint64_t)found->start, (uint64_t)found->end, (uint64_t)found->highest_epoch,
-                              checksum_at(log, found->start), checksum_at(log, found->end - 1)};
-    uint64_t hash = 0;
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
-        hash = (hash ^ (hash >> 32) ^ parts[i]) * 0x9e3779b97f4a7c15U;
-    return (int64_t)(hash >> 1) | 1;
+    return restore_fingerprint(digest_at(log, found->start, found->highest_epoch),
+                               digest_at(log, found->end - 1, found->highest_epoch));
 }
 
 static void require_epoch(struct partition *p, leader_epoch highest, bool above)

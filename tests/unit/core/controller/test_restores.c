@@ -166,6 +166,15 @@ static void another_copy_with_the_same_offsets_and_epochs_stays_apart(void **sta
     assert_string_equal(listed(), "waiting 2;held 1;");
 }
 
+static void a_copy_with_an_unreadable_batch_is_the_same_if_the_other_batch_agrees(void **state)
+{
+    put_copy(1, restore_fingerprint(0, 7), 0);
+    put_copy(2, restore_fingerprint(5, 9), 0);
+    put_copy(3, restore_fingerprint(5, 7), 0);
+    all_answer();
+    assert_string_equal(listed(), "waiting 2;held 1;");
+}
+
 static void records_that_a_copy_has_replaced_are_a_loss(void **state)
 {
     for (broker_id id = 1; id <= 3; id++) {
@@ -254,6 +263,7 @@ TEST_GROUP("restores")
         BOTH(the_same_copy_on_all_replicas_is_held_until_it_is_confirmed),
         BOTH(a_repeated_restore_sets_no_copy_aside),
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_apart),
+        ONCE(a_copy_with_an_unreadable_batch_is_the_same_if_the_other_batch_agrees),
         BOTH(records_that_a_copy_has_replaced_are_a_loss),
         BOTH(the_partitions_own_records_go_before_a_longer_copy),
         BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
