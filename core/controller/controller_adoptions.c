@@ -112,6 +112,10 @@ static void take_copy(struct controller *c, const struct restore *r, struct reco
 {
     const struct image_topic *t = image_topic(c->image, r->topic_id);
     broker_id leader = controller__retire_log(c, t, r->partition, r->broker, records);
+    // A new leader epoch ends what an idle follower's fetch session says of it. That would bring it back into
+    // the ISR with the copy.
+    if (leader != LEADER_NONE)
+        records->items[records->count - 1].body.partition_change.leader = leader;
     struct restore apart;
     if (leader == LEADER_NONE || !is_held_copy(c, r))
         store(c, *r, RESTORE_WAITING, records);

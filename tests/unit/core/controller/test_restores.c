@@ -128,6 +128,15 @@ static void a_copy_gives_way_to_a_whole_log_and_a_late_report_is_refused(void **
     assert_false(restores_hold_topic(k->img, topic()));
 }
 
+static void the_copy_of_a_follower_ends_the_leader_epoch(void **state)
+{
+    leader_epoch before = partition()->epoch;
+    put_copy(2, 5, 100);
+    assert_int_equal(leader(), 1);
+    assert_int_equal(partition()->epoch, before + 1);
+    assert_false(partition_in_isr(partition(), 2));
+}
+
 static void the_same_copy_on_all_replicas_is_held_until_it_is_confirmed(void **state)
 {
     for (broker_id id = 1; id <= 3; id++)
@@ -260,6 +269,7 @@ TEST_GROUP("restores")
         ONCE(absurd_reports_change_nothing),
         BOTH(a_raised_epoch_keeps_the_marks_of_lost_logs),
         BOTH(a_copy_gives_way_to_a_whole_log_and_a_late_report_is_refused),
+        BOTH(the_copy_of_a_follower_ends_the_leader_epoch),
         BOTH(the_same_copy_on_all_replicas_is_held_until_it_is_confirmed),
         BOTH(a_repeated_restore_sets_no_copy_aside),
         BOTH(another_copy_with_the_same_offsets_and_epochs_stays_apart),
