@@ -107,6 +107,22 @@ static int continue_at_start(struct partition_log *log, struct plog_recovery *re
     return rc;
 }
 
+// ERR_STATE: the files are not those that the broker's notes were written for.
+static int load_notes(struct partition_log *log, const struct log_files *files, bool clean,
+                      struct errmsg *msg)
+{
+    int rc = plog__checksums_load(log, files, clean, msg);
+    if (rc == 0 && files->has_gap_limit)
+        rc = plog__gap_limit_load(log, msg);
+    if (rc == 0 && files->has_epoch_limit)
+        rc = plog__epoch_limit_load(log, msg);
+    if (rc == 0 && files->has_restored && log->size == 0)
+        rc = plog__remove_file(log, LOG_RESTORED_NAME, msg);
+    if (rc == 0 && (plog__is_declared_a_copy(log, files) || plog__is_copied_in(log, files, clean)))
+        return ERR_STATE;
+    return rc == 0 && files->has_unreported ? plog__unreported_load(log, msg) : rc;
+}
+
 int plog__load_files(struct partition_log *log, bool clean, log_offset intact_below,
                      struct plog_recovery *report, struct errmsg *msg)
 {
@@ -123,17 +139,7 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
     bool plain = !clean && !files.changed && !files.has_damage && files.retired < 0;
     rc = add_segments(log, &files, clean, report, msg);
     if (rc == 0)
-        rc = plog__checksums_load(log, &files, clean, msg);
-    if (rc == 0 && files.has_gap_limit)
-        rc = plog__gap_limit_load(log, msg);
-    if (rc == 0 && files.has_epoch_limit)
-        rc = plog__epoch_limit_load(log, msg);
-    if (rc == 0 && files.has_restored && log->size == 0)
-        rc = plog__remove_file(log, LOG_RESTORED_NAME, msg);
-    if (rc == 0 && (plog__is_declared_a_copy(log, &files) || plog__is_copied_in(log, &files, clean)))
-        rc = ERR_STATE;
-    if (rc == 0 && files.has_unreported)
-        rc = plog__unreported_load(log, msg);
+        rc = load_notes(log, &files, clean, msg);
     struct log_loaded *l = log->loaded;
     l->history_below = 0;
     bool had_damage = files.has_damage, unsettled = files.retired >= 0;

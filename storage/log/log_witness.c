@@ -220,6 +220,15 @@ void log_witness__claim(struct partition_log *log)
                                     .exact = true};
 }
 
+bool log_witness__knew_other_topic(const struct partition_log *log)
+{
+    if (!log->stamp || !log->dir->witness_early || uuid_is_zero(log->topic_id))
+        return false;
+    const struct witness_table *t = log->dir->witness_early->base;
+    uint64_t noted = t->slots[log->stamp->next_free - 1].topic;
+    return noted != 0 && noted != topic_of(log);
+}
+
 const char *log_witness_start(struct log_dir *d)
 {
     hmap_clear(&d->stamps);

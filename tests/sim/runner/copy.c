@@ -137,6 +137,7 @@ static struct copied_file *as_from_kafka(const struct copied_file *files)
     struct strbuf epochs = {0}, checkpoint = {0};
     leader_epoch last = -1;
     unsigned batches = 0, entries = 0;
+    bool sparse = false;
     for (const struct copied_file *f = files; f; f = f->next) {
         if (strcmp(f->name, PARTITION_METADATA_NAME) == 0)
             add_file(&copy, f->name, slice_of(f->bytes, f->size));
@@ -146,8 +147,11 @@ static struct copied_file *as_from_kafka(const struct copied_file *files)
         MUST(kept != NULL);
         size_t size = 0;
         for (struct batch_iter it = batch_iter_of(slice_of(f->bytes, f->size)); batch_iter_next(&it);) {
-            if (++batches % KAFKA_GAP_EACH == 0 && size > 0)
+            // Without a gap inside a segment, nothing tells one at the end of a segment from a loss.
+            if (++batches % KAFKA_GAP_EACH == 0 && size > 0 && (sparse || it.rest.len > 0)) {
+                sparse = true;
                 continue;
+            }
             leader_epoch epoch = batch_leader_epoch(it.batch) + KAFKA_EPOCHS;
             memcpy(kept + size, it.batch, it.size);
             batch_set_leader_epoch(kept + size, epoch);

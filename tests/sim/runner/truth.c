@@ -111,15 +111,15 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
 }
 
 // A broker cannot prove that its logs are whole after a power cut or a failed call on its disk, or to a
-// controller that has unregistered it.
+// controller that has unregistered it or given its id to a clone.
 static bool may_have_lost_records(const struct run *r)
 {
     const struct sim *s = &r->sim;
     if (r->power_cut_at_call || r->copy_looked_lost)
         return true;
     static const enum plan_kind harmful[] = {
-        PLAN_POWER,       PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,  PLAN_WIPE,
-        PLAN_RESTORE_OLD, PLAN_DAMAGE,      PLAN_DISK_FULL,  PLAN_FEW_FILES, PLAN_UNREGISTER};
+        PLAN_POWER,  PLAN_WRITE_ERROR, PLAN_SYNC_ERROR, PLAN_READ_ROT,   PLAN_WIPE, PLAN_RESTORE_OLD,
+        PLAN_DAMAGE, PLAN_DISK_FULL,   PLAN_FEW_FILES,  PLAN_UNREGISTER, PLAN_CLONE};
     for (size_t i = 0; i < sizeof harmful / sizeof *harmful; i++)
         if (s->counts[harmful[i]] > 0)
             return true;
