@@ -2,7 +2,8 @@
 """Every kind of file in a log directory, with every fault, on a leader and on a follower, after a stop and after a kill.
 
 One run holds many cells: each has partitions of its own, or a log directory of its own. Afterwards every replica must return all
-committed records and no aborted one. Whole directories are replaced by copies in the same way. test_damage.py covers the files without which a node refuses to start.
+committed records and no aborted one. Whole directories are replaced by copies in the same way.
+test_damage.py covers the files without which a node refuses to start.
 """
 import fnmatch
 import itertools
