@@ -173,10 +173,12 @@ def test_losses_prints_the_replay_of_a_disk_that_was_left_out(cluster):
     node.extra_arguments = ['--override', f'log.dirs={first}']
     restart(node)
     brokers.produce('t', wire.batch())
-    assert 'left out of log.dirs, bring it back' in kraft.admin(node.address, 'losses').stdout
+    kraft.wait_for('the loss', lambda: 'left out of log.dirs, bring it back' in kraft.admin(node.address, 'losses').stdout)
 
     node.extra_arguments = []
-    shown = kraft.admin(restart(node).address, 'losses').stdout
+    restart(node)
+    kraft.wait_for('the stray', lambda: '-stray' in kraft.admin(node.address, 'losses').stdout)
+    shown = kraft.admin(node.address, 'losses').stdout
     arguments, = re.findall(r'^  kraft-admin (replay .*-stray.*)', shown, re.MULTILINE)
     subprocess.run(f'{shlex.quote(kraft.tool("kraft-admin"))} {arguments} -b {node.address}', shell=True, check=True)
     assert offsets(node) == [0, 1, 2]
