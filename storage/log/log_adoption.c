@@ -113,7 +113,7 @@ bool plog__is_copied_in(const struct partition_log *log, const struct log_files 
     const struct log_notes *notes = &log->notes;
     if (log->no_producers || log->size == 0)
         return false;
-    if (notes->unexpected || starts_below_proven(log) || log_witness__knew_other_topic(log))
+    if (notes->unexpected || starts_below_proven(log))
         return true;
     if (!notes->exact)
         return false;

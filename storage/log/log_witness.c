@@ -91,23 +91,15 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
 {
     if (!log)
         return noted->end == 0;
+    // A copy in the same topic is reported by itself. One of another topic may be of an older disk.
+    if (log->adoption.kind == PLOG_COPIED_IN && noted->topic != 0)
+        return true;
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
     if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
         return end == noted->end || noted->end <= plog__load(&log->start);
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
-}
-
-// A copy in the place of a slot's log is reported by itself, and says nothing of the other logs.
-static bool is_replaced(const struct keyed_log *first, const struct witness_table *t,
-                        const struct witness_slot *noted)
-{
-    for (const struct keyed_log *k = first; k; k = k->next)
-        if (k->log->adoption.kind == PLOG_COPIED_IN && k->log->stamp &&
-            &t->slots[k->log->stamp->next_free - 1] == noted)
-            return true;
-    return false;
 }
 
 static const char *compare_logs(struct log_dir *d, const struct witness_table *t)
@@ -124,9 +116,8 @@ static const char *compare_logs(struct log_dir *d, const struct witness_table *t
     }
     const char *doubt = NULL;
     for (const struct witness_slot *s = t->slots; !doubt && s < t->slots + t->count; s++) {
-        const struct keyed_log *first = hmap_get_u64(&logs, s->key);
-        const struct partition_log *log = log_of(first, s);
-        if (s->key == 0 || reaches(log, s) || is_replaced(first, t, s))
+        const struct partition_log *log = log_of(hmap_get_u64(&logs, s->key), s);
+        if (s->key == 0 || reaches(log, s))
             continue;
         doubt = "a log is missing, or differs from what the last process wrote";
         if (log) {
@@ -218,15 +209,6 @@ void log_witness__claim(struct partition_log *log)
                                     .first = s->end < 0 ? 0 : s->end,
                                     .end = t->slots[s->next_free - 1].end,
                                     .exact = true};
-}
-
-bool log_witness__knew_other_topic(const struct partition_log *log)
-{
-    if (!log->stamp || !log->dir->witness_early || uuid_is_zero(log->topic_id))
-        return false;
-    const struct witness_table *t = log->dir->witness_early->base;
-    uint64_t noted = t->slots[log->stamp->next_free - 1].topic;
-    return noted != 0 && noted != topic_of(log);
 }
 
 const char *log_witness_start(struct log_dir *d)

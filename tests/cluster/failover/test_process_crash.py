@@ -76,11 +76,14 @@ def test_brokers_without_a_proof_wait_for_the_third(cluster, lose, reason):
         assert brokers.produce('t', wire.batch(), index) == 2
 
 
-def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster):
+@pytest.mark.parametrize('has_stamp', [False, True])
+def test_a_disk_from_before_a_topic_was_created_again_is_no_proof(cluster, has_stamp):
     brokers = replicated.start(cluster, brokers=1)
     node = brokers[11]
     brokers.create_topic('t', [[11]])
-    brokers.produce('t', wire.batch())
+    brokers.produce('t', wire.batch([b'trimmed', b'kept']))
+    if has_stamp:  # then the old log counts as a copy
+        kraft.admin(node.address, 'topics', 'trim', 't', '--partition', '0', '--before', '1')
     with kraft.frozen(node):
         shutil.copytree(node.data, node.data + '.copy')
     kraft.admin(node.address, 'topics', 'delete', '--topic', 't')

@@ -70,6 +70,7 @@ def test_a_paused_mirror_copies_nothing_and_only_a_promoted_one_can_be_deleted(e
     east.create_topic('pause', [[1]])
     west.mirror('pause', east)
     west.admin('mirror', 'pause', 'pause')
+    west.wait_partition('pause', 'pause', state='paused')
     east.write('pause', b'later')
     assert west.wait_partition('pause', 'pause', state='paused')['end_offset'] == 0
     assert 'still read-only' in west.admin('mirror', 'delete', 'pause', check=False).stderr

@@ -118,7 +118,7 @@ struct run {
     int64_t wrong_clock_ms;      // by how much
     uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
     bool over;                   // callbacks that are still due do nothing
-    bool copy_looked_lost;       // a restored log was only a shorter one to its broker
+    bool copy_looked_lost;       // a restored log was a shorter one or another topic's to its broker
     bool power_cut_at_call;      // such an event has been armed
     bool faults_over;            // everything was healed
     uint64_t last_us, same_time; // hang: events at one time

@@ -131,7 +131,8 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
     bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
-    r->copy_looked_lost |= restored && strstr(n->text, "differs from what the last process wrote");
+    r->copy_looked_lost |= (restored && strstr(n->text, "differs from what the last process wrote")) ||
+                           (r->sim.counts[PLAN_COPY] > 0 && strstr(n->text, "a log is missing, or differs"));
     if (doubts && !restored && !may_have_lost_records(r))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
