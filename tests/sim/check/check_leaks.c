@@ -70,8 +70,9 @@ static void note(void *state, const struct sim_note *n)
         sim_fail(l->sim, NAME, "node %d has %u busy fetch sessions with all clients gone", n->node->id,
                  now->sessions);
     if (l->node == n->node) {
+        // A segment with its index has four blocks, and its open file one more.
         compare(l, "blocks of memory", l->before.blocks, now->blocks,
-                MORE_BLOCKS + l->before.kept * KEPT_BLOCKS);
+                MORE_BLOCKS + l->before.kept * KEPT_BLOCKS + l->before.files);
         compare(l, "bytes of memory", l->before.bytes, now->bytes,
                 MORE_BYTES + (uint64_t)l->before.kept * KEPT_BYTES);
         compare(l, "open files", l->before.files, now->files + l->before.segments, MORE_FILES);
