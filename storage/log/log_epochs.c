@@ -56,7 +56,9 @@ int plog__epochs_before_append(struct partition_log *log, const struct slice *ba
 {
     struct log_loaded *l = log->loaded;
     log_offset before = l->epoch_limit, end = plog_end_offset(log), told = l->epoch_limit_told;
-    log_offset limit = told > end ? told : before < end ? before : end;
+    log_offset limit = before < end ? before : end;
+    if (told > end)
+        limit = told;
     leader_epoch last = epoch_cache_at(&l->epochs, end - 1);
     for (unsigned i = 0; i < count && !log->no_producers; i++) {
         leader_epoch epoch = batch_leader_epoch(batches[i].data);

@@ -89,7 +89,9 @@ int plog__read_limit(const struct partition_log *log, const char *name, log_offs
     format_limit(found, expected);
     const char *second = strchr(text, '\n');
     bool flipped = second && strchr(second + 1, '\n') && strcmp(text, expected) != 0;
-    *limit = flipped ? INT64_MAX : found > 0 ? found : 0;
+    *limit = found > 0 ? found : 0;
+    if (flipped)
+        *limit = INT64_MAX;
     mem_free(text);
     return 0;
 }
