@@ -8,6 +8,10 @@
 //  3. It stands with a pre-vote, so nothing changes unless a majority has come to the same conclusion.
 // Only the time of an election changes, never its outcome. If this fails, the election timeout remains.
 //
+// A leader that can send but not receive would never look silent. So one whose messages a majority leaves
+// unanswered stops sending for long enough that the steps above can run, but for less than an election
+// timeout.
+//
 // A member that was removed from the voters is not told: the leader just closes its connection and sends
 // nothing more. The owner learns that the log has stopped coming, and can fetch it in another way.
 #include "raft/quorum_impl.h"
@@ -83,6 +87,33 @@ void quorum__watch_candidate(struct quorum *q, const struct raft_request_vote *v
         postpone_candidacy(q, q->watch.rounds + 1);
 }
 
+// ---- a leader that hears nothing ----
+static bool majority_owes_answer(struct quorum *q, uint64_t for_ms)
+{
+    const struct voter_set *set = quorum__voters(q);
+    mono_us now = node_clock(q->opts.node);
+    uint32_t voters = 0, answering = 0;
+    for (uint32_t i = 0; set && i < set->count; i++) {
+        if (set->servers[i].role != RAFT_VOTER)
+            continue;
+        const struct peer *p = set->servers[i].id == q->self ? NULL : transport_peer(q, set->servers[i].id);
+        voters++;
+        answering += !p || p->owes_since == 0 || now - p->owes_since < for_ms * 1000;
+    }
+    return voters > 0 && 2 * answering <= voters;
+}
+
+bool quorum__watch_may_append(struct quorum *q, struct peer *to)
+{
+    uint64_t silence = q->opts.silence_ms;
+    if (silence > 0 && majority_owes_answer(q, silence * 3 / 4) &&
+        !majority_owes_answer(q, silence * RAFT_SILENCE_MUTE))
+        return false;
+    if (to->owes_since == 0)
+        to->owes_since = node_clock(q->opts.node);
+    return true;
+}
+
 // ---- a log that has stopped coming ----
 static void set_cut_off(struct quorum *q, bool cut_off)
 {
@@ -131,6 +162,10 @@ void quorum__watch_turned(struct quorum *q)
         quorum__watch_stop(q);
         w->leader = 0;
         w->missing = false;
+        LIST_FOR_EACH(it, &q->transport.peers)
+        {
+            LIST_ENTRY(it, struct peer, node)->owes_since = 0;
+        }
         set_cut_off(q, false);
         return;
     }

@@ -400,6 +400,7 @@ void quorum__watch_heard(struct quorum *q, const struct peer *leader);
 void quorum__watch_candidate(struct quorum *q, const struct raft_request_vote *vote); // has asked for a vote
 void quorum__watch_link_closed(struct quorum *q, raft_id peer); // the one that the peer had dialled
 void quorum__watch_turned(struct quorum *q); // state or term has changed; before seen_term follows
+bool quorum__watch_may_append(struct quorum *q, struct peer *to); // asked before each append leaves
 void quorum__watch_stop(struct quorum *q);
 
 // ---- quorum_stop.c ----

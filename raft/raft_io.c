@@ -215,6 +215,8 @@ static void send_append(struct quorum *q, struct peer *p, const struct raft_appe
     struct wire_append w = {a->term, a->prev_log_term, a->prev_log_index, a->leader_commit, 0, SLICE_NULL};
     unsigned i = 0;
     size_t most = q->opts.append_bytes ? q->opts.append_bytes : RAFT_APPEND_BYTES_MAX;
+    if (!quorum__watch_may_append(q, p))
+        return;
     do {
         size_t bytes = 0;
         w.count = 0;

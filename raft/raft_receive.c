@@ -291,6 +291,7 @@ static void note_answer(struct quorum *q, struct peer *p, const struct raft_appe
 {
     p->last_contact = node_wall(q->opts.node);
     p->heard_at = node_clock(q->opts.node);
+    p->owes_since = 0;
     p->capacity = r->capacity;
     p->answered = true;
     if (r->rejected == 0 && r->last_log_index >= mlog_last_index(q->log_store))

@@ -332,8 +332,12 @@ void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id
     forget_strangers(l->q);
     struct peer *p = peer_get(l->q, id);
     struct link **slot = l->outgoing ? &p->out : &p->in;
-    if (!l->outgoing && p->in && !p->in->closing)
+    if (!l->outgoing && p->in && !p->in->closing) {
         note_displacement(l->q, p);
+        // The peer may have given up the other link unnoticed too. That must not show only at the next vote.
+        if (p->out && p->out->ready)
+            returning_introduce(p->out);
+    }
     if (*slot && *slot != l)
         transport_close_link(*slot); // a newer one counts
     *slot = l;

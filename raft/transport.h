@@ -56,6 +56,7 @@ struct peer {
     unsigned short capacity;  // KiB free, from its answers
     bool answered;            // capacity is known
     mono_us heard_at;         // monotonic time of its last answer; 0: never
+    mono_us owes_since;       // when the first append since that answer left; 0: none has
     time_ms last_contact;     // wall clock of its last answer; -1
     time_ms last_caught_up;   // the same, when it had everything; -1
     mono_us snapshot_sent_at; // first of the offers that it has not caught up from yet; 0: none

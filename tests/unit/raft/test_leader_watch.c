@@ -67,6 +67,21 @@ static void a_leader_that_all_miss_is_replaced_in_one_early_election(void **stat
     }
 }
 
+static void a_leader_that_hears_nobody_is_replaced_early_only_if_its_node_is_missed(void **state)
+{
+    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+        struct scene s = start(seed, seed % 2 ? 3 : 5);
+        bool missed = seed > 2;
+        if (missed)
+            all_miss_the_leader(&s);
+        for (unsigned i = 0; i < s.c->count; i++)
+            world_cut_one_way(s.c->w, s.c->servers[i].host, s.leader->host, i != s.leader->number);
+        cluster_run(s.c, EARLY_MS);
+        assert_int_equal(has_successor(&s), missed);
+        finish(&s, missed);
+    }
+}
+
 static void the_first_in_rank_gives_way_if_its_log_is_shorter(void **state)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -158,6 +173,7 @@ TEST_GROUP("leader_watch")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_leader_that_all_miss_is_replaced_in_one_early_election),
+        cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_early_only_if_its_node_is_missed),
         cmocka_unit_test(the_first_in_rank_gives_way_if_its_log_is_shorter),
         cmocka_unit_test(slow_links_do_not_split_the_vote),
         cmocka_unit_test(a_quiet_leader_whose_node_answers_keeps_the_election_timeout),
