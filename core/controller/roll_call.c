@@ -15,6 +15,7 @@ struct attendee {
     mono_us polled;          // time of the last poll
     bool waiting;            // a question is open
     bool missing;            // and has been for a whole timeout
+    bool heard;              // in another way since its last answer
 };
 
 void roll_call_init(struct roll_call *r)
@@ -30,7 +31,7 @@ void roll_call_fini(struct roll_call *r)
     hmap_fini(&r->nodes);
 }
 
-void roll_call_forget(struct roll_call *r, node_id id)
+static void forget(struct roll_call *r, node_id id)
 {
     mem_free(hmap_remove_u64(&r->nodes, (uint32_t)id));
 }
@@ -40,7 +41,7 @@ static void forget_departed(struct roll_call *r, mono_us now)
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&r->nodes, &at)) != NULL;)
         if (now - ((const struct attendee *)slot->value)->answered > FORGET_US)
-            roll_call_forget(r, (node_id)slot->key.u64);
+            forget(r, (node_id)slot->key.u64);
 }
 
 void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation, mono_us now)
@@ -54,6 +55,18 @@ void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation
         (void)hmap_put_u64(&r->nodes, (uint32_t)id, a);
     }
     *a = (struct attendee){.incarnation = incarnation, .answered = now};
+}
+
+void roll_call_heard(struct roll_call *r, node_id id, mono_us now)
+{
+    struct attendee *a = hmap_get_u64(&r->nodes, (uint32_t)id);
+    if (a && a->heard) {
+        forget(r, id);
+    } else if (a) {
+        a->heard = true;
+        a->missing = false;
+        a->asked = now;
+    }
 }
 
 struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,

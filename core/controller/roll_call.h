@@ -36,8 +36,10 @@ void roll_call_init(struct roll_call *r);
 void roll_call_fini(struct roll_call *r);
 // `incarnation` is that of the node's broker; zero if it has none.
 void roll_call_answered(struct roll_call *r, node_id id, struct uuid incarnation, mono_us now);
-// The node does not take part until it answers again.
-void roll_call_forget(struct roll_call *r, node_id id);
+// A heartbeat has come from a node that owes its answer. The first one only restarts the wait: a node that
+// receives nothing can still send one. The second shows that it got the response, so the fault is in the roll
+// call's own connection, and the node does not take part until it answers again.
+void roll_call_heard(struct roll_call *r, node_id id, mono_us now);
 // `incarnation`: the broker process that is meant; NULL for whatever runs on that node.
 struct roll_call_result roll_call_poll(struct roll_call *r, node_id id, const struct uuid *incarnation,
                                        uint32_t timeout_ms, mono_us now);

@@ -138,7 +138,7 @@ enum attendance controller_roll_call_poll(struct controller_node *cn, node_id id
 void controller_roll_call_excuse(struct controller_node *cn, node_id id)
 {
     if (!call_of(cn, id))
-        roll_call_forget(&cn->roll_call, id);
+        roll_call_heard(&cn->roll_call, id, node_now(cn->opts.loop));
 }
 
 void controller_roll_call_release(struct controller_node *cn)

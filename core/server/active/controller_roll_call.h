@@ -15,7 +15,7 @@ void controller_roll_call_handle(struct controller_node *cn, struct request *rq,
 // roll_call_poll, which also sends the question.
 enum attendance controller_roll_call_poll(struct controller_node *cn, node_id id,
                                           const struct uuid *incarnation, uint32_t timeout_ms);
-// The node is alive. If no request of it is held, it cannot be asked, and must not be missed for that.
+// A heartbeat of the node has come. If no request of it is held, it cannot be asked: see roll_call_heard.
 void controller_roll_call_excuse(struct controller_node *cn, node_id id);
 // Responds to every held request: there is a new leader, or this controller stops.
 void controller_roll_call_release(struct controller_node *cn);

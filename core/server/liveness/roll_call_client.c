@@ -98,6 +98,9 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
     struct call *call = LIST_ENTRY(l, struct call, line);
     if (err == ERR_CANCELED)
         return;
+    // A timeout was pause enough. Until this line is back, that controller cannot miss this node.
+    if (err == ERR_TIMEOUT)
+        call->failures = 0;
     peer_line_dial_after(&call->line,
                          backoff_ms(10, PAUSE_MS_MAX + 10, ++call->failures) - 10); // 0, 10, 30 ...
 }

@@ -78,6 +78,16 @@ static void a_node_that_answers_late_but_in_time_is_never_missing(void **state)
     }
 }
 
+static void one_heartbeat_restarts_the_wait_and_a_second_excuses_the_node(void **state)
+{
+    struct caller *c = *state;
+    (void)ms_until_missing(c);
+    roll_call_heard(&c->table, 2, c->now);
+    assert_int_equal(ms_until_missing(c), TIMEOUT_MS);
+    roll_call_heard(&c->table, 2, c->now);
+    assert_int_equal(poll_after(c, POLL_MS), ATTENDANCE_UNKNOWN);
+}
+
 static void a_paused_controller_waits_the_whole_timeout_again(void **state)
 {
     struct caller *c = *state;
@@ -328,6 +338,7 @@ TEST_GROUP("silent_brokers")
     const struct CMUnitTest tests[] = {
         R(a_node_is_missing_one_timeout_after_the_question),
         R(a_node_that_answers_late_but_in_time_is_never_missing),
+        R(one_heartbeat_restarts_the_wait_and_a_second_excuses_the_node),
         R(a_paused_controller_waits_the_whole_timeout_again),
         R(a_verdict_outlasts_a_short_pause_but_not_a_long_one),
         R(only_the_process_that_has_answered_takes_part),
