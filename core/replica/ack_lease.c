@@ -11,7 +11,7 @@ log_offset ack_lease_replicated(const struct partition_state *s)
 {
     log_offset end = s->log_end;
     for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
-        if (o->log_end < end && partition_state_in_maximal_isr(s, o->id))
+        if (o->log_end < end && !o->standing.absent && partition_state_in_maximal_isr(s, o->id))
             end = o->log_end;
     return end;
 }
@@ -28,7 +28,6 @@ bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, t
         l->granted = rested ? 0 : l->sampled;
         l->sample_end = s->log_end;
         l->sampled = now;
-        l->doubted = 0;
     }
     if (l->last_end != s->log_end) {
         l->last_end = s->log_end;
@@ -45,23 +44,13 @@ static time_ms overdue_ms(struct ack_lease_times times)
     return periods < times.session_ms ? periods : times.session_ms;
 }
 
-bool ack_lease_is_overdue(const struct partition_state *s, struct ack_lease_times times, time_ms now)
-{
-    return s->lease.sample_end > 0 && now - s->lease.sampled >= overdue_ms(times);
-}
-
 bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, time_ms now)
 {
-    bool doubt = false;
-    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
-        doubt |= o->standing.doubtful && partition_state_in_maximal_isr(s, o->id);
-    struct ack_lease *l = &s->lease;
-    if (!doubt)
-        l->doubted = 0;
-    else if (l->doubted == 0 || l->doubted > now)
-        l->doubted = now;
-    if (doubt && now - l->doubted < times.session_ms - overdue_ms(times))
+    if (s->lease.sample_end == 0 || now - s->lease.sampled < overdue_ms(times))
         return false;
-    l->granted = now;
+    for (const struct replica_progress *o = s->others; o < s->others + s->others_count; o++)
+        if (o->standing.doubtful && partition_state_in_maximal_isr(s, o->id))
+            return false;
+    s->lease.granted = now;
     return true;
 }

@@ -5,11 +5,12 @@
 // acknowledges meanwhile is truncated later. So the answer is held until the followers have the records,
 // unless the leader has a lease. That is for streams which the wait would slow down: it runs for a fifth of a
 // period from the last append that has reached all in-sync followers, and ends when they have caught up and
-// the appends take a rest. Two cases grant it without them, so that acks=1 does not depend on a follower for
-// long:
-//  - They have been behind for two periods, and the failure detector has no doubt about them: they are slow.
-//  - It has had doubts for a broker session, after which Kafka's timeouts would replace the leader too. Time
-//    before the first doubt does not count, because the leader may have spent it paused.
+// the appends take a rest. So that acks=1 does not depend on a follower for long:
+//  - It is granted without followers that have been behind for two periods, unless the failure detector has a
+//    doubt about one of them: they are slow.
+//  - A doubt ends after a broker session, when Kafka's timeouts would replace the leader too. The detector
+//    counts that time for each peer, so all partitions wait it out together. If it still misses the peer,
+//    that is absent, and nothing waits for it.
 //
 // Pure. The clock may jump in either direction; that ends the lease.
 #ifndef KRAFT_REPLICA_ACK_LEASE_H
@@ -31,7 +32,6 @@ struct ack_lease {
     time_ms sampled;       // the time of that append
     log_offset last_end;   // of the newest append
     time_ms last_append;   // its time
-    time_ms doubted;       // since when that sample has been overdue with a follower in doubt; 0 it is not
 };
 
 static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)
@@ -39,14 +39,12 @@ static inline uint32_t ack_lease_term_ms(struct ack_lease_times times)
     return times.period_ms / 5;
 }
 
-// The offset below which every member of the ISR has the records. Unlike the high watermark, it also moves
-// below min.insync.replicas.
+// The offset below which every member of the ISR that is not absent has the records. Unlike the high
+// watermark, it also moves below min.insync.replicas.
 log_offset ack_lease_replicated(const struct partition_state *s);
 // Whether the records up to the log end may be acknowledged. Call it after each append with acks=1.
 bool ack_lease_covers(struct partition_state *s, struct ack_lease_times times, time_ms now);
-// Whether the followers have been behind for so long that ack_lease_excuse may succeed.
-bool ack_lease_is_overdue(const struct partition_state *s, struct ack_lease_times times, time_ms now);
-// Grants an overdue lease if one of the two cases applies. The followers' standings must be current.
+// Grants the lease if the followers are slow. The followers' standings must be current.
 bool ack_lease_excuse(struct partition_state *s, struct ack_lease_times times, time_ms now);
 
 #endif

@@ -21,7 +21,8 @@ struct isolation {
     mono_us stepped;            // last step; a long gap is a pause of this node
 };
 
-// `replicas_silent`: the broker has a replicated partition, and every other unfenced replica is PEER_SILENT.
+// `replicas_silent`: the broker has a replicated partition, and every other unfenced replica is PEER_SILENT
+// or PEER_ONE_WAY.
 void isolation_step(struct isolation *i, bool replicas_silent, mono_us now);
 void isolation_heard(struct isolation *i); // the active controller or a broker has answered
 static inline bool isolation_needs_timer(const struct isolation *i)

@@ -20,6 +20,7 @@ void liveness_forget(struct liveness *l)
     l->state = PEER_UNKNOWN;
     l->trusted = false;
     l->one_way_in = 0;
+    l->overdue = l->asked != 0; // that reply would measure an outage
 }
 
 // The threads that report events read the clock at different moments, so `now` may be slightly behind.
@@ -50,14 +51,25 @@ static void note_life(struct liveness *l, mono_us now)
     l->refused = false;
 }
 
+// The peer sends this on a tick of the loop that also replies to probes and replaces connections. So it says
+// little for a peer that owes either: that loop runs, and still nothing has come.
 void liveness_heard(struct liveness *l, mono_us now)
 {
     note_life(l, now);
-    if (l->state == PEER_ONE_WAY || l->one_way_in > 0 || (l->trusted && !l->overdue))
+    if (l->asked && l->connected)
+        l->quiet = l->period / 4;
+    if (l->state == PEER_ONE_WAY || l->one_way_in > 0)
         return;
-    int64_t wait = l->trusted ? l->period : FIRST_CONTACT_PERIODS * l->period;
-    liveness_forget(l);
-    l->one_way_in = wait;
+    if (l->trusted && !l->overdue) {
+        int64_t left = patience(l) - l->unanswered;
+        if (!l->connected)
+            l->one_way_in = left > l->period ? left : l->period;
+        return;
+    }
+    l->one_way_in = l->trusted ? l->period : FIRST_CONTACT_PERIODS * l->period;
+    l->trusted = false;
+    if (l->state != PEER_SILENT)
+        l->state = PEER_UNKNOWN;
     if (!l->connected && !l->asked)
         liveness_probed(l, now);
 }
@@ -66,6 +78,7 @@ void liveness_heard(struct liveness *l, mono_us now)
 static void note_reached(struct liveness *l, mono_us now)
 {
     note_life(l, now);
+    l->reached = l->heard;
     l->one_way_in = 0;
     if (peer_is_missed(l->state) || l->overdue)
         liveness_forget(l);
@@ -129,11 +142,23 @@ void liveness_refused(struct liveness *l)
     l->refused = true;
 }
 
-bool liveness_is_unsuspected(const struct liveness *l)
+static bool is_unsuspected(const struct liveness *l)
 {
     if (!l->replied)
         return l->state != PEER_ONE_WAY && l->one_way_in == 0;
     return l->state == PEER_ALIVE && l->connected && !l->overdue;
+}
+
+int64_t liveness_doubt_us(struct liveness *l, bool observer_unsure, mono_us now)
+{
+    if (!observer_unsure && is_unsuspected(l)) {
+        l->in_doubt = false;
+        return -1;
+    }
+    if (!l->in_doubt)
+        l->doubted = now - (mono_us)(l->asked ? l->unanswered : 0);
+    l->in_doubt = true;
+    return elapsed(l->doubted, now);
 }
 
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely)
@@ -141,7 +166,7 @@ bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_c
     if (!l->connected || l->asked)
         return false;
     int64_t quiet = elapsed(l->heard, now);
-    return !l->trusted || (now < l->awaited_until && quiet >= l->period / 10) ||
+    return !l->trusted || (now < l->awaited_until && elapsed(l->reached, now) >= l->period / 10) ||
            (watched_closely &&
             (quiet >= l->period || elapsed(l->replied, now) >= REPLY_PERIODS * l->period)) ||
            elapsed(l->replied, now) >= LIVENESS_KEEPALIVE_MS * 1000LL;

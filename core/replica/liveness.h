@@ -3,9 +3,9 @@
 //
 //   UNKNOWN --a probe's round trip is measured--> ALIVE
 //   ALIVE   --a probe stays unanswered, and nothing else is heard--> SILENT, or DEAD if dials are refused
-//   SILENT, DEAD --any sign of life, or a pause of the observer--> UNKNOWN
-//   UNKNOWN --it is heard on the observer's connection to it, but its own connections bring nothing-->
-//   ONE_WAY ONE_WAY --it fetches or replies--> UNKNOWN
+//   SILENT, DEAD, ONE_WAY --it fetches or replies--> UNKNOWN
+//   SILENT, DEAD --a pause of the observer--> UNKNOWN
+//   any     --it is heard on the observer's connection, but its own ones bring nothing--> ONE_WAY
 //
 // Only time in which the observer was listening counts against a peer, and the patience grows with the recent
 // round trips. A peer without a failure detector stays UNKNOWN. Pure; `period` is kraft.failover.silence.ms.
@@ -28,6 +28,7 @@ struct liveness {
     enum peer_state state; // the verdict
     int64_t period;        // in microseconds
     mono_us heard;         // last sign of life; 0 never
+    mono_us reached;       // the last one on a connection of its own
     mono_us replied;       // last message on the probe connection
     mono_us awaited_until; // until then its next fetch is due
     mono_us asked;         // when the unanswered probe left or the connection closed; 0: nothing is owed
@@ -37,6 +38,8 @@ struct liveness {
     int64_t one_way_in;    // listening time left until PEER_ONE_WAY; 0: no such doubt
     int64_t round_trip[2]; // the longest of this window and of the one before
     mono_us window;        // when this window began
+    mono_us doubted;       // since when, if `in_doubt`
+    bool in_doubt;         // see liveness_doubt_us
     bool overdue;          // the reply that is owed is late
     bool trusted;          // the probe connection has worked, so a missing reply means something
     bool connected;        // there is a probe connection
@@ -58,8 +61,11 @@ void liveness_replied(struct liveness *l, mono_us now);      // it has replied t
 void liveness_disconnected(struct liveness *l, mono_us now); // the probe connection has closed
 void liveness_refused(struct liveness *l);                   // a dial to it was refused
 
-// Whether nothing suggests that the link to the peer has failed, or the peer has no failure detector.
-bool liveness_is_unsuspected(const struct liveness *l);
+// For how long something has suggested that the link to the peer has failed; -1 if nothing does, or the peer
+// has no failure detector. `observer_unsure`: the verdicts may be out of date, which is a doubt too. A doubt
+// begins with the probe that stays unanswered, and a pause of the observer before the first call does not
+// count. Call it several times a period.
+int64_t liveness_doubt_us(struct liveness *l, bool observer_unsure, mono_us now);
 // Whether a probe should leave now. A peer that is `watched_closely` is probed after one quiet period.
 bool liveness_probe_is_due(const struct liveness *l, mono_us now, bool watched_closely);
 void liveness_probed(struct liveness *l, mono_us now);

@@ -42,6 +42,7 @@ void server_failover_start(struct server *s)
                                                                .self = s->config->id,
                                                                .cluster_id = slice_str(s->cluster_id),
                                                                .period_ms = s->config->silence_ms,
+                                                               .session_ms = s->config->broker_session_ms,
                                                                .security = &s->to_brokers,
                                                                .changed = peers_changed,
                                                                .data = s});
@@ -69,7 +70,9 @@ uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max)
 struct follower_standing server_failover_standing(struct broker *b, broker_id id)
 {
     struct follower_standing standing = failure_detector_standing(b->detector, id);
-    return b->config->quick_isr_ms > 0 ? standing : (struct follower_standing){.doubtful = standing.doubtful};
+    return b->config->quick_isr_ms > 0
+               ? standing
+               : (struct follower_standing){.doubtful = standing.doubtful, .absent = standing.absent};
 }
 
 void server_failover_stop(struct server *s)

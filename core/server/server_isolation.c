@@ -22,7 +22,8 @@ struct server_isolation {
     bool stopped;                    // nothing is asked or decided any more
 };
 
-// A fenced replica cannot take over, so it counts neither way.
+// A fenced replica cannot take over, so it counts neither way. A one-way peer counts as silent: a broker that
+// cannot send still hears one last probe from each.
 static bool replicas_are_silent(struct server *s)
 {
     const struct image *image = s->published;
@@ -36,7 +37,8 @@ static bool replicas_are_silent(struct server *s)
                 const struct image_broker *b = image_broker(image, partition_replicas(p)[i]);
                 if (!b || b->fenced || b->id == s->config->id)
                     continue;
-                if (failure_detector_peer(s->broker.detector, b->id).state != PEER_SILENT)
+                enum peer_state state = failure_detector_peer(s->broker.detector, b->id).state;
+                if (state != PEER_SILENT && state != PEER_ONE_WAY)
                     return false;
                 any = true;
             }

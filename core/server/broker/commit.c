@@ -6,6 +6,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_query.h"
 
+#define LINGER_MS 20      // for a heartbeat and a commit of the controllers
 #define HOLD_TERMS_MIN 20 // Kafka ignores the timeout of acks=1, so a short one must not end a hold
 
 static struct node_loop *loop_of(const struct commit *c)
@@ -87,7 +88,7 @@ static void step_waits(struct commit *c, void (*step)(struct commit_wait *w))
 // Finishes unless a part still waits.
 static void advance(struct commit *c)
 {
-    if (c->waiting > 0) {
+    if (commit_will_wait(c)) {
         if (!node_timer_running(&c->timer)) {
             node_timer_start(loop_of(c), &c->timer, c->timeout_ms > 0 ? (uint64_t)c->timeout_ms : 0);
         }
@@ -112,6 +113,7 @@ static void advance(struct commit *c)
 
 static void give_up(struct commit *c)
 {
+    c->lingers = false;
     step_waits(c, commit_wait_cancel);
     advance(c);
 }
@@ -131,13 +133,20 @@ static void wake_cb(struct waiter *w)
 static void written_cb(struct append_op *op)
 {
     struct commit *c = LIST_ENTRY(op, struct commit, op);
+    bool leader_moves = false;
     for (struct commit_part *part = c->first; part != NULL; part = part->next) {
         chunk_unref(part->entry.rewritten);
         part->entry.rewritten = NULL;
         part->error = part->entry.error;
         if (part->error == KE_NONE) {
             start_wait(c, part);
+        } else if (part->error == KE_KAFKA_STORAGE_ERROR) {
+            leader_moves |= partition_snapshot(part->partition).replicated;
         }
+    }
+    if (leader_moves && c->waiting == 0 && c->acks != 0) {
+        c->lingers = true;
+        c->timeout_ms = LINGER_MS;
     }
     if (c->appended != NULL) {
         c->appended(c);

@@ -10,6 +10,9 @@
 // - entry.error is set: the batch is not in the log (not the leader, ISR too small, disk full, bad sequence).
 // - only `error` is set: the batch is in the log and may still be committed (timeout, leadership lost,
 //   NOT_ENOUGH_REPLICAS_AFTER_APPEND).
+//
+// A full or failed disk makes the controller move the leader at once. Its refusal is held back for a moment,
+// so that the Metadata request with which a client reacts finds the successor, and one retry is enough.
 #ifndef KRAFT_SERVER_COMMIT_H
 #define KRAFT_SERVER_COMMIT_H
 
@@ -43,6 +46,7 @@ struct commit {
     int32_t timeout_ms;               // counted from the write
     int16_t acks;                     // 0, 1 or -1, as in Produce
     bool written;                     // the write was tried
+    bool lingers;                     // the refusal of a disk is held back
     bool canceled;                    // do not wait
 };
 
@@ -55,7 +59,7 @@ void commit_submit(struct commit *c);
 // From `appended`: whether `done` may come in a later turn.
 static inline bool commit_will_wait(const struct commit *c)
 {
-    return c->waiting > 0;
+    return c->waiting > 0 || c->lingers;
 }
 // Stops waiting: unfinished parts get REQUEST_TIMED_OUT. `done` is still called, possibly inside this call.
 void commit_cancel(struct commit *c);

@@ -119,17 +119,26 @@ struct peer_view failure_detector_peer(struct failure_detector *d, broker_id id)
     return view;
 }
 
+// Under the lock.
+static int64_t doubt_us(struct peer *p, mono_us now)
+{
+    const struct failure_detector *d = p->owner;
+    return liveness_doubt_us(&p->liveness, now < d->settled_at || now > d->ticked + periods(d, 1), now);
+}
+
 struct follower_standing failure_detector_standing(struct failure_detector *d, broker_id id)
 {
     struct follower_standing standing = {.silent = false};
-    const struct peer *p = lock_peer(d, id);
+    struct peer *p = lock_peer(d, id);
     if (!p)
         return standing;
     standing.silent = peer_is_missed(state_of(p));
     mono_us now = clock_of(d);
     standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, now);
-    standing.doubtful =
-        !liveness_is_unsuspected(&p->liveness) || now < d->settled_at || now > d->ticked + periods(d, 1);
+    int64_t doubt = doubt_us(p, now);
+    bool waited_out = doubt >= (int64_t)d->opts.session_ms * 1000;
+    standing.doubtful = doubt >= 0 && !waited_out;
+    standing.absent = waited_out && standing.silent;
     mutex_unlock(&d->lock);
     return standing;
 }
@@ -359,6 +368,7 @@ static void tick_cb(struct node_timer *t)
         struct peer *p = LIST_ENTRY(n, struct peer, link);
         any_barred |= p->reported_barred || p->backoff.pending;
         if (p->epoch >= 0) {
+            (void)doubt_us(p, now); // it begins and ends whether or not a partition asks
             post_visit(p, now);
         } else if (!p->visiting) {
             list_remove(&p->link);

@@ -31,7 +31,8 @@ static void update_standings(struct partition *p)
 static bool has_follower_in_doubt(const struct partition_state *s)
 {
     for (int32_t i = 0; i < s->others_count; i++)
-        if (s->others[i].standing.silent || s->others[i].standing.barred || s->others[i].disk_full)
+        if (s->others[i].standing.silent || s->others[i].standing.barred || s->others[i].standing.absent ||
+            s->others[i].disk_full)
             return true;
     return false;
 }
@@ -160,12 +161,10 @@ bool partition_may_ack_locked(struct partition *p, time_ms now)
     if (s->others_count == 0 || p->env == NULL)
         return true;
     struct ack_lease_times times = p->env->settings->ack_lease;
-    if (times.period_ms == 0 || ack_lease_covers(s, times, now))
+    if (times.period_ms == 0 || (!has_follower_in_doubt(s) && ack_lease_covers(s, times, now)))
         return true;
-    if (!ack_lease_is_overdue(s, times, now))
-        return false;
     update_standings(p);
-    return ack_lease_excuse(s, times, now);
+    return ack_lease_covers(s, times, now) || ack_lease_excuse(s, times, now);
 }
 
 void partition_review_held(struct partition *p, time_ms now, struct wake_list *wl)

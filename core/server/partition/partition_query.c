@@ -25,7 +25,8 @@ static struct partition_snapshot snapshot_locked(const struct partition *p, int1
                                        .low_watermark =
                                            error == KE_NONE ? partition_state_low_watermark(s) : -1,
                                        .knows_end = partition_state_knows_end(s),
-                                       .under_min_isr = partition_state_under_min_isr(s)};
+                                       .under_min_isr = partition_state_under_min_isr(s),
+                                       .replicated = s->isr_count > 1};
 }
 
 struct partition_snapshot partition_snapshot(struct partition *p)

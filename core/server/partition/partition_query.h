@@ -20,6 +20,7 @@ struct partition_snapshot {
     log_offset low_watermark; // the lowest log start of the live replicas; -1 on error
     bool knows_end;           // a new leader's high watermark has caught up (KIP-207)
     bool under_min_isr;
+    bool replicated; // the ISR has another member
 };
 struct partition_snapshot partition_snapshot(struct partition *p);
 

@@ -15,7 +15,7 @@
 
 static const broker_id ids[] = {1, 2, 3, 4, 5};
 static const struct follower_standing silent = {.silent = true}, barred = {.barred = true}, fine = {0};
-static const struct follower_standing doubtful = {.doubtful = true};
+static const struct follower_standing doubtful = {.doubtful = true}, absent = {.absent = true};
 static const struct ack_lease_times times = {.period_ms = PERIOD_MS, .session_ms = 9000};
 static struct partition_state s;
 static broker_id left[5];
@@ -161,8 +161,7 @@ static void a_full_follower_delays_no_write_and_returns_once_it_has_written(void
 static bool is_acked_at(time_ms now)
 {
     (void)partition_state_appended(&s, s.log_end + 1, now);
-    return ack_lease_covers(&s, times, now) ||
-           (ack_lease_is_overdue(&s, times, now) && ack_lease_excuse(&s, times, now));
+    return ack_lease_covers(&s, times, now) || ack_lease_excuse(&s, times, now);
 }
 
 static void the_lease_lasts_while_all_followers_keep_up_with_a_stream(void **state)
@@ -203,7 +202,7 @@ static void a_paused_leader_has_no_lease(void **state)
     }
 }
 
-static void a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session(void **state)
+static void a_slow_follower_is_excused_soon_and_a_doubtful_one_when_the_doubt_ends(void **state)
 {
     lead(2, 1);
     assert_false(is_acked_at(NOW));
@@ -211,32 +210,29 @@ static void a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session(v
     assert_true(is_acked_at(NOW + 2 * PERIOD_MS));
     partition_state_set_standing(&s, 2, doubtful);
     assert_false(is_acked_at(NOW + 3 * PERIOD_MS));
-    assert_false(is_acked_at(NOW + PERIOD_MS + 8999));
-    assert_true(is_acked_at(NOW + PERIOD_MS + 9000));
-    assert_true(is_acked_at(NOW + 60000));
+    assert_false(is_acked_at(NOW + 60000));
+    partition_state_set_standing(&s, 2, fine);
+    assert_true(is_acked_at(NOW + 60001));
 }
 
-// The leader was paused for that long, or its follower was slow.
-static void time_before_the_first_doubt_excuses_nothing(void **state)
+static void a_first_write_waits_for_the_followers_that_are_not_absent(void **state)
 {
-    for (int slow = 0; slow <= 1; slow++) {
-        lead(2, 1);
-        assert_false(is_acked_at(NOW));
-        assert_true(!slow || is_acked_at(NOW + 50000));
-        partition_state_set_standing(&s, 2, doubtful);
-        assert_false(is_acked_at(NOW + 60000));
-        assert_false(is_acked_at(NOW + 61000));
-    }
+    lead(3, 2);
+    partition_state_set_standing(&s, 3, absent);
+    assert_false(is_acked_at(NOW));
+    fetch(2);
+    assert_int_equal(ack_lease_replicated(&s), s.log_end);
+    partition_state_set_standing(&s, 2, absent);
+    assert_true(is_acked_at(NOW + 100));
 }
 
 static void a_long_period_holds_no_longer_than_a_session(void **state)
 {
     const struct ack_lease_times patient = {.period_ms = 60000, .session_ms = 9000};
     lead(2, 1);
-    partition_state_set_standing(&s, 2, doubtful);
     assert_false(is_acked_at(NOW));
-    assert_false(ack_lease_is_overdue(&s, patient, NOW + 8999));
-    assert_true(ack_lease_is_overdue(&s, patient, NOW + 9000) && ack_lease_excuse(&s, patient, NOW + 9000));
+    assert_false(ack_lease_excuse(&s, patient, NOW + 8999));
+    assert_true(ack_lease_excuse(&s, patient, NOW + 9000));
 }
 
 static void the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr(void **state)
@@ -294,9 +290,9 @@ TEST_GROUP("isr_removal")
         cmocka_unit_test_teardown(the_lease_lasts_while_all_followers_keep_up_with_a_stream, release),
         cmocka_unit_test_teardown(appends_with_rests_between_them_never_have_a_lease, release),
         cmocka_unit_test_teardown(a_paused_leader_has_no_lease, release),
-        cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_after_a_session,
+        cmocka_unit_test_teardown(a_slow_follower_is_excused_soon_and_a_doubtful_one_when_the_doubt_ends,
                                   release),
-        cmocka_unit_test_teardown(time_before_the_first_doubt_excuses_nothing, release),
+        cmocka_unit_test_teardown(a_first_write_waits_for_the_followers_that_are_not_absent, release),
         cmocka_unit_test_teardown(a_long_period_holds_no_longer_than_a_session, release),
         cmocka_unit_test_teardown(the_lease_needs_neither_the_minimum_nor_replicas_outside_the_isr, release),
         cmocka_unit_test_teardown(the_wait_doubles_up_to_a_limit_and_is_forgiven, release),

@@ -54,6 +54,19 @@ static unsigned ms_from_probe_to_verdict(void)
     return ms_until_missed();
 }
 
+static unsigned ms_until_one_way(void)
+{
+    unsigned ms = 0;
+    for (; ms < NEVER && peer.state != PEER_ONE_WAY; ms += TICK_MS)
+        listen_for(TICK_MS);
+    return ms;
+}
+
+static bool is_doubted(void)
+{
+    return liveness_doubt_us(&peer, false, now) >= 0;
+}
+
 static int connect_peer(void **state)
 {
     now = 1000000;
@@ -68,7 +81,9 @@ static void an_unanswered_probe_makes_a_peer_silent_within_a_period(void **state
 {
     assert_int_equal(ms_from_probe_to_verdict(), 200);
     assert_int_equal(peer.state, PEER_SILENT);
-    liveness_heard(&peer, now);
+    liveness_heard(&peer, now); // a peer that receives nothing can still send that
+    assert_int_equal(peer.state, PEER_SILENT);
+    liveness_fetched(&peer, now);
     assert_int_equal(peer.state, PEER_UNKNOWN);
 }
 
@@ -158,6 +173,17 @@ static void an_outage_does_not_raise_the_patience(void **state)
     assert_int_equal(ms_from_probe_to_verdict(), 200);
 }
 
+static void a_probe_that_was_owed_when_the_peer_was_fenced_does_not_raise_the_patience(void **state)
+{
+    liveness_probed(&peer, now);
+    listen_for(150);
+    pass(3000);
+    liveness_forget(&peer);
+    liveness_replied(&peer, now);
+    round_trip(1);
+    assert_int_equal(ms_from_probe_to_verdict(), 200);
+}
+
 static void a_network_that_turns_slow_causes_one_alarm_only(void **state)
 {
     round_trip(400);
@@ -195,8 +221,8 @@ static void a_peer_that_is_heard_but_never_replies_cannot_reach_the_observer(voi
 {
     (void)ms_from_probe_to_verdict();
     liveness_heard(&peer, now);
-    assert_false(liveness_is_unsuspected(&peer));
-    assert_int_equal(ms_until_missed(), PERIOD_MS);
+    assert_true(is_doubted());
+    assert_int_equal(ms_until_one_way(), PERIOD_MS);
     liveness_heard(&peer, now);
     pass(5000); // a pause of the observer
     listen_for(1000);
@@ -211,16 +237,17 @@ static void a_peer_that_wakes_up_is_not_taken_for_one_way(void **state)
     listen_for(2000);
     liveness_heard(&peer, now);
     listen_for(PERIOD_MS - TICK_MS);
+    assert_int_not_equal(peer.state, PEER_ONE_WAY);
     liveness_replied(&peer, now);
     round_trip(1);
-    assert_true(liveness_is_unsuspected(&peer));
+    assert_false(is_doubted());
     assert_int_equal(ms_until_missed(), NEVER);
 }
 
 static void a_peer_that_is_heard_but_never_connects_gets_longer(void **state)
 {
     liveness_init(&peer, PERIOD_MS);
-    assert_true(liveness_is_unsuspected(&peer));
+    assert_false(is_doubted());
     for (int i = 0; i < 10; i++) { // an idle follower's fetches
         liveness_heard(&peer, now);
         listen_for(500);
@@ -238,6 +265,49 @@ static void being_heard_does_not_put_off_the_probes_of_a_close_observer(void **s
     liveness_heard(&peer, now);
     assert_true(liveness_probe_is_due(&peer, now, true));
     assert_false(liveness_probe_is_due(&peer, now, false));
+    liveness_await_fetch(&peer, now);
+    assert_true(liveness_probe_is_due(&peer, now, false));
+}
+
+static void a_peer_that_is_heard_instead_of_its_reply_gains_half_a_period(void **state)
+{
+    liveness_probed(&peer, now);
+    listen_for(150);
+    liveness_heard(&peer, now);
+    assert_int_equal(ms_until_missed(), 150);
+}
+
+static void a_peer_that_is_heard_must_replace_its_connection_in_the_usual_time(void **state)
+{
+    liveness_disconnected(&peer, now);
+    listen_for(100);
+    liveness_heard(&peer, now);
+    struct liveness returning = peer;
+    assert_int_equal(ms_until_one_way(), 700);
+    peer = returning;
+    liveness_replied(&peer, now);
+    assert_int_equal(ms_until_missed(), NEVER);
+}
+
+static void a_doubt_lasts_from_the_probe_to_the_next_round_trip(void **state)
+{
+    (void)ms_from_probe_to_verdict();
+    assert_int_equal(liveness_doubt_us(&peer, false, now), 200000);
+    listen_for(8800);
+    assert_int_equal(liveness_doubt_us(&peer, false, now), 9000000);
+    liveness_replied(&peer, now);
+    round_trip(1);
+    assert_false(is_doubted());
+}
+
+static void a_pause_of_the_observer_starts_a_doubt_but_is_no_part_of_it(void **state)
+{
+    liveness_probed(&peer, now);
+    pass(60000);
+    liveness_listen(&peer, now);
+    assert_int_equal(liveness_doubt_us(&peer, true, now), 0);
+    listen_for(1000);
+    assert_int_equal(liveness_doubt_us(&peer, false, now), 1000000);
 }
 
 // ---- isolation
@@ -291,6 +361,8 @@ TEST_GROUP("liveness")
         cmocka_unit_test_setup(a_paused_observer_listens_for_a_whole_period_again, connect_peer),
         cmocka_unit_test_setup(patience_follows_the_recent_round_trips, connect_peer),
         cmocka_unit_test_setup(an_outage_does_not_raise_the_patience, connect_peer),
+        cmocka_unit_test_setup(a_probe_that_was_owed_when_the_peer_was_fenced_does_not_raise_the_patience,
+                               connect_peer),
         cmocka_unit_test_setup(a_network_that_turns_slow_causes_one_alarm_only, connect_peer),
         cmocka_unit_test_setup(a_peer_gets_time_to_replace_a_closed_connection, connect_peer),
         cmocka_unit_test_setup(a_refusal_means_death_only_together_with_silence, connect_peer),
@@ -299,6 +371,11 @@ TEST_GROUP("liveness")
         cmocka_unit_test_setup(a_peer_that_wakes_up_is_not_taken_for_one_way, connect_peer),
         cmocka_unit_test_setup(a_peer_that_is_heard_but_never_connects_gets_longer, connect_peer),
         cmocka_unit_test_setup(being_heard_does_not_put_off_the_probes_of_a_close_observer, connect_peer),
+        cmocka_unit_test_setup(a_peer_that_is_heard_instead_of_its_reply_gains_half_a_period, connect_peer),
+        cmocka_unit_test_setup(a_peer_that_is_heard_must_replace_its_connection_in_the_usual_time,
+                               connect_peer),
+        cmocka_unit_test_setup(a_doubt_lasts_from_the_probe_to_the_next_round_trip, connect_peer),
+        cmocka_unit_test_setup(a_pause_of_the_observer_starts_a_doubt_but_is_no_part_of_it, connect_peer),
         cmocka_unit_test_setup(an_isolated_broker_turns_clients_away_once, connect_peer),
         cmocka_unit_test_setup(a_broker_that_hears_the_controller_or_a_replica_keeps_its_clients,
                                connect_peer),
