@@ -45,6 +45,7 @@ GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protoco
 DAMAGE = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault damage,crash,cut,restore-old --seeds 60'
 LAST_COPY = 'tests/sim/runner/sim_run --plan tests/sim/corpus/last-copy-is-truncated.plan'
 HALF_WORKING = 'tests/sim/runner/sim_run --plan tests/sim/corpus/leaders-that-half-work.plan'
+PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 42 --seeds 13'
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
@@ -142,6 +143,8 @@ BUGS = [
     Bug('acks-all-answered-at-once', 'core/server/partition/partition.c', 'p->state.high_watermark > ack->last_offset', 'true', SIM),
     Bug('isr-never-expands', 'core/server/partition/partition_isr.c', 'partition_state_may_expand(s, args->replica)', 'false', SIM),
     Bug('acks-1-without-a-lease', 'core/server/partition/partition_isr.c', 'times.period_ms == 0 ||', 'true ||', HALF_WORKING),
+    Bug('one-heartbeat-excuses-a-deaf-broker', 'core/controller/roll_call.c', 'a && a->heard', 'a', PAUSES),
+    Bug('deaf-controller-keeps-sending', 'raft/leader_watch.c', 'if (silence > 0 &&', 'if (false &&', PAUSES),
     Bug('full-leader-stays', 'core/controller/leader_fitness.c', 'if (is_on_full_disk(session, self, p))',
         'if (is_on_full_disk(session, self, p) && false)', HALF_WORKING),
     Bug('shortest-log-leads', 'core/controller/best_log.c', 'sign(a->end, b->end)', 'sign(b->end, a->end)', BEST_LOG),

@@ -289,6 +289,7 @@ struct sim_result {
     uint64_t steps;      // events of the world
     uint64_t virtual_ms; // time that passed in it
     uint64_t trace_hash; // of everything that happened
+    uint64_t pause_ms;   // the longest, in a plan with a bound for it
     uint64_t counts[PLAN_KINDS_COUNT];
 };
 // Runs a plan to its end in this process. Returns only when nothing failed.

@@ -97,6 +97,7 @@ static struct client *client_new(struct sim_load *l, const struct client_type *t
     bool alive = world_call(world_boot(c->host), make_loop, c);
     MUST(alive);
     wire_init(&c->wire, l->sim, number, c->loop);
+    c->wire.lost = plan->library ? library_lost_connection : NULL;
     topics_init(&c->topics, c);
     c->timer.fire = on_tick;
     c->state = type->make(c);

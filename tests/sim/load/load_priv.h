@@ -10,6 +10,7 @@
 #include "core/base/assert.h"
 #include "core/protocol/gen/apis.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/load/library.h"
 #include "tests/sim/load/load.h"
 #include "tests/sim/load/topics.h"
 #include "tests/sim/load/wire.h"
@@ -37,6 +38,7 @@ struct client {
     uint64_t rng;                   // its random stream
     struct wire wire;               // connections
     struct topics topics;           // what it knows
+    struct library_trouble trouble; // if its plan names a library
     struct node_timer timer;        // next tick
     bool started;                   // it runs
     bool stopped;                   // no new work

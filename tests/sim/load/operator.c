@@ -208,7 +208,8 @@ const struct config_choice *config_choice(bool of_broker, uint64_t draw)
 
 static void draw_placement(struct operation *op)
 {
-    bool placed = client_chance(op->client, 50) && op->admin.partitions <= TOPICS_PARTITIONS_MAX;
+    bool placed = (op->client->load->sim->plan->pause_ms || client_chance(op->client, 50)) &&
+                  op->admin.partitions <= TOPICS_PARTITIONS_MAX;
     op->admin.placed = placed ? client_random(op->client) | 1 : 0;
 }
 

@@ -218,7 +218,9 @@ static void again(struct batch *b)
 {
     struct lane *l = b->lane;
     l->careful = true;
-    l->retry_ms = client_now_ms(l->client) + client_between(l->client, RETRY_MS_MIN, RETRY_MS_MAX);
+    struct client *c = l->client;
+    l->retry_ms = client_now_ms(c) +
+                  (c->plan.library ? library_retry_ms(c) : client_between(c, RETRY_MS_MIN, RETRY_MS_MAX));
     topics_refresh_soon(&l->client->topics);
 }
 
@@ -261,6 +263,26 @@ static void answered(struct batch *b, int error, log_offset offset)
 
 static void pump(struct lane *l);
 
+// What a library remembers of an attempt. `m` is NULL without an answer.
+static void tell_library(const struct batch *b, enum wire_outcome outcome,
+                         const struct kp_produce_response *m)
+{
+    struct lane *l = b->lane;
+    struct client *c = l->client;
+    const struct kp_produce_response_partition_produce_response *p =
+        m && m->responses_count == 1 && m->responses[0].partition_responses_count == 1
+            ? m->responses[0].partition_responses
+            : NULL;
+    if (p && p->error_code == KE_NONE)
+        c->trouble = (struct library_trouble){0};
+    else if (l->first == b)
+        library_failed(c, b->node->index, outcome);
+    if (p)
+        topics_take_hint(
+            &c->topics, l->topic_id, l->partition,
+            (struct topics_partition){p->current_leader.leader_id, p->current_leader.leader_epoch});
+}
+
 static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
 {
     struct batch *b = data;
@@ -268,6 +290,8 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
     const struct kp_produce_response *m = answer;
     b->sent = false;
     l->sent_count--;
+    if (l->client->plan.library)
+        tell_library(b, outcome, m);
     if (outcome == WIRE_ANSWERED) {
         if (m->responses_count != 1 || m->responses[0].partition_responses_count != 1)
             sim_fail(l->client->load->sim, "answers-in-order",
@@ -304,7 +328,7 @@ static void send_batch(struct batch *b, unsigned node)
     t.partition_data = &part;
     t.partition_data_count = 1;
     m.acks = (int16_t)(idempotent ? -1 : c->plan.acks);
-    m.timeout_ms = 5000;
+    m.timeout_ms = c->plan.library ? LIBRARY_PRODUCE_MS : 5000;
     m.topic_data = &t;
     m.topic_data_count = 1;
     if (!b->noted) {
@@ -322,7 +346,8 @@ static void send_batch(struct batch *b, unsigned node)
                              .api = KP_API_PRODUCE,
                              .version = 13,
                              .body = &m,
-                             .timeout_ms = ANSWER_MS,
+                             .timeout_ms =
+                                 c->plan.library ? plan_request_timeout_ms(c->plan.library) : ANSWER_MS,
                              .no_answer = m.acks == 0,
                              .done = on_answer,
                              .data = b};
@@ -376,7 +401,10 @@ static void pump(struct lane *l)
     struct client *c = l->client;
     uint64_t now = client_now_ms(c);
     bool gone = topics_of_id(&c->topics, l->topic_id) == NULL;
-    int leader = topics_leader(&c->topics, l->topic_id, l->partition, NULL);
+    leader_epoch epoch = -1;
+    int leader = topics_leader(&c->topics, l->topic_id, l->partition, &epoch);
+    if (c->plan.library && l->first && epoch > l->first->asked_epoch && !library_waits_for_new_leader(c))
+        l->retry_ms = 0;
     uint64_t patience = gone ? GONE_MS : leader < 0 ? LEADERLESS_MS : DELIVERY_MS;
     if (l->first && now - l->first->since_ms > patience) {
         if (l->sent_count == 0)

@@ -72,11 +72,13 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
     t->asking = false;
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE) {
         t->brokers_count = 0; // the bootstrap brokers
-        ask_later(t, client_between(t->client, 100, 400), true);
+        ask_later(t, t->client->plan.library ? LIBRARY_RECONNECT_MS : client_between(t->client, 100, 400),
+                  true);
         return;
     }
     take_answer(t, m);
-    ask_later(t, client_between(t->client, 2000, 6000), false);
+    bool rests = t->client->plan.library && t->count > 0;
+    ask_later(t, rests ? LIBRARY_METADATA_AGE_MS : client_between(t->client, 2000, 6000), false);
     if (t->client->type->metadata)
         t->client->type->metadata(t->client);
 }
@@ -100,11 +102,12 @@ static void ask(struct node_timer *timer)
     m.topics = NULL; // all
     m.topics_count = -1;
     m.allow_auto_topic_creation = false;
-    struct wire_request q = {.node = topics_any_broker(t),
+    enum plan_library library = t->client->plan.library;
+    struct wire_request q = {.node = library ? library_metadata_node(t->client) : topics_any_broker(t),
                              .api = KP_API_METADATA,
                              .version = 12,
                              .body = &m,
-                             .timeout_ms = ASK_MS,
+                             .timeout_ms = library ? plan_request_timeout_ms(library) : ASK_MS,
                              .done = on_answer,
                              .data = t};
     t->soon = false;
@@ -115,7 +118,9 @@ static void ask(struct node_timer *timer)
 void topics_refresh_soon(struct topics *t)
 {
     if (!t->asking && !(t->soon && node_timer_running(&t->timer)))
-        ask_later(t, client_between(t->client, 50, 200), true);
+        ask_later(
+            t, t->client->plan.library ? library_refresh_ms(t->client) : client_between(t->client, 50, 200),
+            true);
 }
 
 void topics_init(struct topics *t, struct client *c)
@@ -132,6 +137,14 @@ void topics_fini(struct topics *t)
 {
     free(t->list);
     free(t->spare);
+}
+
+void topics_take_hint(struct topics *t, struct uuid id, int32_t partition, struct topics_partition hint)
+{
+    for (struct topics_topic *x = t->list; x < t->list + t->count; x++)
+        if (uuid_equal(x->id, id) && partition < x->count && hint.leader > 0 &&
+            hint.epoch > x->p[partition].epoch)
+            x->p[partition] = hint;
 }
 
 // ---- looking --------------------------------------------------------------------------------------------

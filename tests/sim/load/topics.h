@@ -42,6 +42,8 @@ struct topics {
 void topics_init(struct topics *t, struct client *c);
 void topics_fini(struct topics *t);
 void topics_refresh_soon(struct topics *t);
+// The leader that a refusal has named (KIP-951).
+void topics_take_hint(struct topics *t, struct uuid id, int32_t partition, struct topics_partition hint);
 const struct topics_topic *topics_of_id(const struct topics *t, struct uuid id);   // NULL: not known
 const struct topics_topic *topics_named(const struct topics *t, const char *name); // NULL: not known
 // A random broker that may be up: as index of the cluster's nodes.

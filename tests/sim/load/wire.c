@@ -199,6 +199,8 @@ static void on_closed(struct node_conn *conn, int reason)
         return;
     c->conn = NULL;
     fail_all(c, WIRE_UNKNOWN);
+    if (c->wire->lost)
+        c->wire->lost(c->wire);
 }
 
 static const struct node_conn_ops ops = {.frame = on_frame, .closed = on_closed};

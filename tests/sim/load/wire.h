@@ -56,6 +56,7 @@ struct wire {
     struct wire_conn conns[WIRE_NODES_MAX][2]; // by node, listener
     int32_t correlation;                       // of the last request
     unsigned under_way;                        // requests without an outcome
+    void (*lost)(struct wire *w);              // a node has closed a connection; may be NULL
     struct arena arena;                        // of the answer being handled
 };
 

@@ -62,7 +62,8 @@ bool plan_is_broker(const struct plan *p, int node)
 broker_id plan_placed_at(const struct plan *p, uint64_t draw, partition_id partition)
 {
     uint32_t first = p->combined ? 0 : p->controllers + p->observers;
-    return (broker_id)(first + hash_u64(draw + (uint64_t)partition) % (plan_nodes(p) - first)) + 1;
+    uint64_t step = p->pause_ms ? 0 : (uint64_t)partition; // a round has one leader
+    return (broker_id)(first + hash_u64(draw + step) % (plan_nodes(p) - first)) + 1;
 }
 
 void plan_topic_name(const struct plan *p, int64_t number, char out[PLAN_NAME_BYTES])

@@ -26,6 +26,9 @@
 #define PLAN_TOPICS_MAX 8              // topic numbers
 #define PLAN_NAME_BYTES 24             // of a topic, with its NUL
 #define PLAN_EVENTS_MAX 2000           // of a plan
+// As `node` or `other` in a plan with pause_ms: of the first partition of topic 0, when the round begins
+#define PLAN_NODE_LEADER (-6)
+#define PLAN_NODE_FOLLOWER (-7)
 // The topic that group members subscribe to; no drawn event changes it.
 #define PLAN_GROUP_TOPIC PLAN_TOPICS_MAX
 #define PLAN_GROUP_TOPIC_NAME "t8"
@@ -53,8 +56,8 @@ enum plan_mode {
     X(PAUSE, "pause", "process stands still for for_ms")                                                     \
     X(CLONE, "clone", "a copy of a running broker starts on another machine")                                \
     /* faults of links */                                                                                    \
-    X(CUT, "cut", "no bytes between node and other (-1: all), both ways")                                    \
-    X(CUT_ONE_WAY, "cut-one-way", "no bytes from node to other (-1: all)")                                   \
+    X(CUT, "cut", "no bytes between node and other (-1: all), both ways; a: all but clients")                \
+    X(CUT_ONE_WAY, "cut-one-way", "no bytes from node to other (-1: all); a: to node from other")            \
     X(RESET, "reset", "connections between node and other (-1: all) are reset, what flies is lost")          \
     X(LINK_DELAY, "link-delay", "a..b more us on the link between node and other (-1: all)")                 \
     X(CLOSE_PORT, "close-port",                                                                              \
@@ -120,6 +123,13 @@ enum plan_kind {
         PLAN_KINDS_COUNT,
 };
 enum plan_port { PLAN_PORT_OF_BROKER = 1, PLAN_PORT_OUTBOUND = 2 }; // bits; 0: to the node's controller port
+enum plan_controller_place {                                        // of the active controller
+    PLAN_CONTROLLER_ON_LEADER,
+    PLAN_CONTROLLER_ON_FOLLOWER, // PLAN_NODE_FOLLOWER
+    PLAN_CONTROLLER_ON_THIRD,    // the other follower
+    PLAN_CONTROLLER_APART,       // on a node without a broker
+    PLAN_CONTROLLER_AWAY,        // the same, and it fails too
+};
 enum plan_link { PLAN_SITES_CUT, PLAN_SITES_ONE_WAY, PLAN_SITES_RESET, PLAN_SITES_DELAY };
 enum plan_mirror_step {
     PLAN_MIRROR_CREATE,   // site 1 copies site 0
@@ -194,6 +204,12 @@ enum plan_client_kind {
     PLAN_SHARE_WORKER,
     PLAN_STREAMS_MEMBER, // never beside members of the other protocols
 };
+// Whose timeouts and retries a producer has (load/library.h).
+enum plan_library { PLAN_LIBRARY_NONE, PLAN_LIBRARY_JAVA, PLAN_LIBRARY_RDKAFKA };
+static inline uint32_t plan_request_timeout_ms(enum plan_library library)
+{
+    return library == PLAN_LIBRARY_JAVA ? 30000 : 60000;
+}
 struct plan_client {
     enum plan_client_kind kind;
     uint32_t pace_ms;     // mean pause between its operations
@@ -203,6 +219,7 @@ struct plan_client {
     int32_t acks;         // producers: -1, 1 or 0
     bool compressed;      // producers: batches of drawn codecs
     unsigned site;        // the cluster that it uses
+    enum plan_library library;
 };
 
 struct plan {
@@ -237,6 +254,11 @@ struct plan {
     uint64_t faults_ms;      // faults come within this time
     uint64_t settle_ms;      // then everything must be well within this
     uint64_t calm_ms;        // and clients go on for this long
+    // With pause_ms the faults come in rounds (runner/pauses.c).
+    uint32_t pause_ms;         // no round may stall the producer for longer; 0: there are none
+    uint32_t named_ms;         // by then the metadata must name another leader; 0: it need not
+    uint32_t controller_place; // enum plan_controller_place, before each round
+    bool leader_returns;       // the preferred leader is elected before each round
     uint32_t net_us_min, net_us_max, disk_us_min, disk_us_max;                                // of the world
     uint32_t election_ms, snapshot_bytes, snapshot_ms, segment_bytes, metadata_segment_bytes; // 0: default
     uint32_t session_ms, heartbeat_ms;                                                        // 0: default
@@ -258,6 +280,7 @@ struct plan_filter {
     bool autopilot;               // its times are short enough for it to act; implies `replicated`
     bool mirror;                  // two clusters and a mirror; implies `replicated`
     bool mistakes;                // see the plan; implies `replicated`
+    bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool break_limits;            // PLAN_BREAK
 };
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f); // `f` may be NULL

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Makes the plan of a seed: a cluster, its settings, its clients; the events are plan_events.c's.
+#include "tests/sim/plan/plan_pauses.h"
 #include "tests/sim/plan/plan_priv.h"
 
 // One of a list of weights, by index.
@@ -253,6 +254,10 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     f = f ? f : &everything;
     plan_init(p);
     p->seed = seed;
+    if (f->pauses) {
+        (void)plan_make_pauses(p);
+        return;
+    }
     p->mode = f->break_limits ? PLAN_BREAK : PLAN_SURVIVE;
     struct plan_random r = plan_random_make(seed, "nodes");
     draw_nodes(p, &r);

@@ -60,6 +60,10 @@ static const struct setting settings[] = {
     NUMBER("throttle", throttle, 0, UINT32_MAX),
     NUMBER("purge-ms", purge_ms, 0, 3600000),
     NUMBER("transaction-version", transaction_version, 0, 2),
+    NUMBER("pause-ms", pause_ms, 0, 600000),
+    NUMBER("named-ms", named_ms, 0, 600000),
+    NUMBER("controller-place", controller_place, 0, PLAN_CONTROLLER_AWAY),
+    FLAG("leader-returns", leader_returns),
     NUMBER("log-dirs", log_dirs, 1, 3),
     NUMBER("data-loops", data_loops, 1, 4),
     WIDE("faults-ms", faults_ms, 1, 24 * 3600 * 1000),
@@ -93,15 +97,15 @@ static const char *const client_words[] = {[PLAN_PRODUCER] = "producer",
                                            [PLAN_SHARE_WORKER] = "share-worker",
                                            [PLAN_STREAMS_MEMBER] = "streams-member"};
 
-static const char *const role_words[] = {[-PLAN_NODE_ACTIVE] = "active",
-                                         [-PLAN_NODE_MOVE_SOURCE] = "move-source",
-                                         [-PLAN_NODE_MOVE_TARGET] = "move-target",
-                                         [-PLAN_NODE_MOVE_CONTROLLER] = "move-controller"};
+static const char *const role_words[] = {
+    [-PLAN_NODE_ACTIVE] = "active",           [-PLAN_NODE_MOVE_SOURCE] = "move-source",
+    [-PLAN_NODE_MOVE_TARGET] = "move-target", [-PLAN_NODE_MOVE_CONTROLLER] = "move-controller",
+    [-PLAN_NODE_LEADER] = "leader",           [-PLAN_NODE_FOLLOWER] = "follower"};
 
 // The PLAN_NODE_ constant of this word; 0: none.
 static int role_of(const char *word)
 {
-    for (int role = PLAN_NODE_MOVE_CONTROLLER; role <= PLAN_NODE_ACTIVE; role++)
+    for (int role = PLAN_NODE_FOLLOWER; role <= PLAN_NODE_ACTIVE; role++)
         if (strcmp(word, role_words[-role]) == 0)
             return role;
     return 0;
@@ -142,9 +146,12 @@ void plan_print(const struct plan *p, FILE *to)
         fprintf(to, "%s %" PRIu64 "\n", settings[i].word, get(p, &settings[i]));
     for (uint32_t i = 0; i < p->clients_count; i++) {
         const struct plan_client *c = &p->clients[i];
-        fprintf(to, "client %s pace=%u batch=%u value=%u in-flight=%u acks=%d%s%s\n", client_words[c->kind],
+        fprintf(to, "client %s pace=%u batch=%u value=%u in-flight=%u acks=%d%s%s", client_words[c->kind],
                 c->pace_ms, c->batch, c->value_bytes, c->in_flight, c->acks,
                 c->compressed ? " compressed=1" : "", c->site ? " site=1" : "");
+        if (c->library)
+            fprintf(to, " library=%d", (int)c->library);
+        fputc('\n', to);
     }
     for (size_t i = 0; i < p->events_count; i++) {
         const struct plan_event *e = &p->events[i];
@@ -259,6 +266,8 @@ static int read_client(struct reader *r)
             c.compressed = n != 0;
         else if (strcmp(word, "site") == 0 && n <= 1)
             c.site = (unsigned)n;
+        else if (strcmp(word, "library") == 0 && n <= PLAN_LIBRARY_RDKAFKA)
+            c.library = (enum plan_library)n;
         else
             return bad(r, "unknown, or out of range:", word);
     }
@@ -300,6 +309,10 @@ static int read_event(struct reader *r)
         bool is_node = strcmp(word, "node") == 0;
         if (is_node && role_of(value) != 0) {
             e.node = role_of(value);
+            continue;
+        }
+        if (strcmp(word, "other") == 0 && role_of(value) <= PLAN_NODE_LEADER) {
+            e.other = role_of(value);
             continue;
         }
         if (!parse(value, INT64_MIN, INT64_MAX, &n))
@@ -379,6 +392,9 @@ static const char *whole(const struct plan *p)
         const struct plan_event *e = &p->events[i];
         if (e->node >= (int)plan_nodes(p) || e->other >= (int)plan_nodes(p))
             return "an event of a node that is not there";
+        if ((e->node <= PLAN_NODE_LEADER || e->other <= PLAN_NODE_LEADER) &&
+            !(p->pause_ms && plan_kind_is_fault(e->kind)))
+            return "a leader or follower is named outside of the rounds of pause-ms";
         if (!p->mirror && (e->site || e->kind == PLAN_SITE_LINK || e->kind == PLAN_MIRROR))
             return "an event of a second cluster that is not there";
         if (i > 0 && e->at_ms == e[-1].at_ms && e->id == e[-1].id)

@@ -31,6 +31,9 @@ static void print_run(const struct batch *b, const struct slot *s)
     const struct run_report *r = s->child->report;
     if (b->hashes)
         printf("%s steps %" PRIu64 " trace %016" PRIx64 "\n", s->name, r->steps, r->result.trace_hash);
+    else if (!b->quiet && s->child->plan.pause_ms)
+        printf("%s: the longest pause took %" PRIu64 " of %u ms\n", s->name, r->result.pause_ms,
+               s->child->plan.pause_ms);
     else if (!b->quiet)
         printf("%s: %zu events, %" PRIu64 " s of the world, %" PRIu64 " steps, %" PRIu64
                " ms, trace %016" PRIx64 "\n",

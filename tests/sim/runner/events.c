@@ -68,6 +68,12 @@ static uint64_t *undo_of(struct run *r, const struct plan_event *e, struct sim_n
     return one_link ? &x->link_undo[e->other][e->kind - PLAN_CUT] : &x->undo[e->kind];
 }
 
+static void cut_one_way(struct run *r, const struct plan_event *e, struct sim_node *n, struct sim_node *o,
+                        bool cut)
+{
+    world_cut_one_way(r->sim.world, e->a ? o->host : n->host, e->a ? n->host : o->host, cut);
+}
+
 static void end_links(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     struct sim_node *other = other_of(r, e);
@@ -80,7 +86,7 @@ static void end_links(struct run *r, const struct plan_event *e, struct sim_node
             world_set_link_us(w, n->host, o->host, 0, 0);
             world_set_link_us(w, o->host, n->host, 0, 0);
         } else if (e->kind == PLAN_CUT_ONE_WAY) {
-            world_cut_one_way(w, n->host, o->host, false);
+            cut_one_way(r, e, n, o, false);
         } else {
             world_cut(w, n->host, o->host, false);
         }
@@ -222,7 +228,7 @@ static void link_fault(struct run *r, const struct plan_event *e, struct sim_nod
         world_reset_links(w, n->host, other ? other->host : NULL);
         return;
     }
-    if (e->kind == PLAN_CUT && !other)
+    if (e->kind == PLAN_CUT && !other && !e->a)
         world_cut_all(w, n->host, true);
     for (unsigned i = 0; i < sim_cluster_count(r->sim.cluster); i++) {
         struct sim_node *o = sim_cluster_node(r->sim.cluster, i);
@@ -232,8 +238,8 @@ static void link_fault(struct run *r, const struct plan_event *e, struct sim_nod
             world_set_link_us(w, n->host, o->host, (uint32_t)e->a, (uint32_t)e->b);
             world_set_link_us(w, o->host, n->host, (uint32_t)e->a, (uint32_t)e->b);
         } else if (e->kind == PLAN_CUT_ONE_WAY) {
-            world_cut_one_way(w, n->host, o->host, true);
-        } else if (other) {
+            cut_one_way(r, e, n, o, true);
+        } else if (other || e->a) {
             world_cut(w, n->host, o->host, true);
         }
     }

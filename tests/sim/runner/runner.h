@@ -4,6 +4,7 @@
 #define KRAFT_SIM_RUNNER_H
 
 #include "core/health/problems.h"
+#include "storage/vfs_watch.h"
 #include "tests/sim/check/check.h"
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/load/load.h"
@@ -50,27 +51,28 @@ struct run_examination {
 // A node as the executor sees it.
 struct run_node {
     struct run_examination examination;
-    bool down_to_end;         // it shall stay down until the end of the faults
-    bool forgotten;           // it stays down until health tells the operator to start it
-    bool held;                // it stays down for a recovery of the quorum, or a restore
-    uint64_t restart;         // number of the restart that is due; an older one does nothing
-    uint64_t call_down_ms;    // how long it stays down when it dies at a call
-    uint64_t stop_down_ms;    // how long after an orderly stop
-    int64_t jumped_ms;        // sum of its clock jumps
-    bool lost;                // PLAN_BREAK: its disk was hit and is not whole again
-    bool wiped;               // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
-    bool rots;                // wrong bytes are read now
-    bool rotten;              // rot may have stayed on its disk
-    bool rotted;              // one of its disks did, which may come back
-    bool old;                 // its disk is an older one, or was wiped: others may refuse it
-    bool saved_alone;         // it was the only voter when its disk was saved
-    uint64_t saved_voters;    // who the voters were then; 0: not known
-    uint64_t faults[5];       // faults of the disk that are under way, by enum run_disk_fault
-    bool served;              // it came to serve in this life
-    uint64_t failed_at_start; // calls that failed by rule before this life
-    unsigned bad_starts;      // in a row that were refused on a rotten disk
-    bool replace;             // its disk is damaged for good: it gets a new one when that is safe
-    bool joins;               // it was a voter of a dynamic quorum and is to be one again
+    struct vfs_watch_ages hung; // of the calls that wait for its stuck disk
+    bool down_to_end;           // it shall stay down until the end of the faults
+    bool forgotten;             // it stays down until health tells the operator to start it
+    bool held;                  // it stays down for a recovery of the quorum, or a restore
+    uint64_t restart;           // number of the restart that is due; an older one does nothing
+    uint64_t call_down_ms;      // how long it stays down when it dies at a call
+    uint64_t stop_down_ms;      // how long after an orderly stop
+    int64_t jumped_ms;          // sum of its clock jumps
+    bool lost;                  // PLAN_BREAK: its disk was hit and is not whole again
+    bool wiped;                 // PLAN_BREAK: other voters refuse it, since nobody told them of its disk
+    bool rots;                  // wrong bytes are read now
+    bool rotten;                // rot may have stayed on its disk
+    bool rotted;                // one of its disks did, which may come back
+    bool old;                   // its disk is an older one, or was wiped: others may refuse it
+    bool saved_alone;           // it was the only voter when its disk was saved
+    uint64_t saved_voters;      // who the voters were then; 0: not known
+    uint64_t faults[5];         // faults of the disk that are under way, by enum run_disk_fault
+    bool served;                // it came to serve in this life
+    uint64_t failed_at_start;   // calls that failed by rule before this life
+    unsigned bad_starts;        // in a row that were refused on a rotten disk
+    bool replace;               // its disk is damaged for good: it gets a new one when that is safe
+    bool joins;                 // it was a voter of a dynamic quorum and is to be one again
     const struct plan_event *new_disk; // lost its disk by this event; the next one is still to come
     uint64_t asked_ms;                 // when the operator was last asked to change the voters for it
     uint64_t offline_ms;               // since when a directory of the running broker is offline; 0: none is
@@ -101,6 +103,7 @@ struct run_clone;
 struct run_copies;
 struct run_damage;
 struct run_later;
+struct run_pauses;
 struct run_recovery;
 struct run {
     struct sim sim;                       // first member
@@ -112,6 +115,7 @@ struct run {
     struct run_damage *damages;           // files that events have chosen
     struct run_copies *copies;            // NULL unless the plan has PLAN_COPY
     struct run_clone *clone;              // NULL before the first
+    struct run_pauses *pauses;            // NULL unless the plan has pause_ms
     struct run_recovery *recovery;        // the last one of the quorum; NULL none
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
     struct sim_node *bad_clock;  // the only node whose clock may be wrong in this run; NULL: not chosen yet
@@ -206,6 +210,13 @@ bool run_clone_note(struct run *r, const struct sim_note *note); // true: it is 
 bool run_clone_explains(struct run *r, struct sim_node *n, const char *why);
 void run_clone_end(struct run *r);
 void run_clone_free(struct run *r);
+// pauses.c: the faults of a plan with pause_ms. The first returns when they are over.
+void run_pauses(struct run *r);
+void run_pauses_note(struct run *r, const struct sim_note *n);
+bool run_pauses_strike(const struct run *r); // they last now, and the operator keeps out of it
+void run_pauses_free(struct run *r);
+// hung_disk.c: the watchdogs of this run see stuck disks from now on; NULL: none do.
+void run_show_hung_disks(struct run *r);
 // recovery.c: a new quorum is founded.
 void run_recover(struct run *r, const struct plan_event *e);
 bool run_recovery_is_open(const struct run *r);

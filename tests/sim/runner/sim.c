@@ -193,7 +193,8 @@ static void on_tick(struct run *r, void *data, uint64_t number)
 {
     if (r->sim.rest) // there is no operator any more
         return;
-    run_repair_tick(r);
+    if (!run_pauses_strike(r))
+        run_repair_tick(r);
     run_after(r, TICK_MS, on_tick, NULL, 0);
 }
 
@@ -204,7 +205,7 @@ static void start_site(struct run *r)
     for (unsigned i = 0; i < sim_cluster_count(s->cluster); i++)
         run_after(r, plan_between(&r->random, 0, 300), on_start, sim_cluster_node(s->cluster, i), 0);
     for (size_t i = 0; i < p->events_count; i++) {
-        if (p->events[i].site != s->site)
+        if (p->events[i].site != s->site || (p->pause_ms && plan_kind_is_fault(p->events[i].kind)))
             continue;
         run_event_prepare(r, &p->events[i]);
         run_after(r, p->events[i].at_ms, on_plan_event, &p->events[i], 0);
@@ -423,6 +424,7 @@ static void free_site(struct run *r)
     run_damage_free(r);
     run_copies_free(r);
     run_recovery_free(r);
+    run_pauses_free(r);
     while (r->laters) {
         struct run_later *l = r->laters;
         r->laters = l->next;
@@ -470,7 +472,10 @@ void run_plan(const struct plan *p, FILE *trace, struct run_report *report)
     r->report = report;
     r->random = plan_random_make(p->seed, "run");
     begin(r);
-    run_to(r, p->faults_ms);
+    if (p->pause_ms)
+        run_pauses(r);
+    else
+        run_to(r, p->faults_ms);
     for (struct run *x = r; x; x = x->standby)
         heal(x);
     become_well(r);

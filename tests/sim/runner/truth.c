@@ -99,8 +99,12 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
         r->health_us = now;
         look_for_causes(r);
     }
+    const struct plan *p = r->sim.plan;
+    bool has_library =
+        n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
+    mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
     *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition));
-    if (*n->explained || now < n->asked_us + STUCK_US)
+    if (*n->explained || now < n->asked_us + timeout_us + STUCK_US)
         return;
     char partition[48] = "";
     if (n->topic)

@@ -5,6 +5,7 @@ foreach group : groups
   sources += f'test_@group@.c'
 endforeach
 test_sim = executable('test_sim', sources, override_options: test_options,
+  c_args: '-DFAILOVER_PAGE="@0@"'.format(meson.project_source_root() / 'docs/failover.md'),
   dependencies: [test_group_dep, sim_runner_dep, raft_cluster_dep])
 foreach group : groups
   test('sim ' + group.replace('_', ' '), test_sim, args: group, suite: 'quick')

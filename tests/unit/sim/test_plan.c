@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <cmocka.h>
 
-#include "tests/sim/plan/plan.h"
+#include "tests/sim/plan/plan_pauses.h"
 #include "tests/unit/test_group.h"
 
 #define SEEDS 10000
@@ -229,6 +229,62 @@ static void comments_and_order_do_not_matter(void **state)
     plan_free(&p);
 }
 
+static const struct pause_promise *promise_of_row(const char *row)
+{
+    for (const struct pause_promise *x = pause_promises; x->pause; x++) {
+        char first[256], last[256];
+        (void)snprintf(first, sizeof first, "| %s |", x->failure ? x->failure : "");
+        size_t len = (size_t)snprintf(last, sizeof last, "| %s |\n", x->pause);
+        if (strncmp(row, first, strlen(first)) == 0 && strlen(row) > len &&
+            strcmp(row + strlen(row) - len, last) == 0)
+            return x;
+    }
+    return NULL;
+}
+
+// A row that is new or says something else needs a scenario and a bound, and no promise outlives its words.
+static void the_pauses_of_the_manual_and_the_promises_are_the_same(void **state)
+{
+    FILE *page = fopen(FAILOVER_PAGE, "re");
+    assert_non_null(page);
+    char line[1024];
+    unsigned found = 0, promises = 0;
+    bool in_table = false;
+    while (fgets(line, sizeof line, page)) {
+        in_table = in_table && line[0] == '|';
+        if (in_table && line[1] != '-' && !promise_of_row(line))
+            fail_msg("tests/sim/plan/plan_pauses.c has no promise for this row: %s", line);
+        found += in_table && line[1] != '-';
+        in_table |= strncmp(line, "| Failure |", strlen("| Failure |")) == 0;
+        for (const struct pause_promise *x = pause_promises; x->pause; x++)
+            found += !x->failure && strstr(line, x->pause);
+    }
+    (void)fclose(page);
+    while (pause_promises[promises].pause)
+        promises++;
+    assert_int_equal(found, promises);
+}
+
+static void consecutive_seeds_test_every_promise_with_plans_that_read_back(void **state)
+{
+    const struct pause_promise *next = pause_promises;
+    for (uint64_t seed = 0; seed < plan_pause_scenarios(); seed++) {
+        struct plan p, again;
+        plan_init(&p);
+        p.seed = seed;
+        next += plan_make_pauses(&p) == next;
+        char *text = text_of(&p);
+        assert_int_equal(read_text(&again, text, NULL), 0);
+        char *same = text_of(&again);
+        assert_string_equal(text, same);
+        free(text);
+        free(same);
+        plan_free(&p);
+        plan_free(&again);
+    }
+    assert_null(next->pause);
+}
+
 TEST_GROUP("plan")
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +297,8 @@ TEST_GROUP("plan")
         cmocka_unit_test(limits_see_what_goes_too_far),
         cmocka_unit_test(limits_let_brokers_lose_disks),
         cmocka_unit_test(damaged_text_is_refused_with_its_line),
+        cmocka_unit_test(the_pauses_of_the_manual_and_the_promises_are_the_same),
+        cmocka_unit_test(consecutive_seeds_test_every_promise_with_plans_that_read_back),
         cmocka_unit_test(comments_and_order_do_not_matter),
     };
     return cmocka_run_group_tests_name("plan", tests, NULL, NULL);
