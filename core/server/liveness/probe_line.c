@@ -40,6 +40,9 @@ static void line_lost(struct peer_line *line, int err, bool was_ready)
     struct probe_line *l = LIST_ENTRY(line, struct probe_line, line);
     if (err == ERR_CANCELED)
         return;
+    // A timeout was pause enough. Until this line is back, the observer cannot miss this broker.
+    if (err == ERR_TIMEOUT && l->reached)
+        l->failures = 0;
     uint32_t pause_ms_max = l->reached ? PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
     peer_line_dial_after(&l->line, backoff_ms(PAUSE_MS_MIN, pause_ms_max, l->failures++));
     if (err == ERR_REFUSED && l->reached)
