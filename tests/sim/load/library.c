@@ -8,7 +8,6 @@
 
 #define RETRY_MS 100      // retry.backoff.ms
 #define RETRY_MS_MAX 1000 // retry.backoff.max.ms
-#define SCAN_MS 1000      // librdkafka looks for partitions without a working leader
 #define DRAWS 16          // of a broker to ask
 
 void library_failed(struct client *c, unsigned node, enum wire_outcome outcome)
@@ -41,8 +40,8 @@ uint64_t library_refresh_ms(struct client *c)
 {
     const struct library_trouble *t = &c->trouble;
     bool scans = c->plan.library == PLAN_LIBRARY_RDKAFKA && t->failures > 1 && t->outcome == WIRE_NOT_SENT;
-    uint64_t due =
-        c->topics.answered_ms + (scans ? SCAN_MS : jittered(c, t->failures > 1 ? t->failures - 1 : 1));
+    uint64_t due = c->topics.answered_ms +
+                   (scans ? LIBRARY_SCAN_MS : jittered(c, t->failures > 1 ? t->failures - 1 : 1));
     uint64_t now = client_now_ms(c);
     return due > now ? due - now : 0;
 }

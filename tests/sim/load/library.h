@@ -14,6 +14,7 @@
 #include "tests/sim/load/wire.h"
 
 #define LIBRARY_PRODUCE_MS 30000       // the timeout in a Produce request
+#define LIBRARY_SCAN_MS 1000           // librdkafka looks for partitions without a working leader
 #define LIBRARY_RECONNECT_MS 50        // after a request for metadata has failed
 #define LIBRARY_METADATA_AGE_MS 300000 // metadata.max.age.ms
 

@@ -9,7 +9,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include "core/metadata/image.h"
+#include "core/protocol/gen/apis.h"
 #include "raft/quorum.h"
+#include "tests/sim/load/library.h"
 #include "tests/sim/runner/runner.h"
 
 #define NAME "pause-is-bounded"
@@ -25,6 +27,8 @@ struct run_pauses {
     mono_us acked;             // the last acknowledgement
     mono_us counted;           // stalls up to here are in `stalled`, or belong to an earlier span
     mono_us stalled;           // sum of the stalls of this span
+    mono_us died;              // when a fault of this round killed a process; 0 none did
+    uint32_t scan_ms;          // what librdkafka may add to this round
     bool striking;             // the faults of a round last
 };
 
@@ -43,8 +47,20 @@ static void count_stall(struct run *r)
     p->counted = now;
 }
 
+// The news of a death can reach the client first. A broker that is asked before it can know names the dead
+// leader, and librdkafka does not ask again until its next scan.
+static bool was_told_too_early(struct run *r, const struct sim_note *n)
+{
+    const struct plan *p = r->sim.plan;
+    return n->kind == NOTE_TOLD && n->told->api == KP_API_METADATA && n->client == 0 &&
+           p->clients[0].library == PLAN_LIBRARY_RDKAFKA && r->pauses->died != 0 &&
+           world_now(r->sim.world) <= r->pauses->died + 2 * (mono_us)p->net_us_max;
+}
+
 void run_pauses_note(struct run *r, const struct sim_note *n)
 {
+    if (r->pauses && was_told_too_early(r, n))
+        r->pauses->scan_ms = LIBRARY_SCAN_MS;
     if (!r->pauses || n->kind != NOTE_PRODUCE_ANSWER || n->error != 0)
         return;
     count_stall(r);
@@ -71,7 +87,7 @@ static void judge(struct run *r, const struct plan_event *e, const char *when)
     sim_trace(&r->sim, NAME, "%" PRIu64 " ms %s event %u", ms, when, e->id);
     if (r->report && ms > r->report->result.pause_ms)
         r->report->result.pause_ms = ms;
-    if (ms > r->sim.plan->pause_ms)
+    if (ms > r->sim.plan->pause_ms + r->pauses->scan_ms)
         sim_fail(&r->sim, NAME,
                  "the producer paused for %" PRIu64 " ms %s event %u (%s of n%d); the bound is %u ms", ms,
                  when, e->id, plan_kind_word(e->kind), e->node, r->sim.plan->pause_ms);
@@ -175,6 +191,8 @@ static void strike(struct run *r, const struct cast *c, struct plan_event *e)
     if (e->kind == PLAN_WRITE_ERROR && e->node >= 0) // a node stops if its metadata log fails
         vfs_faulty_fail_path(world_host_disk(sim_cluster_node(r->sim.cluster, (unsigned)e->node)->host),
                              "/" TOPIC "-");
+    if (e->kind == PLAN_CRASH)
+        r->pauses->died = world_now(r->sim.world);
     run_event(r, e);
 }
 
@@ -194,6 +212,7 @@ static struct plan_event *run_round(struct run *r, struct plan_event *first, con
     uint64_t for_ms = 0;
     (void)take_pause_ms(r);
     r->pauses->striking = true;
+    r->pauses->scan_ms = 0;
     for (; e < end && e->at_ms == first->at_ms; e++) {
         strike(r, &c, e);
         for_ms = e->for_ms > for_ms ? e->for_ms : for_ms;
