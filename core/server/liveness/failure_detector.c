@@ -136,9 +136,10 @@ struct follower_standing failure_detector_standing(struct failure_detector *d, b
     mono_us now = clock_of(d);
     standing.barred = p->backoff.removals > 0 && rejoin_backoff_bars(&p->backoff, now);
     int64_t doubt = doubt_us(p, now);
-    bool waited_out = doubt >= (int64_t)d->opts.session_ms * 1000;
+    mono_us session = (mono_us)d->opts.session_ms * 1000;
+    bool waited_out = doubt >= (int64_t)session;
     standing.doubtful = doubt >= 0 && !waited_out;
-    standing.absent = waited_out && standing.silent;
+    standing.absent = waited_out && (standing.silent || now >= p->liveness.reached + session);
     mutex_unlock(&d->lock);
     return standing;
 }
