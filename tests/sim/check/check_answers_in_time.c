@@ -11,10 +11,12 @@
 // leader that nobody answered steps down. Such an election excuses what the controller was asked before
 // everything is well again. A few election timeouts after the faults there is no more excuse.
 // A disk that was slow ends the call that it had begun, and a delayed message still arrives late: what is
-// asked meanwhile waits for that.
+// asked meanwhile waits for that. A broker that lost sight of a leader in the last faults holds Metadata
+// answers on purpose, until it has dialled that leader again or kraft.failover.metadata.hold.ms is over.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/protocol/gen/apis.h"
+#include "core/server/server_priv.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/cluster/replica.h"
@@ -22,6 +24,7 @@
 #define NAME "answers-in-time"
 #define ELECTION_MS 1000         // where the plan leaves it to the default
 #define FETCH_BACKOFF_US 1000000 // replica.fetch.backoff.ms
+#define VERDICT_US 1000000       // after a fault, until a broker has found its peer silent
 #define LATE_ELECTIONS 4u        // so many election timeouts after the last faults
 #define BACKLOG_OFFSETS 500      // that a follower lacks before acks=all may have to wait for it
 
@@ -73,6 +76,21 @@ static mono_us late_elections_us(const struct plan *p)
     return LATE_ELECTIONS * (p->election_ms ? p->election_ms : ELECTION_MS) * 1000ULL;
 }
 
+// When the node's hold of Metadata answers ends, if a fault has caused it; otherwise 0.
+static mono_us end_of_hold(const struct in_time *t, const struct sim_node *n)
+{
+    if (!n->server)
+        return 0;
+    const struct suspects *s = &n->server->suspects;
+    mono_us until = atomic_load(&s->until);
+    mono_us lasts = (s->hold_ms > s->linger_ms ? s->hold_ms : s->linger_ms) * 1000ULL;
+    mono_us now = world_now(t->sim->world);
+    if (until == 0)
+        return 0;
+    mono_us began = now - (node_clock(n->server->node) - (until - lasts)); // the node has its own clock
+    return began < t->calm_us + VERDICT_US ? began + s->hold_ms * 1000ULL : 0;
+}
+
 static void check(const struct in_time *t, const struct sim_note *n)
 {
     const struct plan *p = t->sim->plan;
@@ -88,6 +106,9 @@ static void check(const struct in_time *t, const struct sim_note *n)
     // A follower that failed during the recovery may still be backing off.
     if (plan_is_replicated(p) && n->request->since_us < t->well_us + FETCH_BACKOFF_US)
         most += t->well_us + FETCH_BACKOFF_US - n->request->since_us;
+    mono_us held = n->request->api == KP_API_METADATA ? end_of_hold(t, n->node) : 0;
+    if (n->request->since_us < held)
+        most += held - n->request->since_us;
     // A connection of before may have lost its other end.
     if (!n->request->answered)
         most += by_controller.pause_ms * 1000ull;
