@@ -11,6 +11,13 @@
     "If the other voters are a majority, follow 'Replace a controller' (operations.md); if "                 \
     "not, " ADVICE_RECOVER
 
+// For a controller that has lost its vote, and cannot ask the voters that it knew last.
+#define ADVICE_NEW_IDENTITY                                                                                  \
+    "stop this controller, move __cluster_metadata-0 and meta.properties to another place, format it with "  \
+    "--no-initial-controllers --ignore-formatted, start it, and run kraft-admin quorum add, or quorum "      \
+    "replace "                                                                                               \
+    "if it is still listed"
+
 // For a format with the metadata directory and the cluster id.
 #define ADVICE_IDENTIFY                                                                                      \
     "%s holds a metadata log but has no meta.properties, and formatting would lose it. Put that file back, " \

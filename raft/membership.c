@@ -95,6 +95,12 @@ static bool step(struct quorum *q, enum change_step next)
     return rv == 0;
 }
 
+static bool has_lost_state(struct quorum *q, raft_id id)
+{
+    const struct peer *p = transport_peer(q, id);
+    return p && p->report.lost;
+}
+
 static void step_is_over(struct quorum *q)
 {
     struct change *c = &q->change;
@@ -114,7 +120,10 @@ static void step_is_over(struct quorum *q)
         return;
     case CHANGE_UNDO:
         quorum__change_answer(q, ERR_TIMEOUT,
-                              "the new voter did not catch up with the log; it was removed again");
+                              has_lost_state(q, c->server.id)
+                                  ? "the new voter has lost its vote or log and did not catch up; it was "
+                                    "removed again. Its own log says what to do"
+                                  : "the new voter did not catch up with the log; it was removed again");
         return;
     case CHANGE_REMOVE:
         quorum__change_answer(q, now ? ERR_STATE : 0, now ? "it is still a member" : "removed");

@@ -4,7 +4,7 @@
 //
 // What fails a check closes the connection and never reaches the library (rule 7). An AppendEntries message
 // is cut in front of each configuration entry (rule 8), freed of entries that our snapshot holds and of a
-// commit index that would fall (rule 9); a vote request finds us as a voter if we are a member at all (rule
+// commit index that would fall (rule 9); a vote request finds us as a voter (rule
 // 10); an answer to a vote is for a candidate (rule 26).
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -254,31 +254,46 @@ static bool leader_is_silent(struct quorum *q)
             node_clock(q->opts.node) - q->heard_leader_at > q->raft.election_timeout * 1000ull);
 }
 
-// Rule 10: for the length of the call a member counts as a voter, and one without a vote forgets a silent
-// leader. So does a voter whose owner misses the leader too (leader_watch.c).
+// Takes out the entry that receive_vote has appended to the library's configuration.
+static void drop_last_server(struct raft_configuration *c)
+{
+    raft_free(c->servers[--c->n].address);
+    if (c->n > 0)
+        return;
+    raft_free(c->servers);
+    c->servers = NULL;
+}
+
+// Rule 10: for the length of the call this node counts as a voter, and one without a vote forgets a silent
+// leader. So does a voter whose owner misses the leader too (leader_watch.c). Only the candidate's
+// configuration says whose vote counts: this log may end before the entry that made this node a member.
 static void receive_vote(struct quorum *q, struct raft_message *m, raft_id from)
 {
     struct raft *r = &q->raft;
     char address[RAFT_ADDRESS_BYTES];
-    struct raft_server *own = own_server(q);
-    int role = own ? own->role : RAFT_VOTER;
     bool silent = leader_is_silent(q);
+    bool is_listed = own_server(q) != NULL;
+    if (!is_listed && raft_configuration_add(&r->configuration, q->self, q->address, RAFT_VOTER) != 0)
+        return;
+    struct raft_server *own = own_server(q);
+    int role = own->role;
     raft_id leader = silent ? r->follower_state.current_leader.id : 0;
     raft_term term = r->current_term;
     raft_index conf = r->configuration_committed_index, pending = r->configuration_uncommitted_index;
     quorum_raft_address(from, address);
     m->server_id = from;
     m->server_address = address;
-    if (role != RAFT_VOTER)
-        own->role = RAFT_VOTER;
+    own->role = RAFT_VOTER;
     if (silent)
         r->follower_state.current_leader.id = 0;
     quorum__enter(q);
     q->recv(&q->io, m);
     own = own_server(q);
-    if (role != RAFT_VOTER && own && conf == r->configuration_committed_index &&
-        pending == r->configuration_uncommitted_index)
+    if (own && conf == r->configuration_committed_index && pending == r->configuration_uncommitted_index) {
         own->role = role;
+        if (!is_listed)
+            drop_last_server(&r->configuration);
+    }
     if (leader && r->state == RAFT_FOLLOWER && r->follower_state.current_leader.id == 0 &&
         r->current_term == term)
         r->follower_state.current_leader.id = leader;

@@ -65,12 +65,30 @@ static const struct peer *peer_of(const struct quorum *q, const struct quorum_vo
     return NULL;
 }
 
+static bool objects(const struct quorum *q, const struct peer *p, const struct log_tip *log)
+{
+    const struct peer_report *r = &p->report;
+    mono_us recent = RAFT_OBJECTION_ELECTIONS * 1000ULL * q->raft.election_timeout;
+    return r->has_tip && !reaches(q, log, r->tip) && transport_connected(p) && r->at != 0 &&
+           node_clock(q->opts.node) - r->at < recent;
+}
+
+// A log from before this member's addition does not name the voters. So it waits until they have dialled it,
+// and heeds everybody who has.
+static bool satisfies_callers(const struct quorum *q, const struct log_tip *log)
+{
+    LIST_FOR_EACH(it, &q->transport.peers)
+    {
+        if (objects(q, LIST_ENTRY(it, struct peer, node), log))
+            return false;
+    }
+    return node_clock(q->opts.node) - q->returning.started_at >= RAFT_CALLERS_MS * 1000ULL;
+}
+
 static struct survey survey(const struct quorum *q, const struct log_tip *log)
 {
     // A shortened log may name the voters of long ago.
     const struct voter_set *set = q->state.lost && q->known.voters ? q->known.voters : quorum__voters(q);
-    mono_us now = node_clock(q->opts.node),
-            recent = RAFT_OBJECTION_ELECTIONS * 1000ULL * q->raft.election_timeout;
     struct survey s = {0};
     for (uint32_t i = 0; set && i < set->count; i++) {
         if (set->servers[i].role != RAFT_VOTER || set->servers[i].voter.id == q->opts.id)
@@ -84,8 +102,7 @@ static struct survey survey(const struct quorum *q, const struct log_tip *log)
         s.answered++;
         s.witnesses += !r->lost;
         s.reached += reached;
-        s.objections +=
-            r->has_tip && !reached && transport_connected(p) && r->at != 0 && now - r->at < recent;
+        s.objections += objects(q, p, log);
         s.term = r->term > s.term ? r->term : s.term;
     }
     return s;
@@ -108,6 +125,8 @@ static bool is_complete(const struct quorum *q, const struct log_tip *log)
     bool above_floor = reaches(q, log, r->floor);
     if (q->state.lost == LOST_LOG)
         return r->floor_term != 0 ? above_floor : has_heard_all(q, &s) && s.reached == s.others;
+    if (!voter_set_find(quorum__voters(q), q->self) && !satisfies_callers(q, log))
+        return false;
     bool waited = node_clock(q->opts.node) - r->started_at >= RAFT_INTRODUCTION_TICKS * 1000ULL * q->tick_ms;
     return (r->floor_term == 0 || above_floor) && s.objections == 0 && (waited || s.answered == s.others);
 }
@@ -236,10 +255,16 @@ void returning_report(struct quorum *q)
     if (r->over || now < r->warn_at || (q->state.lost == LOST_NOTHING && !behind))
         return;
     r->warn_at = now + RAFT_NO_QUORUM_AGAIN_MS * 1000ULL;
-    // A leader of an older release does not notice that a voter has fallen back.
-    const char *advice = has_leader
-                             ? "if log_end does not grow, run kraft-admin quorum transfer"
-                             : "start the other voters; if no majority of them is intact, " ADVICE_RECOVER;
+    const char *advice = "start the other voters; if no majority of them is intact, " ADVICE_RECOVER;
+    if (has_leader) // one of an older release does not notice that a voter has fallen back
+        advice = "if log_end does not grow, run kraft-admin quorum transfer";
+    else if (q->dynamic && q->state.lost == LOST_VOTE)
+        advice = "start the other voters, also removed ones. If this goes on although kraft-admin quorum "
+                 "describe shows a leader, " ADVICE_NEW_IDENTITY
+                 ". Only if no majority of the voters is intact, " ADVICE_RECOVER;
+    else if (q->dynamic)
+        advice = "start the other voters. If kraft-admin quorum describe shows a leader, but not this voter, "
+                 "run kraft-admin quorum add. Only if no majority of the voters is intact, " ADVICE_RECOVER;
     log_warn(q->log, "raft", "this controller lacks metadata and waits for a leader to send it",
              "log_end=%lld advice=\"%s\"", (long long)q->log_store->end, advice);
 }
