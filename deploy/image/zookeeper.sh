@@ -49,7 +49,7 @@ refuse_zookeeper_data() {
 refuse_several_brokers() { # refuse_several_brokers REASON
     die "this broker is set up for ZooKeeper and is not alone: $1. Kraft has no ZooKeeper, so each broker would become a cluster of its own." \
         "To make one cluster, give every broker its own KAFKA_BROKER_ID and the same KAFKA_CONTROLLER_QUORUM_VOTERS, such as" \
-        "1@kafka1:19099,2@kafka2:19099,3@kafka3:19099, and give a broker that has already run alone a new volume." \
+        "1@kafka1:19099,2@kafka2:19099,3@kafka3:19099, and give a broker that has already run alone a new volume; the old one has its records." \
         "If this broker is meant to run alone, set KRAFT_SINGLE_NODE=true. $MANUAL"
 }
 

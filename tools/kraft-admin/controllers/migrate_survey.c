@@ -63,7 +63,7 @@ static const struct finding_kind reassigning = {FINDING_BLOCKER, "reassignment",
                                                 "Let them finish, or cancel them."};
 static const struct finding_kind future = {FINDING_BLOCKER, "future-replica", "Let the moves finish."};
 static const struct finding_kind failed_dir = {FINDING_BLOCKER, "offline-log-dir",
-                                               "Repair or remove the directory first."};
+                                               "Repair the disk, or take it out of log.dirs and keep it."};
 static const struct finding_kind share_group = {FINDING_BLOCKER, "share-group",
                                                 "On Kafka 4.1 or later, raise share.version to 1. On 4.0, "
                                                 "whose share state no later release can read, delete "
