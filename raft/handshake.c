@@ -29,12 +29,12 @@ static void send_hello(struct link *l, enum wire_kind kind, raft_id expected)
     transport_send_link(l, &out);
 }
 
-void handshake_begin(struct link *l)
+void handshake_begin(struct link *l, raft_id expected)
 {
-    send_hello(l, WIRE_HELLO, l->peer->id);
+    send_hello(l, WIRE_HELLO, expected);
 }
 
-static void send_refusal(struct link *l, enum refuse_reason reason, const char *words)
+void handshake_send_refusal(struct link *l, enum refuse_reason reason, const char *words)
 {
     struct rope out;
     rope_init(&out);
@@ -50,7 +50,7 @@ static int refuse(struct link *l, enum refuse_reason reason, const char *words)
     node_conn_peer(l->conn, host, sizeof host, &port);
     log_warn(l->q->log, "raft", "quorum connection refused", "peer=%s:%u reason=\"%s\"", host, (unsigned)port,
              words);
-    send_refusal(l, reason, words);
+    handshake_send_refusal(l, reason, words);
     return 0;
 }
 
@@ -67,7 +67,7 @@ static void refuse_other_address(struct link *l, raft_id expected)
                       (int)id, (int)id);
     else
         (void)err_set(&why, ERR_INVALID, "the controller at this address is not the one in the voter set");
-    send_refusal(l, REFUSE_IDENTITY, why.text);
+    handshake_send_refusal(l, REFUSE_IDENTITY, why.text);
 }
 
 // Kafka keeps no generation, so a voter that got its log from Kafka may have none on record. Generations lie
@@ -116,6 +116,9 @@ static bool identity_ok(struct link *l, const struct wire_hello *h)
                false;
     if (!quorum__is_meant(q, h->expected))
         return refuse_other_address(l, h->expected), false;
+    if (h->expected == h->id && h->node == own.node && uuid_equal(h->directory, own.directory))
+        return handshake_send_refusal(l, clone_check_answer(q), "this controller has the same identity"),
+               false;
     enum refuse_reason reason = quorum__check_kind(q, h, &msg);
     if (reason)
         return refuse(l, reason, msg.text), false;
@@ -144,6 +147,10 @@ int handshake_refused(struct link *l, struct slice body)
     struct quorum *q = l->q;
     if (!wire_get_refused(body, &r))
         return ERR_MALFORMED;
+    if (clone_check_refused(l, &r)) {
+        transport_close_link(l);
+        return 0;
+    }
     // Only a voter's word stops us: anybody may dial, and say this even before a hello.
     bool voter = l->peer && voter_set_find(quorum__voters(q), l->peer->id);
     if (r.reason == REFUSE_DIRECTORY && !q->dynamic && voter)
@@ -170,8 +177,8 @@ int handshake_refused(struct link *l, struct slice body)
 int handshake_hello(struct link *l, enum wire_kind kind, struct slice body)
 {
     struct wire_hello h;
-    if ((kind == WIRE_HELLO) == l->outgoing || (kind != WIRE_HELLO && kind != WIRE_WELCOME) ||
-        !wire_get_hello(body, &h))
+    if ((kind == WIRE_HELLO) == l->outgoing || l == l->q->clone_check.link ||
+        (kind != WIRE_HELLO && kind != WIRE_WELCOME) || !wire_get_hello(body, &h))
         return ERR_MALFORMED;
     if (!identity_ok(l, &h))
         return 0;

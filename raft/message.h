@@ -55,6 +55,8 @@ enum refuse_reason {
     REFUSE_KIND,         // static and dynamic quorum
     REFUSE_DIRECTORY,    // another directory id is on record for that node id
     REFUSE_GENERATION,   // the quorum was recovered, and the other end is of the time before
+    REFUSE_CLONE,        // the dialler has our own identity, and we stay (clone_check.c)
+    REFUSE_DISPLACED,    // two processes dial us under that identity; the words are where we dial it
 };
 
 struct wire_hello {

@@ -75,6 +75,9 @@ struct quorum_hooks {
     // No leader sends the log to this node any more (it may have been removed from the voters), or one does
     // again.
     void (*on_cut_off)(void *data, bool cut_off);
+    // Another process with this identity runs where the voters dial it (clone_check.c), so this one must end.
+    // NULL: this member never checks.
+    void (*on_clone)(void *data, const char *reason);
     // quorum_shutdown is done: the log is closed and synced, no hook comes after this one. quorum_destroy is
     // allowed inside.
     void (*stopped)(void *data);
@@ -143,6 +146,7 @@ node_id quorum_leader(const struct quorum *q);         // -1 none known
 bool quorum_is_caught_up(const struct quorum *q);
 enum quorum_link { QUORUM_LINK_NONE, QUORUM_LINK_DOWN, QUORUM_LINK_UP }; // NONE: the node is no member
 enum quorum_link quorum_link_to(struct quorum *q, node_id node);
+bool quorum_may_be_clone(const struct quorum *q);     // it has yet to see who runs at its recorded address
 bool quorum_has_kafka_voter(const struct quorum *q);  // one of the voters was last seen running Apache Kafka
 int16_t quorum_kraft_version(const struct quorum *q); // as committed: 0 static, 1 dynamic
 leader_epoch quorum_term(const struct quorum *q);     // current term

@@ -16,6 +16,7 @@
 #include "core/base/node.h"
 #include "core/base/strbuf.h"
 #include "raft/checkpoint.h"
+#include "raft/clone_check.h"
 #include "raft/kafka_voter.h"
 #include "raft/limits.h"
 #include "raft/message.h"
@@ -228,6 +229,7 @@ struct quorum {
     mono_us snapshot_not_before;   // pause after one that failed
     log_offset damaged; // log or snapshots below this offset have damage on the disk; 0: none is known
     struct file_presence presence;
+    struct clone_check clone_check;
     struct snapshot_take take;
     struct snapshot_look look;
     struct snapshot_fetch fetch;

@@ -514,6 +514,7 @@ static void tick_fire(struct node_timer *t)
     quorum__presence_tick(q);
     quorum__snapshot_poll(q);
     voter_search_report(q);
+    clone_check_tick(q);
     kafka_voters_tick(q);
     bool promotee_is_away = quorum__promotee_is_away(q);
     quorum__enter(q);

@@ -12,10 +12,6 @@
 #include "core/base/mem.h"
 #include "raft/quorum_impl.h"
 
-#define TWIN_GAP_US 2000000   // between displaced links that count as one series
-#define TWIN_DISPLACEMENTS 10 // in a series, until the first warning
-#define TWIN_WARN_EVERY 10000 // further ones
-
 static const struct node_conn_ops link_ops;
 static void dial(struct peer *p);
 
@@ -216,6 +212,11 @@ static struct link *link_new(struct quorum *q, struct node_conn *c, bool outgoin
     return l;
 }
 
+struct link *transport_dialed(struct quorum *q, struct node_conn *c)
+{
+    return link_new(q, c, true);
+}
+
 static void link_names(struct link *l, struct peer *p) // NULL: nobody any more
 {
     if (l->peer)
@@ -285,6 +286,7 @@ static void link_closed(struct node_conn *c, int reason)
     list_remove(&l->node);
     node_timer_stop(q->opts.loop, &l->hello);
     quorum__fetch_link_lost(q, l);
+    clone_check_link_closed(q, l);
     link_names(l, NULL);
     if (p && p->in == l) {
         p->in = NULL;
@@ -311,29 +313,14 @@ static void link_closed(struct node_conn *c, int reason)
         quorum__close_settle(q);
 }
 
-// Two processes with one identity close each other's links here, and both dial again at once.
-static void note_displacement(struct quorum *q, struct peer *p)
-{
-    mono_us now = node_clock(q->opts.node);
-    p->displacements = now - p->displaced_at < TWIN_GAP_US ? p->displacements + 1 : 1;
-    p->displaced_at = now;
-    if (p->displacements % TWIN_WARN_EVERY == TWIN_DISPLACEMENTS)
-        log_warn(q->log, "raft", "two processes connect as one controller: stop the one on a copied disk",
-                 "node=%d", (int)p->node_id);
-}
-
-bool transport_has_twin(const struct quorum *q, const struct peer *p)
-{
-    return p->displacements >= TWIN_DISPLACEMENTS && node_clock(q->opts.node) - p->displaced_at < TWIN_GAP_US;
-}
-
 void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id)
 {
     forget_strangers(l->q);
     struct peer *p = peer_get(l->q, id);
     struct link **slot = l->outgoing ? &p->out : &p->in;
     if (!l->outgoing && p->in && !p->in->closing) {
-        note_displacement(l->q, p);
+        if (clone_check_displaces(l, p))
+            return;
         // The peer may have given up the other link unnoticed too. That must not show only at the next vote.
         if (p->out && p->out->ready)
             returning_introduce(p->out);
@@ -436,7 +423,20 @@ static void dial_done(struct node_conn *c, int err, void *data)
     struct link *l = link_new(q, c, true);
     link_names(l, p);
     p->out = l;
-    handshake_begin(l);
+    handshake_begin(l, p->id);
+}
+
+void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint32_t magic,
+                    void (*done)(struct node_conn *c, int err, void *data), void *data)
+{
+    node_dial_peer(q->opts.loop, &(struct node_dial){.host = at->host,
+                                                     .port = at->port,
+                                                     .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
+                                                     .magic = magic,
+                                                     .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
+                                                     .security = q->opts.security,
+                                                     .done = done,
+                                                     .data = data});
 }
 
 static void dial(struct peer *p)
@@ -450,14 +450,7 @@ static void dial(struct peer *p)
     node_timer_stop(q->opts.loop, &p->retry);
     p->dialing = true;
     p->kafka.asking = p->kafka.suspected;
-    node_dial_peer(q->opts.loop, &(struct node_dial){.host = at->host,
-                                                     .port = at->port,
-                                                     .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
-                                                     .magic = p->kafka.asking ? 0 : QUORUM_MAGIC,
-                                                     .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
-                                                     .security = q->opts.security,
-                                                     .done = dial_done,
-                                                     .data = p});
+    transport_dial(q, at, p->kafka.asking ? 0 : QUORUM_MAGIC, dial_done, p);
 }
 
 int quorum_accept(struct quorum *q, struct node_conn *c)
@@ -513,7 +506,7 @@ bool transport_idle(const struct quorum *q)
         if (LIST_ENTRY(it, struct peer, node)->dialing)
             return false;
     }
-    return list_is_empty(&q->transport.links);
+    return list_is_empty(&q->transport.links) && q->clone_check.step != CLONE_CHECK_DIALING;
 }
 
 void transport_fini(struct quorum *q)

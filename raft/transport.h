@@ -63,6 +63,8 @@ struct peer {
     mono_us fell_back_at;     // it has answered below its match index since; 0: it has not
     mono_us displaced_at;     // when a link of its own last took the place of a working one
     unsigned displacements;   // in quick succession
+    mono_us twins_notice_at;  // of the next notice to the two processes that cause them
+    mono_us twins_warn_at;    // of the next warning
     struct peer_report report;
 };
 struct transport {
@@ -87,9 +89,13 @@ bool transport_has_twin(const struct quorum *q, const struct peer *p); // see qu
 // Queues a frame to a peer; empties `frame`. False: dropped.
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_answer(struct peer *p, struct rope *frame); // the same for an answer
+void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint32_t magic,
+                    void (*done)(struct node_conn *c, int err, void *data), void *data);
+struct link *transport_dialed(struct quorum *q, struct node_conn *c); // a link that names no peer
 void transport_send_link(struct link *l, struct rope *frame);
 void transport_close_link(struct link *l);
-void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id); // the peer is admitted
+// The peer is admitted. The link may be closed all the same, if a twin uses the other one.
+void transport_link_ready(struct link *l, const struct wire_hello *h, raft_id id);
 void transport_close_counting(struct quorum *q); // closes the links that are not `by_position`
 // The connection that asked a peer for its API versions has closed.
 void transport_asked(struct peer *p);
@@ -97,7 +103,8 @@ void transport_asked(struct peer *p);
 const struct quorum_endpoint *transport_endpoint(const struct quorum *q, const struct quorum_voter *v);
 
 // ---- handshake.c ----
-void handshake_begin(struct link *l); // of an outgoing link
+void handshake_begin(struct link *l, raft_id expected); // of an outgoing link
+void handshake_send_refusal(struct link *l, enum refuse_reason reason, const char *words); // and closes it
 // Each takes a frame. Non-zero: it is malformed.
 int handshake_hello(struct link *l, enum wire_kind kind, struct slice body);
 int handshake_refused(struct link *l, struct slice body);

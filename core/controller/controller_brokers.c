@@ -3,11 +3,13 @@
 //
 // One node id, one live process. A registration under an id whose process still has a session is refused,
 // unless the newcomer has that process's log directories and there is evidence that it has ended. A copy of a
-// disk has the directories but no such evidence. A process that has been replaced never gets the id back.
+// disk has the directories but no such evidence. A process or machine that has been replaced gets the id
+// back only if the operator reclaims it.
 #include "core/controller/controller_logs.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
+#include "core/controller/former_dirs.h"
 #include "core/controller/node_logins.h"
 #include "core/controller/tier_store.h"
 #include "core/protocol/gen/broker_registration_request.h"
@@ -173,31 +175,86 @@ static bool outlives_contest(struct controller *c, struct uuid newcomer, struct 
            session->heartbeat > session->disconnected;
 }
 
+// Tells the newcomer to stop. Older releases go on to advise emptying its directories.
+static struct refusal send_away(struct controller *c, const struct kp_broker_registration_request *in,
+                                const char *why, struct kp_broker_registration_response *out)
+{
+    struct refusal no = controller__refuse(
+        c, KE_DUPLICATE_BROKER_REGISTRATION, "%s%s", why,
+        release_asking(in) >= RELEASE_0_4
+            ? ""
+            : " Its log directories may hold the only copy of some records, so keep "
+              "them, whatever this older release advises. Kraft 0.4.0 can reclaim the id.");
+    kp_tag_add(&out->unknown_tags, KP_TAG_ID_TAKEN, no.text, c->arena);
+    return no;
+}
+
+static const char *address_of(struct controller *c, const struct image_broker *b)
+{
+    if (b->endpoints_count == 0)
+        return "an unknown address";
+    return arena_printf(c->arena, SLICE_FMT ":%d", SLICE_ARG(b->endpoints[0].host),
+                        (int)b->endpoints[0].port);
+}
+
+// A disk that was copied to another machine has the registered directory ids, but is known to end earlier.
+static bool was_left_behind(const struct kp_broker_registration_request *in, const struct image_broker *old)
+{
+    return same_dirs(old, in) && !same_endpoints(old, in) && in->previous_broker_epoch >= 0 &&
+           in->previous_broker_epoch < old->epoch && !controller__kept_all_records(in, old);
+}
+
+static struct refusal check_superseded(struct controller *c, const struct kp_broker_registration_request *in,
+                                       const struct image_broker *old,
+                                       struct kp_broker_registration_response *out)
+{
+    if (kp_tag_has(&in->unknown_tags, KP_TAG_RECLAIM))
+        return NO_REFUSAL;
+    const char *why = NULL;
+    if (former_dirs_are_superseded(c->image, in->broker_id, in->log_dirs, in->log_dirs_count))
+        why = "other log directories";
+    else if (old && was_left_behind(in, old))
+        why = "a copy of these log directories";
+    else
+        return NO_REFUSAL;
+    kp_tag_add_flag(&out->unknown_tags, KP_TAG_SUPERSEDED, c->arena);
+    return send_away(c, in,
+                     arena_printf(c->arena,
+                                  "This machine or disk was replaced: broker %d has since run on %s%s%s.",
+                                  in->broker_id, why, old ? ", at " : "", old ? address_of(c, old) : ""),
+                     out);
+}
+
 static struct refusal check_duplicate(struct controller *c, const struct kp_broker_registration_request *in,
                                       const struct image_broker *old,
                                       struct kp_broker_registration_response *out)
 {
-    if (!old || uuid_equal(old->incarnation, in->incarnation_id))
+    if (old && uuid_equal(old->incarnation, in->incarnation_id))
         return NO_REFUSAL;
-    struct controller_session *session = controller_session_of(c->sessions, old->id, old->epoch);
     // A registration with the same directories and endpoints may be a late request of a dead predecessor.
-    bool replaced = kp_tag_has(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN) &&
+    bool replaced = old && kp_tag_has(&in->unknown_tags, KP_TAG_REGISTERS_AGAIN) &&
                     in->previous_broker_epoch < old->epoch &&
                     !(same_dirs(old, in) && same_endpoints(old, in));
-    if (!replaced && is_vacant(c, in, old, session))
-        return NO_REFUSAL;
-    if (!replaced && !outlives_contest(c, in->incarnation_id, session))
-        return controller__refuse(c, KE_DUPLICATE_BROKER_REGISTRATION,
-                                  "Another running process is registered as broker %d: stop it, or give this "
-                                  "one a different node.id.",
-                                  in->broker_id);
-    struct refusal no = controller__refuse(
-        c, KE_DUPLICATE_BROKER_REGISTRATION, "Another process is broker %d, at " SLICE_FMT ":%d, and %s.",
-        old->id, SLICE_ARG(old->endpoints_count > 0 ? old->endpoints[0].host : SLICE_LIT("")),
-        old->endpoints_count > 0 ? (int)old->endpoints[0].port : 0,
-        same_dirs(old, in) ? "one of the two runs on a copy of the other's disk" : "has replaced this one");
-    kp_tag_add(&out->unknown_tags, KP_TAG_ID_TAKEN, no.text, c->arena);
-    return no;
+    if (!replaced) {
+        struct refusal no = check_superseded(c, in, old, out);
+        if (no.code != KE_NONE || !old)
+            return no;
+        struct controller_session *session = controller_session_of(c->sessions, old->id, old->epoch);
+        if (is_vacant(c, in, old, session))
+            return NO_REFUSAL;
+        if (!outlives_contest(c, in->incarnation_id, session))
+            return controller__refuse(
+                c, KE_DUPLICATE_BROKER_REGISTRATION,
+                "Another running process is registered as broker %d: stop it, or give this "
+                "one a different node.id.",
+                in->broker_id);
+    }
+    return send_away(c, in,
+                     arena_printf(c->arena, "Another process is broker %d, at %s, and %s.", old->id,
+                                  address_of(c, old),
+                                  same_dirs(old, in) ? "one of the two runs on a copy of the other's disk"
+                                                     : "has replaced this one"),
+                     out);
 }
 
 static struct refusal check_registration(struct controller *c,
@@ -313,11 +370,11 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     }
     if (!old || !uuid_equal(old->incarnation, in->incarnation_id)) {
         retire_predecessor(c, in, old, records);
-        if (records->count + 1 >=
-            CONTROLLER_RECORDS_MAX) { // more are left: asked again, the next ones follow
-            out->error_code = KE_REQUEST_TIMED_OUT;
+        if (records->count + FORMER_DIRS_RECORDS_MAX + 1 >= CONTROLLER_RECORDS_MAX) {
+            out->error_code = KE_REQUEST_TIMED_OUT; // more may be left: asked again, the next ones follow
             return;
         }
+        former_dirs_update(c->image, in->broker_id, in->log_dirs, in->log_dirs_count, records);
     }
     bool promises_hold = controller__promises_hold(in, old);
     registration_record(c, in, old, records);
@@ -348,6 +405,8 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     if (no.code != KE_NONE)
         return;
     controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
+    if (records->count + FORMER_DIRS_RECORDS_MAX + 1 < CONTROLLER_RECORDS_MAX)
+        former_dirs_update(c->image, b->id, NULL, 0, records);
     if (records->count + 1 < CONTROLLER_RECORDS_MAX)
         drain__set_mark(c->image, b->id, false, records);
     if (records->count + NODE_LISTENER_KINDS < CONTROLLER_RECORDS_MAX && !controller_is_voter(c, b->id))

@@ -49,6 +49,10 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_DIR_FULL 10010
 // BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`.
 #define KP_TAG_REGISTERS_AGAIN 10001
+// BrokerRegistration request: the operator wants this machine to have the id, although it was superseded.
+#define KP_TAG_RECLAIM 10070
+// BrokerRegistration response with KP_TAG_ID_TAKEN: the id stays refused when its holder stops.
+#define KP_TAG_SUPERSEDED 10002
 // Fetch request of a mirror: it wants KP_TAG_PURGED too, with delete.retention.ms.
 #define KP_TAG_MIRROR 10030
 // DescribeCluster response of a controller that follows the quorum without being a voter.

@@ -25,19 +25,12 @@
 #include "core/server/share/group_service.h"
 #include "core/server/share/share_leader.h"
 #include "core/server/share/state_service.h"
-#include "storage/layout.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
 #include "storage/log/log_witness.h"
-#include "storage/small_file.h"
 
-#define METADATA_FILES_MAX 16           // descriptors kept open for a metadata directory of its own
-#define REQUEST_TIMEOUT_MS 30000        // request.timeout.ms
-#define REPLACED_NAME ".kraft-replaced" // in a log directory: its broker id has gone to another one
-#define ADVICE_REPLACED                                                                                      \
-    "Keep this machine's log directories, which may hold the only copy of some records. To make it that "    \
-    "broker again, stop the other and delete the file " REPLACED_NAME                                        \
-    " in each. To make it another broker, give it a new node.id and other directories"
+#define METADATA_FILES_MAX 16    // descriptors kept open for a metadata directory of its own
+#define REQUEST_TIMEOUT_MS 30000 // request.timeout.ms
 
 // ---- what the data path asks for (broker_ops) -----------------------------------------------------------
 static void op_auto_create(struct broker *b, struct request *rq, const struct slice *names, unsigned count,
@@ -505,36 +498,17 @@ static void on_registered(void *data, broker_epoch epoch)
     }
 }
 
-// A supervisor would start this process again until it meets a restart of the holder, so the directories are
-// marked. A new machine with empty ones goes on waiting for the holder to be stopped.
-static void on_id_taken(void *data, const char *reason)
+// A new machine with empty directories goes on waiting for the holder to be stopped.
+static void on_id_taken(void *data, const char *reason, bool for_good)
 {
     struct server *s = data;
-    bool blank = broker_lifecycle_epoch(s->lifecycle) < 0;
+    bool waits = !for_good && broker_lifecycle_epoch(s->lifecycle) < 0;
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++) {
         struct log_dir *d = replica_manager_dir(s->broker.replicas, i);
-        blank = blank && (!d || log_dir_is_blank(d));
+        waits = waits && (!d || log_dir_is_blank(d));
     }
-    if (blank)
-        return;
-    char path[LAYOUT_PATH_BYTES];
-    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
-        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
-            layout_join(path, s->config->log_dirs[i], REPLACED_NAME))
-            (void)small_file_replace(s->opts.fs, path, slice_str(reason), true, NULL);
-    node_stop(s->node, "%s " ADVICE_REPLACED, reason);
-}
-
-static void refuse_replaced_dirs(struct server *s)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
-        if (replica_manager_dir_is_online(s->broker.replicas, i) &&
-            layout_join(path, s->config->log_dirs[i], REPLACED_NAME) &&
-            s->opts.fs->ops->stat(s->opts.fs, path, &st) == 0)
-            node_stop(s->node, "another machine has taken over as broker %d, as %s says. " ADVICE_REPLACED,
-                      s->config->id, path);
+    if (!waits)
+        server_identity_give_up(s, reason);
 }
 
 // Unfencing can make this broker a leader, so the controller must first know which logs it has lost.
@@ -674,7 +648,7 @@ static int32_t if_set(const struct server_config *c, const char *key, int32_t va
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
-    refuse_replaced_dirs(s);
+    bool reclaims = server_identity_check(s);
     s->heartbeats =
         server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_heartbeat_line);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);
@@ -710,6 +684,7 @@ void server_broker_start(struct server *s)
                                       .log_dirs_count = dirs_count,
                                       .previous_epoch = server_previous_epoch(s),
                                       .dir_epochs = s->lifecycle_epochs,
+                                      .reclaims = reclaims,
                                       .tag_synced_logs = tag_synced_logs,
                                       .heartbeat_ms = c->broker_heartbeat_ms,
                                       .registration_timeout_ms = c->registration_timeout_ms,

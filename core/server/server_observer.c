@@ -110,6 +110,12 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
         controller_registration_image(s->registration, controller_node_image(s->controller));
 }
 
+// A removed voter is not sent the entry that removes it.
+static bool is_voter_by_own_log(const struct server *s)
+{
+    return strcmp(quorum_activity(controller_node_quorum(s->controller)).role, "observer") != 0;
+}
+
 static int encode(struct channel_request *r, int16_t version, struct arena *arena, struct rope *out)
 {
     const struct server *s = LIST_ENTRY(r, struct server_observer, request)->server;
@@ -121,7 +127,8 @@ static int encode(struct channel_request *r, int16_t version, struct arena *aren
     struct kp_observe_quorum_request request = {.cluster_id = slice_str(s->cluster_id),
                                                 .node_id = s->config->id,
                                                 .directory_id = s->opts.metadata_dir_id,
-                                                .listener = slice_str(listener)};
+                                                .listener = slice_str(listener),
+                                                .was_voter = is_voter_by_own_log(s)};
     return kp_observe_quorum_request_encode(&request, out, version);
 }
 
@@ -149,9 +156,8 @@ static void look(struct node_timer *t)
     node_timer_start(s->controller_loop, t, LOOK_MS);
     if (o->in_flight)
         return;
-    const char *role = quorum_activity(controller_node_quorum(s->controller)).role;
     bool may_be_removed = atomic_load(&s->cut_off) && server_kraft_version(s) > 0; // a static voter never is
-    if (!may_be_removed && strcmp(role, "observer") != 0) {
+    if (!may_be_removed && is_voter_by_own_log(s)) {
         stop_observing(o);
         return;
     }

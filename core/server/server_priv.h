@@ -268,4 +268,9 @@ void server_teach_controllers(struct controller_channel *channel, const struct i
 struct controller_channel *server_open_channel(struct server *s, struct node_loop *loop, const char *name,
                                                uint32_t answer_ms, void (*found)(void *data, node_id active));
 
+// ---- server_identity.c ----
+// Stops a node whose id is known to be another machine's. True: the operator reclaims it with this start.
+bool server_identity_check(const struct server *s);
+void server_identity_give_up(void *server, const char *reason); // marks the directories and stops the node
+
 #endif

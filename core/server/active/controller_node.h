@@ -66,6 +66,7 @@ struct controller_observer {
     time_ms last_fetch_ms;     // wall clock of its last fetch
     time_ms last_caught_up_ms; // wall clock when it last had everything
     char *listener;            // of a controller, as NAME://HOST:PORT; NULL for a broker
+    bool was_voter;            // its own log names it as one
 };
 #define CONTROLLER_LISTENER_BYTES (QUORUM_LISTENER_BYTES + QUORUM_HOST_BYTES + 16) // longest such text
 #define CONTROLLER_OBSERVERS_MAX 256 // remembered ones; the longest silent one makes room
@@ -85,8 +86,9 @@ struct controller_node_opts {
     void (*on_image)(void *data, struct image *image);
     // Another leader is known (never -1). On the controller loop; may be NULL.
     void (*on_leader)(void *data, node_id leader, leader_epoch epoch);
-    void (*on_cut_off)(void *data, bool cut_off); // see quorum_hooks; may be NULL
-    void (*on_voters)(void *data);                // the same
+    void (*on_cut_off)(void *data, bool cut_off);     // see quorum_hooks; may be NULL
+    void (*on_clone)(void *data, const char *reason); // the same
+    void (*on_voters)(void *data);                    // the same
     // quorum_shutdown is done.
     void (*stopped)(void *data);
     void *data;
@@ -143,7 +145,7 @@ void controller_node_observe(struct controller_node *cn, node_id id, struct uuid
                              log_offset log_end_offset);
 // Notes the listener of an observer. One that has not fetched yet is listed from now on.
 void controller_node_observe_controller(struct controller_node *cn, node_id id, struct uuid directory_id,
-                                        struct slice listener);
+                                        struct slice listener, bool was_voter);
 // A controller that gets no log has asked under this node's own id and directory. One such request may be a
 // late one of this process; a series comes from a copy of its disk.
 void controller_node_observe_twin(struct controller_node *cn);

@@ -158,6 +158,12 @@ static void cut_off_hook(void *data, bool cut_off)
     cn->opts.on_cut_off(cn->opts.data, cut_off);
 }
 
+static void clone_hook(void *data, const char *reason)
+{
+    struct controller_node *cn = data;
+    cn->opts.on_clone(cn->opts.data, reason);
+}
+
 static void voters_hook(void *data)
 {
     struct controller_node *cn = data;
@@ -285,11 +291,12 @@ static struct controller_observer *observer_of(struct controller_node *cn, node_
 }
 
 void controller_node_observe_controller(struct controller_node *cn, node_id id, struct uuid directory_id,
-                                        struct slice listener)
+                                        struct slice listener, bool was_voter)
 {
     struct controller_observer *o = observer_of(cn, id, directory_id);
     mem_free(o->listener);
     o->listener = slice_dup_str(listener);
+    o->was_voter = was_voter;
 }
 
 void controller_node_observe(struct controller_node *cn, node_id id, struct uuid directory_id,
@@ -378,6 +385,7 @@ int controller_node_create(const struct controller_node_opts *opts, struct contr
                                     .is_missing = is_missing_hook,
                                     .handicap = handicap_hook,
                                     .on_cut_off = opts->on_cut_off ? cut_off_hook : NULL,
+                                    .on_clone = opts->on_clone ? clone_hook : NULL,
                                     .on_voters = opts->on_voters ? voters_hook : NULL,
                                     .stopped = stopped_hook};
     int err = quorum_create(&q, &cn->quorum, msg);

@@ -7,7 +7,8 @@
 // Each step follows from the quorum's state and the note, so the next controller finishes an interrupted
 // replacement and the quorum does not stay smaller. Without the note no observer is ever added. Voters take
 // turns, so one whose successor vanishes or cannot be added holds up no other. The note is also dropped when
-// the operator has given the place to another node (quorum_size.h).
+// the operator has given the place to another node (quorum_size.h). An observer that was a voter is an old
+// machine, and displaces nobody.
 #include "core/base/mem.h"
 #include "core/config/endpoint.h"
 #include "core/server/active/autopilot_host.h"
@@ -67,14 +68,16 @@ static void changed(void *data, int err, const char *why)
     h->voter.turn++;
 }
 
+// `unlike` is the directory of the voter that it would displace; zero if there is none.
 static const struct controller_observer *find_observer(struct controller_node *cn, node_id id,
                                                        struct uuid unlike)
 {
     time_ms now = node_wall(cn->opts.node);
     for (const struct controller_observer *o = cn->observers; o < cn->observers + cn->observers_count; o++)
         if (o->listener && (id < 0 || o->id == id) && !uuid_is_zero(o->directory_id) &&
-            !uuid_equal(o->directory_id, unlike) && o->last_caught_up_ms >= 0 &&
-            o->last_caught_up_ms <= now && now - o->last_caught_up_ms <= CAUGHT_UP_MS)
+            !uuid_equal(o->directory_id, unlike) && (!o->was_voter || uuid_is_zero(unlike)) &&
+            o->last_caught_up_ms >= 0 && o->last_caught_up_ms <= now &&
+            now - o->last_caught_up_ms <= CAUGHT_UP_MS)
             return o;
     return NULL;
 }

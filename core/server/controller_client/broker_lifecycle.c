@@ -93,13 +93,15 @@ static int encode_registration(struct channel_request *r, int16_t version, struc
     }
     q.log_dirs = arena_dup(arena, lc->opts.log_dirs, lc->opts.log_dirs_count * sizeof *q.log_dirs);
     q.log_dirs_count = (int32_t)lc->opts.log_dirs_count;
+    if (!lc->ever_registered && lc->opts.reclaims)
+        kp_tag_add_flag(&q.unknown_tags, KP_TAG_RECLAIM, arena);
+    if (!lc->ever_registered && lc->opts.tag_synced_logs)
+        lc->opts.tag_synced_logs(lc->opts.data, &q.unknown_tags, arena);
     if (lc->ever_registered)
         kp_tag_add_flag(&q.unknown_tags, KP_TAG_REGISTERS_AGAIN, arena);
     else
         kp_tag_add_clean_marks(&q.unknown_tags, lc->opts.log_dirs, lc->opts.dir_epochs,
                                lc->opts.log_dirs_count, arena);
-    if (!lc->ever_registered && lc->opts.tag_synced_logs)
-        lc->opts.tag_synced_logs(lc->opts.data, &q.unknown_tags, arena);
     lc->in_doubt = true;
     return kp_broker_registration_request_encode(&q, out, version);
 }
@@ -161,7 +163,7 @@ static enum channel_verdict registration_answer(struct channel_request *r, int e
     if (lc->state == LC_STOPPED || err == ERR_CANCELED)
         return CHANNEL_DONE;
     if (taken.text[0])
-        lc->opts.id_taken(lc->opts.data, taken.text);
+        lc->opts.id_taken(lc->opts.data, taken.text, kp_tag_has(&a->unknown_tags, KP_TAG_SUPERSEDED));
     if (error != KE_NONE) {
         registration_refused(lc, error);
         return CHANNEL_DONE;

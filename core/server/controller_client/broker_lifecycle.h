@@ -44,6 +44,7 @@ struct broker_lifecycle_opts {
     uint32_t log_dirs_count;                    // of them
     broker_epoch previous_epoch;                // of the last clean stop; -1 none
     const broker_epoch *dir_epochs;             // in the clean mark of each directory; -1 none
+    bool reclaims;                              // the first registration has KP_TAG_RECLAIM
     // Adds KP_TAG_SYNCED_LOGS to the first registration; may be NULL.
     void (*tag_synced_logs)(void *data, struct kp_unknown_tags *tags, struct arena *arena);
     uint32_t heartbeat_ms;            // broker.heartbeat.interval.ms
@@ -51,8 +52,9 @@ struct broker_lifecycle_opts {
     atomic_bool *denied;              // set while the controller denies the heartbeats; may be NULL
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
-    void (*id_taken)(void *data, const char *reason);   // another process keeps the id; may end the node
     void (*stopped)(void *data);                        // controlled shutdown is over
+    // Another process keeps the id, `for_good` even after it has stopped. May end the node.
+    void (*id_taken)(void *data, const char *reason, bool for_good);
     // Fills in the brokers that this one misses, at most `max`, and returns their number.
     uint32_t (*list_missed)(void *data, broker_id *ids, uint32_t max);
     uint32_t (*list_full_dirs)(void *data, struct uuid *ids, uint32_t max); // likewise

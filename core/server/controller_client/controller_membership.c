@@ -143,7 +143,7 @@ static void look(struct node_timer *t)
     bool moved =
         self && self->is_voter && m->seen->leader >= 0 &&
         (!e || e->port != m->opts.endpoint->port || !slice_equal_str(m->opts.endpoint->host, e->host));
-    if (moved)
+    if (moved && !quorum_may_be_clone(m->opts.quorum))
         send(m, false);
     else if (!self && m->opts.auto_join)
         send(m, true);

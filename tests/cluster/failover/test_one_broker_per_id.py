@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A replaced broker that wakes up, and a clone of a running one, stop and never displace the holder of their id."""
+"""A replaced machine, and a clone of a running one, stop and never displace the holder of their id."""
+import re
 import shutil
 import signal
 from pathlib import Path
 
 import disaster
 import kraft
+import pytest
+import quorum
 import replicated
 import wire
 
@@ -21,6 +24,12 @@ def twin_of(cluster, node):
 def last_words(node):
     assert node.process.wait(60) == 1
     return node.log_tail(5)
+
+
+def reclaim(node):
+    """Does what the node has advised."""
+    Path(re.findall(r'create the empty file (\S+)\. ', node.log_tail(5))[-1]).touch()
+    return node
 
 
 def test_a_replaced_broker_stops_and_stays_stopped(cluster):
@@ -41,7 +50,27 @@ def test_a_replaced_broker_stops_and_stays_stopped(cluster):
 
     new.stop()
     Path(old.data, '.kraft-replaced').unlink()
-    old.start()
+    assert 'broker 12 has since run on other log directories' in last_words(old.start(wait=False))
+    reclaim(old).start()
+    old.stop()
+    assert 'broker 12 has since run on other log directories' in last_words(new.start(wait=False))
+
+
+def test_a_disk_that_was_not_mounted_for_one_start_comes_back_with_its_records(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    node = brokers[11]
+    brokers.create_topic('t', [[11]])
+    brokers.produce('t', wire.batch())
+    node.stop()
+    disk = Path(node.data).rename(f'{node.data}.unmounted')
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+    node.start().stop()
+    shutil.rmtree(node.data)
+    disk.rename(node.data)
+    assert 'This machine or disk was replaced' in last_words(node.start(wait=False))
+    reclaim(node).start()
+    assert not list(Path(node.data).glob('.kraft-re[cp]l*'))
+    assert brokers.produce('t', wire.batch()) == 1
 
 
 def test_a_clone_of_a_running_broker_stops(cluster):
@@ -58,10 +87,36 @@ def test_a_clone_of_a_running_broker_stops(cluster):
     assert Path(holder.log_path).read_text().count('lifecycle: registered') == 1
 
 
-def test_the_other_voters_name_a_cloned_controller(cluster):
-    witness, holder = disaster.start(cluster, controllers=2, brokers=1).controllers
+@pytest.mark.slow
+@pytest.mark.parametrize('of_the_leader', [False, True], ids=['standby', 'active'])
+@pytest.mark.parametrize('same_address', [False, True], ids=['own address', 'same address'])
+def test_a_clone_of_a_running_controller_stops_and_stays_stopped(cluster, of_the_leader, same_address):
+    brokers = disaster.start(cluster, controllers=3, brokers=1)
+    active = quorum.wait_leader(brokers[11])
+    holder = next(node for node in brokers.controllers if (node.id == active) == of_the_leader)
     clone = twin_of(cluster, holder)
+    address = f'{kraft.HOST}:{holder.controller_port}'
+    if same_address:
+        clone.extra = {**clone.extra, 'advertised.listeners': f'CONTROLLER://{address}'}
+        clone.write_config()
     with kraft.frozen(holder):
         shutil.copytree(holder.data, clone.data)
-    clone.start(wait=False)
-    disaster.wait_logged(witness, 'two processes connect as one controller')
+    assert f'Another process is controller {holder.id}, at {address}' in last_words(clone.start(wait=False))
+    assert holder.running()
+    holder.stop()
+    assert f'another machine has taken over as controller {holder.id}' in last_words(clone.start(wait=False))
+    brokers.create_topic('t', [[11]])
+
+
+@pytest.mark.slow
+def test_a_controller_that_was_left_behind_by_a_copy_of_its_disk_stops(cluster):
+    brokers = disaster.start(cluster, controllers=3, brokers=1)
+    old = brokers.controllers[0]
+    new = twin_of(cluster, old)
+    old.stop()
+    shutil.copytree(old.data, new.data)
+    disaster.wait_logged(new.start(wait=False), "updated this voter's endpoint")
+    assert f'Another process is controller {old.id}, at {kraft.HOST}:{new.controller_port}' in last_words(old.start(wait=False))
+    assert new.running()
+    new.stop()
+    disaster.wait_logged(reclaim(old).start(wait=False), "updated this voter's endpoint")

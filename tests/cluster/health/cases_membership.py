@@ -106,10 +106,11 @@ def missing_voter_that_is_given_up(cluster, operator):
 
 
 def cloned_voter(cluster, operator, of_the_leader):
+    """The clone does not stop by itself: that is left to its broker, whose id nobody else has."""
     brokers = disaster.start(cluster, controllers=3, brokers=1)
     active = quorum.wait_leader(brokers[11])
     holder = next(node for node in brokers.controllers if (node.id == active) == of_the_leader)
-    clone = cluster.add(99, roles=holder.roles, bootstrap=holder.bootstrap, extra=holder.extra)
+    clone = cluster.add(99, roles='broker,controller', bootstrap=holder.bootstrap, extra=holder.extra)
     clone.id = holder.id
     clone.write_config()
     with kraft.frozen(holder):

@@ -3,7 +3,8 @@
 //
 // Requests of ghosts are refused. In the committed log: the epochs of a broker rise and are offsets of its
 // registrations, a broker is unfenced only for an incarnation that lived and unregistered only when fenced, a
-// leader is never a fenced or an unregistered broker, epochs of partitions rise with every change.
+// leader is never a fenced or an unregistered broker, epochs of partitions rise with every change. A
+// machine whose id went to another registers again only if the operator has reclaimed the id.
 #include <stdlib.h>
 #include "core/base/arena.h"
 #include "core/base/assert.h"
@@ -14,16 +15,27 @@
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/reference.h"
+#include "tests/sim/cluster/format.h"
 
 #define NAME "broker-epoch-fences"
-#define SLACK_MS 30000 // commits that are slow
+#define MACHINES_MAX 64 // of one id; later ones are not checked
+#define SLACK_MS 30000  // commits that are slow
 
 struct incarnation {
     struct uuid id; // of a life
     unsigned node;  // whose
     uint64_t life;  // which
 };
+// The machines that a broker id has had, each by its first log directory.
+struct machines {
+    struct uuid former[MACHINES_MAX];
+    unsigned former_count;
+    struct uuid present[FORMAT_DIRS_MAX]; // all directories of the last registration
+    int32_t present_count;
+    unsigned reclaims; // of the node, that have been used
+};
 struct fences {
+    struct machines machines[SIM_NODES_MAX];
     struct sim *sim;
     size_t seen;                        // committed batches that were looked at
     broker_epoch newest[SIM_NODES_MAX]; // of each broker, by its node's index
@@ -94,6 +106,33 @@ static void check_directories(struct fences *f, const struct reference_batch *b,
                              (long long)b->last, is->id, o->id);
 }
 
+static bool has_directory(const struct image_broker *b, struct uuid dir)
+{
+    for (int32_t i = 0; i < b->log_dirs_count; i++)
+        if (uuid_equal(b->log_dirs[i], dir))
+            return true;
+    return false;
+}
+
+static void check_machine(struct fences *f, const struct image_broker *is)
+{
+    struct machines *m = &f->machines[is->id - 1];
+    bool changed = m->present_count > 0;
+    for (int32_t i = 0; i < m->present_count; i++)
+        changed = changed && !has_directory(is, m->present[i]);
+    bool returns = false;
+    for (unsigned i = 0; changed && i < m->former_count; i++)
+        returns = returns || has_directory(is, m->former[i]);
+    if (returns && m->reclaims++ >= sim_cluster_node(f->sim->cluster, (unsigned)(is->id - 1))->reclaims)
+        sim_fail(f->sim, NAME, "offset %lld gives the id of broker %d back to a machine that was replaced",
+                 (long long)is->epoch, is->id);
+    if (changed && m->former_count < MACHINES_MAX)
+        m->former[m->former_count++] = m->present[0];
+    for (m->present_count = 0; m->present_count < is->log_dirs_count && m->present_count < FORMAT_DIRS_MAX;
+         m->present_count++)
+        m->present[m->present_count] = is->log_dirs[m->present_count];
+}
+
 // Who is unfenced has replayed its own registration.
 static void check_caught_up(struct fences *f, const struct image_broker *is)
 {
@@ -161,8 +200,10 @@ static void check_broker(struct fences *f, const struct image *before, const str
     bool goes_on = was && !was->fenced && uuid_equal(was->incarnation, is->incarnation);
     if (!is->fenced && !goes_on)
         check_caught_up(f, is);
-    if (registered)
+    if (registered) {
         check_directories(f, b, is);
+        check_machine(f, is);
+    }
 }
 
 static void check_partition(struct fences *f, const struct reference_batch *b,

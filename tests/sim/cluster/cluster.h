@@ -14,7 +14,7 @@
 
 #define SIM_BROKER_PORT 9092
 #define SIM_CONTROLLER_PORT 9093
-#define SIM_CLONE_HOST "clone" // on which a copy of any broker may run
+#define SIM_CLONE_HOST "clone" // on which a copy of any node may run
 #define SIM_CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
 
 // The second cluster of a mirror plan has another id, and its hosts are "m<i>".
@@ -45,6 +45,7 @@ struct sim_node {
     bool running;                 // `running` was called in this life
     bool stopped;                 // `stopped` was called
     bool superseded;              // a voter from before a recovery; clients and checkers do not see it
+    unsigned reclaims;            // how often the operator has reclaimed its id for its present disk
     bool lost_power;              // and has not recovered its logs since
     bool wanted;                  // the plan wants it up
     int create_error;             // of the last start; why in create_message

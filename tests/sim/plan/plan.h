@@ -54,7 +54,7 @@ enum plan_mode {
     X(CRASH_AT_CALL, "crash-at-call", "dies at the a-th changing disk call; b: machine")                     \
     X(STOP, "stop", "orderly stop; for_ms until it is started again")                                        \
     X(PAUSE, "pause", "process stands still for for_ms")                                                     \
-    X(CLONE, "clone", "a copy of a running broker starts on another machine")                                \
+    X(CLONE, "clone", "a copy of a running node starts on another machine")                                  \
     /* faults of links */                                                                                    \
     X(CUT, "cut", "no bytes between node and other (-1: all), both ways; a: all but clients")                \
     X(CUT_ONE_WAY, "cut-one-way", "no bytes from node to other (-1: all); a: to node from other")            \

@@ -42,6 +42,8 @@ int plan_maker_broker(struct plan_maker *m)
 }
 
 // ---- targets --------------------------------------------------------------------------------------------
+#define CLONES_OF_CONTROLLERS_EVERY 3 // seeds
+
 enum target { TARGET_ANY, TARGET_ONE, TARGET_CONTROLLERS, TARGET_BROKERS, TARGET_ACTIVE, TARGET_IN_TURN };
 
 struct stream {
@@ -59,6 +61,8 @@ static bool needs_node_known(enum plan_kind k) // the active one cannot be meant
 
 static int draw_target(struct plan_maker *m, struct stream *s)
 {
+    if (s->kind == PLAN_CLONE && !m->p->combined && m->p->seed % CLONES_OF_CONTROLLERS_EVERY == 0)
+        return draw_controller(m);
     if (s->kind == PLAN_UNREGISTER || s->kind == PLAN_DAMAGE || s->kind == PLAN_CLONE ||
         plan_kind_is_of_store(s->kind))
         return plan_maker_broker(m);

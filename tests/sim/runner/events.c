@@ -386,11 +386,13 @@ static void on_new_disk(struct run *r, void *data, uint64_t number)
     run_heal_disk(r, n); // a new one has no faults
     if (e->kind == PLAN_WIPE) {
         run_disk_lost(r, n);
+        run_clone_keep_old_machine(r, n);
         sim_node_wipe(n);
         x->wiped = r->sim.plan->mode == PLAN_BREAK && n->disk_replaced; // nobody says that it was on purpose
         n->disk_replaced = n->disk_replaced && !x->wiped;
         x->rotten = x->replace = false;
     } else if (e->b == 0 && !voters_have_changed(r, n)) {
+        run_clone_old_disk_returns(r, n);
         (void)sim_node_restore_old(n);
         x->rotten = x->rotten || x->rotted;
     }

@@ -201,12 +201,14 @@ void run_copies_begin(struct run *r); // before the clients are made
 void run_copy(struct run *r, const struct plan_event *e);
 void run_copies_check_replicas(struct run *r); // after the last read
 void run_copies_free(struct run *r);
-// clone.c: copies of running brokers.
+// clone.c: second machines under a node's id.
 const char *run_clone(struct run *r, const struct plan_event *e,
                       struct sim_node *holder);                  // why not; NULL: done
 bool run_clone_note(struct run *r, const struct sim_note *note); // true: it is the clone's and nobody else's
-// Whether a clone may have replaced this node, which stopped for `why`. If so, the operator lets it start
-// again.
+void run_clone_keep_old_machine(struct run *r, struct sim_node *n); // before its disk is wiped
+void run_clone_old_disk_returns(struct run *r, struct sim_node *n); // before it gets an older disk
+// Whether a clone or a later disk may have replaced this node, which stopped for `why`. If so, the operator
+// lets it start again.
 bool run_clone_explains(struct run *r, struct sim_node *n, const char *why);
 void run_clone_end(struct run *r);
 void run_clone_free(struct run *r);

@@ -155,7 +155,8 @@ void loss_sources_print(const json_t *losses)
         (void)printf(
             "\nNo running broker has set aside records of these partitions. If a broker is down, or a\n"
             "disk was unmounted, swapped or left out of log.dirs, bring it back as it is. This command\n"
-            "then prints the 'kraft-admin replay' that puts its records back.\n");
+            "then prints the 'kraft-admin replay' that puts its records back. A broker that refuses an\n"
+            "old disk says how to reclaim its id.\n");
     }
     json_decref(all);
 }

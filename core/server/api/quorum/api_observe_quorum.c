@@ -28,7 +28,7 @@ static enum kafka_error observe(struct request *rq, const struct kp_observe_quor
     if (in->node_id == d->leader && uuid_equal(in->directory_id, controller_node_directory_id(cn)))
         controller_node_observe_twin(cn);
     if (!out->is_voter)
-        controller_node_observe_controller(cn, in->node_id, in->directory_id, in->listener);
+        controller_node_observe_controller(cn, in->node_id, in->directory_id, in->listener, in->was_voter);
     return KE_NONE;
 }
 

@@ -6,6 +6,8 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/controller/former_dirs.h"
+#include "core/controller/private_state.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/assign_replicas_to_dirs_request.h"
@@ -152,6 +154,112 @@ static void a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down
     assert_int_equal(cluster_register(k, replacement), KE_NONE);
     k->c.now *= 3;
     assert_non_null(strstr(refuse(k, old), "has replaced this one"));
+}
+
+// A new process of broker 9, long after the last one. `second` 0: it has one directory.
+static struct kp_broker_registration_request *start_on(struct cluster *k, unsigned first, unsigned second)
+{
+    k->c.now += 20000000;
+    struct kp_broker_registration_request *in =
+        cluster_registration(k, 9, (unsigned)(k->c.now / 10000), NULL);
+    struct uuid dirs[] = {uuid_number(70000 + first), uuid_number(70000 + second)};
+    in->log_dirs = arena_dup(&k->arena, dirs, sizeof dirs);
+    in->log_dirs_count = second ? 2 : 1;
+    return in;
+}
+
+static struct kp_broker_registration_request *reclaiming(struct cluster *k,
+                                                         struct kp_broker_registration_request *in)
+{
+    kp_tag_add_flag(&in->unknown_tags, KP_TAG_RECLAIM, &k->arena);
+    return in;
+}
+
+static void unregister_broker_9(struct cluster *k)
+{
+    struct kp_unregister_broker_response out;
+    controller_unregister_broker(cluster_op(k), &(struct kp_unregister_broker_request){.broker_id = 9}, &out,
+                                 &k->records);
+    assert_int_equal(out.error_code, KE_NONE);
+    cluster_commit(k);
+}
+
+static void no_directory_of_a_superseded_machine_gets_the_id_back(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 2)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 3, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 4, 0)), KE_NONE);
+    controller_sessions_reset(&k->sessions, k->c.now);
+    for (unsigned dir = 1; dir <= 3; dir++) {
+        assert_non_null(strstr(refuse(k, start_on(k, dir, 0)), "has since run on other log directories"));
+        assert_non_null(refuse(k, start_on(k, 5, dir)));
+    }
+    assert_int_equal(cluster_register(k, start_on(k, 4, 0)), KE_NONE);
+}
+
+static void directories_of_one_machine_come_and_go(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 2)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 1, 3)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 2, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 4, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 4, 2)), KE_NONE); // the new machine gets an old disk
+}
+
+static void an_unregistration_forgets_no_machine(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    unregister_broker_9(k);
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    unregister_broker_9(k);
+    assert_int_equal(cluster_register(k, start_on(k, 2, 0)), KE_NONE);
+    assert_non_null(refuse(k, start_on(k, 1, 0)));
+    unregister_broker_9(k);
+    assert_non_null(refuse(k, start_on(k, 1, 0)));
+}
+
+static void a_machine_that_reclaims_its_id_supersedes_its_stopped_successor(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    assert_int_equal(cluster_register(k, start_on(k, 2, 0)), KE_NONE);
+    struct kp_broker_registration_request *old = reclaiming(k, start_on(k, 1, 0));
+    (void)cluster_beat(k, 9, false, false);
+    assert_null(refuse(k, old));
+    assert_int_equal(cluster_register(k, reclaiming(k, start_on(k, 1, 0))), KE_NONE);
+    assert_non_null(refuse(k, start_on(k, 2, 0)));
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+}
+
+static void a_disk_that_was_copied_to_another_machine_is_superseded(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    broker_epoch left_at = image_broker(k->img, 9)->epoch;
+    struct kp_broker_registration_request *in = start_on(k, 1, 0);
+    in->listeners[0].host = SLICE_LIT("elsewhere");
+    in->previous_broker_epoch = left_at;
+    assert_int_equal(cluster_register(k, in), KE_NONE);
+    in = start_on(k, 1, 0);
+    in->previous_broker_epoch = left_at;
+    assert_non_null(strstr(refuse(k, in), "a copy of these log directories, at elsewhere:9092"));
+    in->listeners[0].host = SLICE_LIT("elsewhere"); // a backup that is put back
+    assert_int_equal(cluster_register(k, in), KE_NONE);
+}
+
+static void former_directories_are_bounded_and_absent_ones_go_first(void **state)
+{
+    struct cluster *k = *state;
+    assert_int_equal(cluster_register(k, start_on(k, 1, 0)), KE_NONE);
+    for (unsigned dir = 3; dir < FORMER_DIRS_MAX + 10; dir++)
+        assert_int_equal(cluster_register(k, start_on(k, 2, dir)), KE_NONE);
+    assert_int_equal(private_state_section(k->img, "former.dirs")->entries_count, FORMER_DIRS_MAX);
+    assert_non_null(refuse(k, start_on(k, 1, 0)));
 }
 
 static void a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs(void **state)
@@ -421,6 +529,12 @@ TEST_GROUP("brokers")
         T(an_extended_session_does_not_make_a_restarted_broker_a_clone),
         T(a_heartbeat_that_has_waited_does_not_make_a_restarted_broker_a_clone),
         T(a_replaced_process_does_not_get_its_id_back_while_the_holder_is_down),
+        T(no_directory_of_a_superseded_machine_gets_the_id_back),
+        T(directories_of_one_machine_come_and_go),
+        T(an_unregistration_forgets_no_machine),
+        T(a_machine_that_reclaims_its_id_supersedes_its_stopped_successor),
+        T(a_disk_that_was_copied_to_another_machine_is_superseded),
+        T(former_directories_are_bounded_and_absent_ones_go_first),
         T(a_broker_that_lost_nothing_when_all_died_stays_in_its_isrs),
         T(the_same_process_may_register_again_and_stays_as_it_is),
         T(a_broker_that_lacks_a_finalized_level_is_refused),

@@ -37,6 +37,8 @@ struct known {
     log_offset moved;                // end of what took its leaderships away while it stops; -1 nothing did
     broker_epoch epochs[EPOCHS_MAX]; // all that it was given, in a ring
     uint64_t epochs_count;           // of them
+    uint64_t superseded[STEPS];      // directories that it had before
+    unsigned superseded_count;       // of them
 };
 
 struct trial {
@@ -106,10 +108,13 @@ static broker_epoch some_epoch(const struct trial *t, const struct known *b)
 }
 
 // One id, one live process: another one is let in when the old one is gone, or when it shows the directory
-// and the address of one that is not connected.
+// and the address of one that is not connected. A directory that another has replaced never is.
 static enum kafka_error expected_of(const struct trial *t, const struct known *b, uint64_t incarnation,
                                     uint64_t dir, uint64_t host, bool hung_up)
 {
+    for (unsigned i = 0; i < b->superseded_count; i++)
+        if (b->superseded[i] == dir)
+            return KE_DUPLICATE_BROKER_REGISTRATION;
     bool connected = b->contacted ? !hung_up : t->k.c.now < t->k.sessions.started + 1000000;
     if (b->registered && b->incarnation != incarnation && !b->stopping && is_alive(t, b) &&
         (b->contacted || !b->fenced) && (t->nameless || b->dir != dir || b->host != host || connected))
@@ -131,6 +136,8 @@ static void registers(struct trial *t, broker_id id)
         host = how == 3 && host ? host : ++t->hosts;
         dir = how == 4 && dir ? dir : pick(8) ? 1000 + ++t->hosts : t->b[pick(BROKERS)].dir;
         dir = dir ? dir : 1000 + ++t->hosts;
+        if (b->superseded_count > 0 && pick(4) == 0)
+            dir = b->superseded[pick(b->superseded_count)];
     }
     struct kp_broker_registration_request *in = cluster_registration(&t->k, id, incarnation, NULL);
     in->log_dirs[0] = uuid_number(5000 + dir);
@@ -153,6 +160,8 @@ static void registers(struct trial *t, broker_id id)
     b->stopping = same && b->stopping;
     b->registered = true;
     b->incarnation = incarnation;
+    if (b->dir != 0 && b->dir != dir && !t->nameless)
+        b->superseded[b->superseded_count++] = b->dir;
     b->dir = dir;
     b->host = host;
     b->heard = t->k.c.now;

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+// The log directories that a broker id had in earlier registrations, which tell its machines apart.
+//
+// A registration is of the present machine if it has one of the registered directories, or an absent one.
+// Any other begins a new machine and supersedes all of those. The section former.dirs of private_state.h:
+//
+//   BROKER_ID/DIRECTORY_ID = "absent OFFSET" or "superseded OFFSET"
+#ifndef KRAFT_CONTROLLER_FORMER_DIRS_H
+#define KRAFT_CONTROLLER_FORMER_DIRS_H
+
+#include "core/metadata/image.h"
+#include "core/metadata/record_list.h"
+
+#define FORMER_DIRS_MAX 1024      // in the cluster; absent ones make room first, then the oldest
+#define FORMER_DIRS_OF_ONE_MAX 64 // that count of a registration; log.dirs has no more
+#define FORMER_DIRS_RECORDS_MAX (FORMER_DIRS_MAX + 3 * FORMER_DIRS_OF_ONE_MAX) // appended by one call
+
+// Whether these are the directories of a machine that another has replaced.
+bool former_dirs_are_superseded(const struct image *img, broker_id id, const struct uuid *dirs,
+                                int32_t count);
+// Appends the records that go with a registration of these directories. None stands for an unregistration.
+void former_dirs_update(const struct image *img, broker_id id, const struct uuid *dirs, int32_t count,
+                        struct record_list *records);
+
+#endif
