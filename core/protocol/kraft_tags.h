@@ -64,6 +64,8 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 #define KP_TAG_FORCE 10000
 // RemoveRaftVoter request: another voter is to take the place, so the intended number of voters stays.
 #define KP_TAG_KEEPS_PLACE 10000
+// TransactionLogValue in state Empty: the producer of the epoch before has asked for this one.
+#define KP_TAG_SAME_PRODUCER 10000
 
 void kp_tag_add_flag(struct kp_unknown_tags *tags, uint32_t tag, struct arena *arena);
 

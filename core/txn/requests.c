@@ -21,9 +21,28 @@ static bool is_current(const struct txn *t, const struct txn_producer *p)
     return p->id == t->producer_id && p->epoch == t->epoch && p->epoch <= TXN_EPOCH_LAST;
 }
 
-static bool missed_new_id(const struct txn *t, const struct txn_producer *p)
+// The producer has not learned the epoch that followed its own, and nobody else was given that one.
+static bool missed_bump(const struct txn *t, const struct txn_producer *p)
 {
-    return p->id != t->producer_id && p->id == t->previous_id && p->epoch == TXN_EPOCH_LAST && t->epoch == 0;
+    return t->last_epoch != TXN_NONE && p->epoch == t->last_epoch &&
+           p->id == (t->epoch == 0 ? t->previous_id : t->producer_id);
+}
+
+// Clients take these errors as final, so a coordinator that was deposed without knowing it must not send one.
+static int16_t refuse(struct shard *s, struct shard_call *call, int16_t error)
+{
+    if (journal_is_empty(&s->journal))
+        txn_confirm(s, call);
+    call->position = s->journal.position;
+    return error;
+}
+
+// A timeout in the last epoch replaces the producer id. That must look like any other timeout.
+static int16_t refuse_producer(struct shard *s, struct shard_call *call, const struct txn *t,
+                               const struct txn_producer *p)
+{
+    bool is_known = t && (p->id == t->producer_id || missed_bump(t, p));
+    return refuse(s, call, is_known ? KE_PRODUCER_FENCED : KE_INVALID_PRODUCER_ID_MAPPING);
 }
 
 static bool can_store(const struct shard *s, const struct txn_producer *p)
@@ -44,13 +63,10 @@ static int16_t grant(const struct txn *t, struct txn_producer *p)
 // Whether the producer may take over a known id now. Aborts the open transaction if that is in the way.
 static int16_t make_way(struct shard *s, struct shard_call *call, struct txn *t, const struct txn_producer *p)
 {
-    bool is_new = p->id == TXN_NONE;
-    if (!is_new && p->id != t->producer_id && !missed_new_id(t, p))
-        return KE_PRODUCER_FENCED;
     if (txn_is_ending(t))
         return busy(s, call, t);
-    if (!is_new && !is_current(t, p) && (t->state == TXN_ONGOING || p->epoch != t->last_epoch))
-        return KE_PRODUCER_FENCED;
+    if (p->id != TXN_NONE && !is_current(t, p) && !missed_bump(t, p))
+        return refuse(s, call, KE_PRODUCER_FENCED);
     if (t->state != TXN_ONGOING)
         return KE_NONE;
     (void)txn_fence(s, call, t);
@@ -124,10 +140,8 @@ static int16_t add(struct shard *s, struct shard_call *call, const struct txn_pr
     struct txn *t = txn_find(s, call, p->transactional_id);
     if (t && txn_is_ending(t) && (p->id == t->producer_id || p->id == t->next_id))
         return busy(s, call, t);
-    if (!t || p->id != t->producer_id)
-        return KE_INVALID_PRODUCER_ID_MAPPING;
-    if (!is_current(t, p))
-        return KE_PRODUCER_FENCED;
+    if (!t || !is_current(t, p))
+        return refuse_producer(s, call, t, p);
     if (t->state == TXN_ONGOING && has_all(t, partitions))
         return KE_NONE;
     if (!can_store(s, p))
@@ -171,15 +185,13 @@ int16_t txn_verify_partitions(struct shard *s, struct shard_call *call, const st
     if (!all_exist(s, partitions))
         return KE_UNKNOWN_TOPIC_OR_PARTITION;
     const struct txn *t = txn_find(s, call, producer->transactional_id);
-    if (!t || producer->id != t->producer_id)
-        return KE_INVALID_PRODUCER_ID_MAPPING;
-    if (!is_current(t, producer))
-        return KE_PRODUCER_FENCED;
+    if (!t || !is_current(t, producer))
+        return refuse_producer(s, call, t, producer);
     if (txn_is_ending(t))
         return KE_CONCURRENT_TRANSACTIONS;
     for (int32_t i = 0; i < partitions.count; i++)
         if (!txn_set_has(&t->partitions, partitions.items[i].topic, partitions.items[i].index))
-            partitions.items[i].error = KE_TRANSACTION_ABORTABLE;
+            partitions.items[i].error = refuse(s, call, KE_TRANSACTION_ABORTABLE);
     return KE_NONE;
 }
 
@@ -189,29 +201,32 @@ static bool repeats_end(const struct txn *t, const struct txn_producer *p)
 {
     if (t->state != TXN_COMPLETE_COMMIT && t->state != TXN_COMPLETE_ABORT)
         return false;
-    if (!p->bumps_epoch)
-        return is_current(t, p);
-    return missed_new_id(t, p) || (p->id == t->producer_id && p->epoch + 1 == t->epoch);
+    return p->bumps_epoch ? missed_bump(t, p) : is_current(t, p);
+}
+
+static int16_t end_again(struct shard *s, struct shard_call *call, const struct txn *t,
+                         struct txn_producer *p, bool commit)
+{
+    if (commit == (t->state == TXN_COMPLETE_COMMIT))
+        return grant(t, p);
+    // The coordinator's own abort raises the epoch just as the producer's would have.
+    bool is_late_commit = commit && p->bumps_epoch;
+    return refuse(s, call, is_late_commit ? KE_PRODUCER_FENCED : KE_INVALID_TXN_STATE);
 }
 
 int16_t txn_end(struct shard *s, struct shard_call *call, struct txn_producer *producer, bool commit)
 {
     struct txn *t = txn_find(s, call, producer->transactional_id);
-    if (!t)
-        return KE_INVALID_PRODUCER_ID_MAPPING;
-    if (repeats_end(t, producer))
-        return (int16_t)(commit == (t->state == TXN_COMPLETE_COMMIT) ? grant(t, producer)
-                                                                     : KE_INVALID_TXN_STATE);
-    if (producer->id != t->producer_id && (t->next_id == TXN_NONE || producer->id != t->next_id))
-        return KE_INVALID_PRODUCER_ID_MAPPING;
-    if (txn_is_ending(t) && (producer->bumps_epoch || is_current(t, producer)))
+    if (t && repeats_end(t, producer))
+        return end_again(s, call, t, producer, commit);
+    if (t && txn_is_ending(t) && (producer->bumps_epoch || is_current(t, producer)))
         return busy(s, call, t);
-    if (!is_current(t, producer))
-        return KE_PRODUCER_FENCED;
+    if (!t || !is_current(t, producer))
+        return refuse_producer(s, call, t, producer);
     // In version 2 a producer cannot know whether a failed Produce opened a transaction, so it may abort
     // none.
     if (t->state != TXN_ONGOING && (commit || !producer->bumps_epoch))
-        return KE_INVALID_TXN_STATE;
+        return refuse(s, call, KE_INVALID_TXN_STATE);
     if (!can_store(s, producer))
         return KE_UNSUPPORTED_VERSION;
     if (!txn_decide(s, call, t, commit, producer->bumps_epoch))

@@ -8,6 +8,7 @@
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/transaction_log_key.h"
+#include "core/protocol/kraft_tags.h"
 
 struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id)
 {
@@ -147,7 +148,11 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
     MUST(may_enter(t, state));
     bool continues = state == TXN_ONGOING && t->state == TXN_ONGOING;
     t->state = (uint8_t)state;
-    t->previous_id = t->producer_id;
+    if (state == TXN_ONGOING)
+        t->last_epoch = TXN_NONE; // the producer has shown that it knows its epoch
+    bool may_use_old_id = t->epoch == 0 && t->last_epoch == TXN_EPOCH_LAST;
+    if (producer_id != t->producer_id || !may_use_old_id)
+        t->previous_id = t->producer_id;
     t->producer_id = producer_id;
     t->updated_at = s->wall;
     struct kp_transaction_log_value value = {
@@ -164,6 +169,8 @@ void txn_enter(struct shard *s, struct txn *t, enum txn_state state, int64_t pro
         .client_transaction_version = t->bumps_epoch ? TXN_LEVEL_BUMPS : 0,
         .next_producer_epoch = TXN_NONE,
     };
+    if (state == TXN_EMPTY && t->last_epoch != TXN_NONE && txn_level(s) >= TXN_LEVEL_TAGS)
+        kp_tag_add_flag(&value.unknown_tags, KP_TAG_SAME_PRODUCER, &s->scratch);
     t->position = write_record(s, txn_id(t), &value);
     account(s, t);
     if (!continues)
@@ -219,7 +226,8 @@ static void restore(struct txn *t, const struct kp_transaction_log_value *value)
     t->state = (uint8_t)value->transaction_status;
     t->bumps_epoch = value->client_transaction_version >= TXN_LEVEL_BUMPS;
     t->last_epoch = TXN_NONE;
-    if (t->bumps_epoch && t->state >= TXN_PREPARE_COMMIT)
+    if ((t->bumps_epoch && t->state >= TXN_PREPARE_COMMIT) ||
+        kp_tag_has(&value->unknown_tags, KP_TAG_SAME_PRODUCER))
         t->last_epoch = (int16_t)(t->epoch > 0 ? t->epoch - 1 : TXN_EPOCH_LAST);
     txn_set_clear(&t->partitions);
     for (int32_t i = 0;

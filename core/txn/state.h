@@ -34,13 +34,13 @@ struct txn {
     struct shard_timer timer;  // Ongoing: the timeout. Prepare: the end of `defers`, or a retry. Else: expiry
     struct txn_set partitions; // in Prepare: those that may still lack the marker
     int64_t producer_id;
-    int64_t previous_id; // producer id before the last change of state
+    int64_t previous_id; // producer id before the last change of state, or the one of `last_epoch`
     int64_t next_id;     // in Prepare: replaces an id whose epochs are used up; else TXN_NONE
     time_ms started_at, updated_at;
     uint64_t position; // of its last record in the journal
     int32_t timeout_ms;
     int16_t epoch;
-    int16_t last_epoch; // a producer that missed the last bump may still name it; not stored
+    int16_t last_epoch; // a producer that missed the last bump may still name it; else TXN_NONE
     uint32_t id_len;
     uint32_t bytes;   // charged to the shard
     uint8_t state;    // enum txn_state

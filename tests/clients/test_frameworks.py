@@ -159,6 +159,36 @@ def test_streams_counts_exactly_once_over_a_killed_application_and_broker(cluste
     assert sorted(rows()) == expected
 
 
+def test_streams_outlives_a_frozen_transaction_coordinator(cluster, start, tmp_path):
+    """A commit waits there for the request timeout. Meanwhile the next coordinator aborts the transaction."""
+    brokers = replicated.start(cluster, extra={**SETTINGS, 'min.insync.replicas': 2, 'transaction.state.log.num.partitions': 1})
+    for topic in ('lines', 'counts'):
+        brokers.create_topic(topic, [[11, 12, 13]])
+    start(f'{SOURCES}/WordCount.java', {'application.id': 'words', 'bootstrap.servers': brokers.bootstrap, 'processing.guarantee': 'exactly_once_v2',
+                                        'replication.factor': 3, 'state.dir': tmp_path, 'commit.interval.ms': 5000, 'transaction.timeout.ms': 10000,
+                                        'producer.request.timeout.ms': 30000, 'statestore.cache.max.bytes': 0})
+
+    def counts(address, isolation='read_committed'):
+        return consume(address, 'counts', '--isolation-level', isolation)
+
+    def transactions(address):
+        return json.loads(kraft.admin(address, 'txn', 'list', '--output', 'json', check=False).stdout or '[]')
+
+    def open_a_transaction():
+        lines.append('all')
+        produce(brokers.bootstrap, 'lines', ['all'])
+        wait('the count', lambda: counts(brokers.bootstrap, 'read_uncommitted')[-1:] == [str(len(lines))])
+        return [t for t in transactions(brokers.bootstrap) if t['state'] == 'Ongoing']
+
+    lines = []
+    coordinator = brokers[wait('an open transaction', open_a_transaction)[0]['coordinator']]
+    other = next(node for node in brokers.nodes if node is not coordinator).address
+    with kraft.frozen(coordinator):
+        wait('the abort', lambda: 'CompleteAbort' in [t['state'] for t in transactions(other)])
+        wait('the counts', lambda: len(counts(other)) >= len(lines))
+        assert counts(other) == [str(n + 1) for n in range(len(lines))]
+
+
 def test_consumer_group_command(cluster, background, tmp_path):
     node = cluster.single(extra=SETTINGS)
 

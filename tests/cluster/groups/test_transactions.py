@@ -13,6 +13,7 @@ import sys
 import kafka
 import kraft
 import pytest
+import recorded
 import replicated
 import txn_wire
 import wire
@@ -161,7 +162,7 @@ def test_a_timeout_releases_readers_and_fences(cluster):
     assert slow.send('t', 'x') in (0, txn_wire.INVALID_EPOCH)
     assert (quick.send('t', 'a'), quick.end()) == (0, 0)
     wait_read(node, ['a'])
-    assert (slow.send('t', 'y'), slow.end()) == (txn_wire.INVALID_EPOCH, txn_wire.INVALID_STATE)
+    assert (slow.send('t', 'y'), slow.end()) == (txn_wire.INVALID_EPOCH, txn_wire.FENCED)
 
 
 def test_pipelined_batches_wait_behind_the_one_being_verified(cluster):
@@ -282,11 +283,13 @@ def test_kafkas_transactions_command(cluster):
 @pytest.mark.extended
 @pytest.mark.skipif(not os.path.isdir(RECORDED), reason=f'{RECORDED} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('initials', ['a-f', 'g-m', 'n-p', 'q-z'])
-def test_conversations_recorded_from_kafka(cluster, initials):
+def test_conversations_recorded_from_kafka(cluster, initials, tmp_path):
     with open(os.path.join(RECORDED, 'server.properties')) as f:
         node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
     # Kraft has no two-phase commit, and does not let a fenced producer abort its successor's transaction.
     scenarios = [name for name in sorted(glob.glob(f'{RECORDED}/[{initials}]*.jsonl'))
                  if not os.path.basename(name).startswith(('prepared-', 'init-while-open-old-epoch'))]
+    late_commit = (txn_wire.INVALID_STATE, txn_wire.FENCED)
+    scenarios = recorded.with_errors(scenarios, tmp_path, {('timeout', 7): late_commit, ('end-abort-repeated', 9): late_commit})
     subprocess.run([sys.executable, f'{RECORDED}/play.py', '--bootstrap', node.address, *scenarios], check=True)
     node.stop()

@@ -48,8 +48,12 @@ static const char *check_txn(const struct txn *t, const struct txn *stored)
         return "what belongs to an ending transaction has outlived it";
     if (!is_subset(&t->partitions, &stored->partitions))
         return "a partition that needs a marker is not in the stored decision";
-    if (stored->previous_id != TXN_NONE && stored->previous_id != t->previous_id) // version 0 records lack it
+    if (stored->previous_id == TXN_NONE) // version 0 records lack the rest
+        return NULL;
+    if (stored->previous_id != t->previous_id)
         return "the stored previous producer id is wrong";
+    if (stored->last_epoch != TXN_NONE && stored->last_epoch != t->last_epoch)
+        return "a fenced producer would get its epoch back from the next coordinator";
     return NULL;
 }
 

@@ -283,9 +283,108 @@ static void the_timeout_counts_from_the_start_across_coordinators(void **state)
     assert_string_equal(state_of(f), "Ongoing");
     advance(f, 1);
     assert_int_equal(write_markers(f, 0), 0x3);
-    assert_int_equal(end(f, &p, true), KE_INVALID_TXN_STATE);
+    assert_int_equal(end(f, &p, true), KE_PRODUCER_FENCED);
     reload(f);
     assert_int_equal(init(f, &p), KE_NONE);
+}
+
+// Every request but an abort is told that it is fenced, by this coordinator and by the next.
+static void expect_only_an_abort(struct fixture *f, struct txn_producer *p)
+{
+    struct txn_partition partition = {.topic = SLICE_LIT("t")};
+    for (int coordinator = 0; coordinator < 2; coordinator++) {
+        struct txn_producer old_client = *p;
+        old_client.bumps_epoch = false;
+        assert_int_equal(end(f, p, true), KE_PRODUCER_FENCED);
+        assert_int_equal(end(f, &old_client, true), KE_PRODUCER_FENCED);
+        assert_int_equal(add(f, p, 0), KE_PRODUCER_FENCED);
+        assert_int_equal(txn_add_group(f->shard, new_call(f), p, SLICE_LIT("g")), KE_PRODUCER_FENCED);
+        assert_int_equal(
+            txn_verify_partitions(f->shard, new_call(f), p, (struct txn_partitions){&partition, 1}),
+            KE_PRODUCER_FENCED);
+        reload(f);
+    }
+    assert_int_equal(end(f, p, false), KE_NONE);
+    assert_int_equal(add(f, p, 0), KE_NONE);
+}
+
+static void after_a_timeout_a_commit_is_fenced_and_an_abort_succeeds(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    advance(f, TIMEOUT_MS);
+    write_markers(f, 0);
+    expect_only_an_abort(f, &p);
+}
+
+static void so_it_is_when_the_timeout_has_replaced_the_producer_id(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start_at_last_epoch(f);
+    advance(f, TIMEOUT_MS);
+    supply_id(f, 77);
+    advance(f, 1000);
+    write_markers(f, 0);
+    expect_only_an_abort(f, &p);
+    assert_true(p.id == 77 && p.epoch == 0);
+}
+
+static void a_producer_that_asks_again_for_its_next_epoch_gets_it_from_any_coordinator(void **state)
+{
+    struct fixture *f = *state;
+    const struct txn_producer first = new_producer(f);
+    struct txn_producer p;
+    for (int coordinator = 0; coordinator < 3; coordinator++) {
+        p = first;
+        assert_int_equal(init(f, &p), KE_NONE);
+        assert_int_equal(p.epoch, 1);
+        reload(f);
+    }
+    new_producer(f);
+    reload(f);
+    assert_int_equal(init(f, &p), KE_PRODUCER_FENCED);
+}
+
+static void so_does_one_that_asks_again_for_its_next_producer_id(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer last = start_at_last_epoch(f);
+    last.bumps_epoch = false;
+    assert_int_equal(end(f, &last, false), KE_NONE);
+    write_markers(f, 0);
+    assert_int_equal(init(f, &last), DEFERRED);
+    supply_id(f, 77);
+    for (int coordinator = 0; coordinator < 3; coordinator++) {
+        struct txn_producer p = last;
+        assert_int_equal(init(f, &p), KE_NONE);
+        assert_true(p.id == 77 && p.epoch == 0);
+        reload(f);
+    }
+}
+
+static void the_end_of_a_successor_is_not_taken_for_that_of_the_fenced_producer(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer old = new_producer(f);
+    old.bumps_epoch = true;
+    struct txn_producer successor = start(f, false);
+    assert_int_equal(end(f, &successor, false), KE_NONE);
+    write_markers(f, 0);
+    assert_int_equal(end(f, &old, false), KE_PRODUCER_FENCED);
+}
+
+// The coordinator may have been deposed, and the producer may have got its epoch from the next one.
+static void a_refusal_waits_until_a_new_record_is_committed(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = new_producer(f);
+    uint64_t committed = f->shard->journal.position;
+    p.epoch++;
+    assert_int_equal(add(f, &p, 0), KE_PRODUCER_FENCED);
+    assert_int_equal(f->call.position, committed + 1);
+    p.transactional_id = SLICE_LIT("other");
+    assert_int_equal(end(f, &p, true), KE_INVALID_PRODUCER_ID_MAPPING);
+    assert_int_equal(f->call.position, committed + 2);
 }
 
 static void a_clock_that_is_behind_delays_a_timeout_by_one_period_at_most(void **state)
@@ -381,6 +480,12 @@ TEST_GROUP("coordinator")
         TXN_TEST(a_repeated_end_gets_the_same_answer_from_a_new_coordinator),
         TXN_TEST(a_fenced_producer_cannot_disturb_its_successor),
         TXN_TEST(the_timeout_counts_from_the_start_across_coordinators),
+        TXN_TEST(after_a_timeout_a_commit_is_fenced_and_an_abort_succeeds),
+        TXN_TEST(so_it_is_when_the_timeout_has_replaced_the_producer_id),
+        TXN_TEST(a_producer_that_asks_again_for_its_next_epoch_gets_it_from_any_coordinator),
+        TXN_TEST(so_does_one_that_asks_again_for_its_next_producer_id),
+        TXN_TEST(the_end_of_a_successor_is_not_taken_for_that_of_the_fenced_producer),
+        TXN_TEST(a_refusal_waits_until_a_new_record_is_committed),
         TXN_TEST(a_clock_that_is_behind_delays_a_timeout_by_one_period_at_most),
         TXN_TEST(the_last_epoch_ends_with_a_new_producer_id),
         TXN_TEST(a_timeout_at_the_last_epoch_waits_for_a_producer_id),
