@@ -26,8 +26,10 @@ const char *consumer_check_identity(struct slice group_id, struct member_identit
 int16_t consumer_identify(struct consumer_group *c, struct shard_call *call, struct member_identity who,
                           struct consumer_member **out)
 {
+    // The group may have gone or changed its protocol while the member was away. Clients take
+    // GROUP_ID_NOT_FOUND as fatal, so it is left to the join to tell whether the id is of the wrong type.
     if (!c)
-        return shard_refuse(call, KE_GROUP_ID_NOT_FOUND, "There is no group of this type with this id.");
+        return shard_refuse(call, KE_UNKNOWN_MEMBER_ID, "There is no group of this type with this id.");
     struct member *m;
     int16_t error = roster_identify(&c->roster, who.id, who.instance_id, &m);
     *out = consumer_member_of(m);

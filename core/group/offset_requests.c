@@ -144,9 +144,10 @@ static int16_t check_committer(struct group *g, const struct shard_call *call, c
     if (c->transactional && c->in->generation_id_or_member_epoch < 0 && c->in->member_id.len == 0 &&
         slice_is_null(c->in->group_instance_id))
         return KE_NONE; // a producer that does not name its consumer
-    if (!g)
-        return c->transactional || call->version >= MEMBER_EPOCH_FROM ? KE_GROUP_ID_NOT_FOUND
-                                                                      : KE_ILLEGAL_GENERATION;
+    if (!g && c->transactional)
+        return KE_GROUP_ID_NOT_FOUND;
+    if (!g) // a consumer would not survive GROUP_ID_NOT_FOUND
+        return call->version >= MEMBER_EPOCH_FROM ? KE_UNKNOWN_MEMBER_ID : KE_ILLEGAL_GENERATION;
     if (group_reconciled(g))
         return check_consumer_committer(group_reconciled(g), call, c);
     if (g->classic)

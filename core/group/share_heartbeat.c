@@ -133,7 +133,7 @@ int16_t group_share_heartbeat(struct shard *s, struct shard_call *call, const he
                               heartbeat_response *out)
 {
     struct share_group *c;
-    int16_t error = share_group_lookup(s, call, in->group_id, in->member_epoch != EPOCH_JOIN, &c);
+    int16_t error = share_group_lookup(s, call, in->group_id, false, &c);
     struct share_group_member *m = c ? share_group_find_member(c, in->member_id) : NULL;
     if (error == KE_NONE)
         error = check_member(c, m, call, in->member_epoch);

@@ -12,6 +12,7 @@ import sys
 import group_wire
 import kraft
 import pytest
+import recorded
 import replicated
 import wire
 from group_wire import NOT_AVAILABLE, NOT_COORDINATOR, OFFSETS_TOPIC, Member, coordinator
@@ -238,9 +239,12 @@ def test_config_resources_are_listed_by_type(cluster):
 @pytest.mark.extended
 @pytest.mark.skipif(not os.path.isdir(RECORDED), reason=f'{RECORDED} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('subject', ['admin', 'classic', 'consumer', 'migrate', 'offsets'])
-def test_conversations_recorded_from_kafka(cluster, subject):
+def test_conversations_recorded_from_kafka(cluster, subject, tmp_path):
     with open(os.path.join(RECORDED, 'server.properties')) as f:
         node = cluster.single(extra=SETTINGS | dict(line.strip().split('=') for line in f if '=' in line))
     scenarios = sorted(glob.glob(f'{RECORDED}/{subject}-*.jsonl'))
+    join_again = (69, 25)  # UNKNOWN_MEMBER_ID instead of GROUP_ID_NOT_FOUND
+    lines = [('classic-unknown-group', 6), ('consumer-unknown', 2), ('consumer-unknown', 3), ('migrate-static', 9)]
+    scenarios = recorded.with_errors(scenarios, tmp_path, dict.fromkeys(lines, join_again))
     subprocess.run([sys.executable, f'{RECORDED}/replay.py', '--bootstrap', node.address, *scenarios], check=True)
     node.stop()

@@ -174,6 +174,17 @@ static void the_migration_policy_protects_only_groups_with_members(void **state)
     assert_int_equal(join(f, &(struct client){0}), KE_INCONSISTENT_GROUP_PROTOCOL);
 }
 
+static void a_member_whose_group_is_gone_or_classic_is_told_to_join_again(void **state)
+{
+    struct fixture *f = *state;
+    struct client away = {.id = SLICE_LIT("a"), .epoch = 3};
+    assert_int_equal(commit(f, &away, "t", 0, 5), KE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(beat(f, &away), KE_UNKNOWN_MEMBER_ID);
+    assert_int_equal(join(f, &(struct client){0}), KE_NONE);
+    away.epoch = 3;
+    assert_int_equal(beat(f, &away), KE_UNKNOWN_MEMBER_ID);
+}
+
 TEST_GROUP("consumer")
 {
     const struct CMUnitTest tests[] = {
@@ -187,6 +198,7 @@ TEST_GROUP("consumer")
         GROUP_TEST(bad_regexes_are_reported_to_the_member),
         GROUP_TEST(a_group_migrates_to_the_consumer_protocol_and_back),
         GROUP_TEST(the_migration_policy_protects_only_groups_with_members),
+        GROUP_TEST(a_member_whose_group_is_gone_or_classic_is_told_to_join_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

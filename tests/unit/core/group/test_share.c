@@ -125,7 +125,7 @@ static void wrong_epochs_are_fenced_and_may_join_again(void **state)
 {
     struct share_fixture *sf = *state;
     struct worker a = {.id = "a"};
-    assert_int_equal(share_beat(sf, &(struct worker){.id = "a", .epoch = 3}, false), KE_GROUP_ID_NOT_FOUND);
+    assert_int_equal(share_beat(sf, &(struct worker){.id = "a", .epoch = 3}, false), KE_UNKNOWN_MEMBER_ID);
     share_join(sf, &a);
     struct worker stale = a;
     share_join(sf, &(struct worker){.id = "b"});
