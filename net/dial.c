@@ -9,6 +9,7 @@
 #include "net/world.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -199,12 +200,21 @@ static void try_next(struct net_dial *d)
     answer(d, d->err ? d->err : ERR_RESOLVE);
 }
 
+static int by_bytes(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(union address));
+}
+
 static void connect_to(struct net_dial *d, const struct addresses *found)
 {
+    struct addresses all = *found;
+    if (d->d.address > 0 || d->d.exact) // name servers rotate their answers
+        qsort(all.items, all.count, sizeof *all.items, by_bytes);
+    unsigned count = d->d.exact ? d->d.address < all.count : all.count;
     d->resolving = false;
     for (int silent = 0; silent <= 1; silent++)
-        for (unsigned i = 0; i < found->count; i++) {
-            union address a = found->items[i];
+        for (unsigned i = 0; i < count; i++) {
+            union address a = all.items[(d->d.address + i) % all.count];
             address_set_port(&a, d->d.port);
             if ((find_silent(d->loop, &a) != NULL) == silent)
                 d->addresses.items[d->addresses.count++] = a;

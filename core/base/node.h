@@ -181,6 +181,10 @@ struct dial_security {
 struct node_dial {
     const char *host; // resolved anew at every dial, off the loop; copied
     uint16_t port;
+    // A name may stand for several nodes. The dial begins with the address of this index, modulo their count;
+    // the order is the same at every dial. 0 without `exact` leaves the order to the resolver.
+    uint8_t address;
+    bool exact;          // no other address is tried; ERR_RESOLVE if the name has too few
     uint32_t timeout_ms; // to resolve and connect
     uint32_t magic;      // 0, or the four bytes to send first
     struct node_conn_limits limits;

@@ -235,6 +235,11 @@ static void dial_cb(struct node_conn *c, int err, void *data)
 
 void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
 {
+    peer_line_dial_address(l, host, port, 0, false);
+}
+
+void peer_line_dial_address(struct peer_line *l, const char *host, uint16_t port, uint8_t address, bool exact)
+{
     peer_line_close(l);
     l->state = PEER_LINE_DIALING;
     l->dial = mem_alloc(sizeof *l->dial + strlen(host) + 1);
@@ -242,6 +247,8 @@ void peer_line_dial(struct peer_line *l, const char *host, uint16_t port)
     l->dial->line = l;
     struct node_dial dial = {.host = host,
                              .port = port,
+                             .address = address,
+                             .exact = exact,
                              .timeout_ms = l->opts.connect_timeout_ms,
                              .limits = {.frame_bytes_max = l->opts.frame_bytes_max},
                              .security = l->opts.security,

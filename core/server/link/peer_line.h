@@ -70,6 +70,9 @@ struct peer_line {
 void peer_line_init(struct peer_line *l, const struct peer_line_opts *opts);
 // Closes the current connection, if any, and connects to `host` (copied). `ready` or `lost` follows.
 void peer_line_dial(struct peer_line *l, const char *host, uint16_t port);
+// The same for a name that may stand for several nodes; `address` and `exact` are those of struct node_dial.
+void peer_line_dial_address(struct peer_line *l, const char *host, uint16_t port, uint8_t address,
+                            bool exact);
 // Closes the current connection, if any, and calls `dial` after the pause.
 void peer_line_dial_after(struct peer_line *l, uint64_t pause_ms);
 void peer_line_close(struct peer_line *l); // no callback follows; does nothing when CLOSED

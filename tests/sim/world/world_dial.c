@@ -163,7 +163,7 @@ void world_connect_event(struct world *w, struct world_event *e)
     struct dialing *x = e->data;
     struct node *n = e->node;
     struct world_host *target = find_host(w, x->host);
-    if (!target) {
+    if (!target || (x->d.exact && x->d.address > 0)) { // a host has one address
         x->err = ERR_RESOLVE;
         world_schedule(w, w->now, EVENT_DIALLED, n, x->loop, x);
         return;

@@ -125,20 +125,21 @@ static void start_dial(void *arg)
     node_dial(loops[0], &x->d);
     assert_false(x->done); // never from inside the call
 }
-static int dial(struct dialling *x, const char *host, uint16_t to, uint32_t timeout_ms, uint32_t magic)
+static int dial_as(struct dialling *x, struct node_dial d)
 {
-    *x = (struct dialling){.d = {.host = host,
-                                 .port = to,
-                                 .timeout_ms = timeout_ms,
-                                 .magic = magic,
-                                 .limits = {.frame_bytes_max = 1 << 20},
-                                 .done = on_dialled,
-                                 .data = x}};
+    *x = (struct dialling){.d = d};
+    x->d.limits.frame_bytes_max = 1 << 20;
+    x->d.done = on_dialled;
+    x->d.data = x;
     sem_init(&x->answered, 0, 0);
     sem_init(&x->got_frame, 0, 0);
     on_loop(loops[0], start_dial, x);
     wait_sem(&x->answered);
     return x->err;
+}
+static int dial(struct dialling *x, const char *host, uint16_t to, uint32_t timeout_ms, uint32_t magic)
+{
+    return dial_as(x, (struct node_dial){.host = host, .port = to, .timeout_ms = timeout_ms, .magic = magic});
 }
 
 static void a_dialled_connection_carries_frames(void **state)
@@ -222,6 +223,23 @@ static void a_silent_first_address_is_passed_over_and_then_tried_last(void **sta
     wait_sem(&second.got_frame);
     close(filler);
     close(full);
+}
+
+// Only the lower of the two addresses has a listener, and the resolver names it last.
+static void each_address_of_a_name_can_be_dialled(void **state)
+{
+    static struct dialling x;
+    struct node_dial d = {.host = "two", .port = port, .timeout_ms = 5000, .exact = true};
+    assert_int_equal(dial_as(&x, d), 0);
+    wait_sem(&x.got_frame);
+    d.address = 1;
+    assert_int_equal(dial_as(&x, d), ERR_REFUSED);
+    d.address = 2;
+    assert_int_equal(dial_as(&x, d), ERR_RESOLVE);
+    d.address = 3;
+    d.exact = false;
+    assert_int_equal(dial_as(&x, d), 0);
+    wait_sem(&x.got_frame);
 }
 
 static void nobody_listening_is_refused(void **state)
@@ -349,6 +367,7 @@ TEST_GROUP("dial")
         cmocka_unit_test_setup_teardown(an_accepted_connection_of_a_node_ends_when_its_bytes_are_not_taken,
                                         setup_impatient, teardown),
         T(a_name_is_resolved),
+        T(each_address_of_a_name_can_be_dialled),
         T(a_name_that_hangs_does_not_hold_up_others),
         T(a_silent_first_address_is_passed_over_and_then_tried_last),
         T(nobody_listening_is_refused),
