@@ -83,7 +83,7 @@ void clone_check_tick(struct quorum *q)
     if (c->step != CLONE_CHECK_DUE || node_clock(q->opts.node) < c->due_at || q->transport.closed)
         return;
     c->step = CLONE_CHECK_DIALING;
-    transport_dial(q, &c->address, QUORUM_MAGIC, dial_done, q);
+    transport_dial(q, &c->address, 0, QUORUM_MAGIC, dial_done, q);
 }
 
 void clone_check_link_closed(struct quorum *q, const struct link *l)

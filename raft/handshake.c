@@ -59,8 +59,14 @@ static void refuse_other_address(struct link *l, raft_id expected)
 {
     node_id id = l->q->opts.id;
     struct errmsg why;
-    if (l->q->dynamic &&
-        (expected == quorum_raft_id(id, UUID_ZERO, false) || (id > 0 && expected >> 32 == (raft_id)id)))
+    bool own_node = l->q->dynamic && (expected == quorum_raft_id(id, UUID_ZERO, false) ||
+                                      (id > 0 && expected >> 32 == (raft_id)id));
+    if (own_node && quorum__is_unformed(l->q))
+        (void)err_set(&why, ERR_INVALID,
+                      "node %d has a different directory id than in the voter set, because it was formatted "
+                      "with another --initial-controllers list",
+                      (int)id);
+    else if (own_node)
         (void)err_set(&why, ERR_INVALID,
                       "node %d has a different directory id than in the voter set; to make it a voter again, "
                       "run kraft-admin quorum replace --node %d",

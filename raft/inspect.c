@@ -404,6 +404,7 @@ static int read_state(struct inspection *in, struct errmsg *msg)
     if (!err)
         c->term = state.term;
     if (!err && state.lost) {
+        c->is_only_short = !c->damage.text[0];
         (void)err_set(&why, ERR_CORRUPT, "%s lost part of its log, and no other voter has sent it again",
                       in->dir);
         note_damage(in, &why);

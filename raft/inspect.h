@@ -28,6 +28,7 @@ struct raft_copy {
     int8_t zk_migration_state;      // the last ZkMigrationStateRecord; 0: none
     bool torn;                      // the log ends in an incomplete batch, as after a crash
     struct errmsg damage;           // the first damage found, which may hide later records; empty: none
+    bool is_only_short;             // that damage is no more than a loss on record in quorum-state
     struct errmsg unread;           // the intact metadata records behind it, in words; empty: none
 };
 

@@ -28,6 +28,13 @@ static int judge(const struct raft_copy *copy, const char *dir, struct errmsg *m
             "%s belongs to a cluster that is still migrating from ZooKeeper (ZkMigrationState %d). It "
             "is left untouched. Finish that migration with Apache Kafka first",
             dir, (int)copy->zk_migration_state);
+    if (copy->writer == RAFT_WRITER_NONE && copy->end_offset > 0 && !copy->dynamic)
+        return err_set(
+            msg, ERR_CORRUPT,
+            "%s/quorum-state is missing beside the log of a static quorum. If this node was a "
+            "broker, run it as one and first make the quorum dynamic (operations.md). If not, this "
+            "voter has forgotten its vote. " ADVICE_REPLACE,
+            dir);
     if (copy->writer == RAFT_WRITER_NONE && copy->end_offset > 0)
         return err_set(msg, ERR_CORRUPT,
                        "%s/quorum-state is missing beside a log that has entries: this voter has forgotten "
@@ -184,17 +191,24 @@ static int name_voters(struct vfs *fs, const char *dir, const struct raft_copy *
     return err;
 }
 
+int kafka_quorum_prepare(struct vfs *fs, const char *dir, const struct raft_copy *copy, time_ms now,
+                         struct errmsg *msg)
+{
+    int err = tidy(fs, dir, msg);
+    if (!err && copy->end_offset > copy->snapshot_end)
+        err = write_mark(fs, dir, copy->end_offset, msg);
+    if (!err && copy->first_voters)
+        err = name_voters(fs, dir, copy, now, msg);
+    return err;
+}
+
 int kafka_quorum_import(struct vfs *fs, const char *dir, time_ms now, struct errmsg *msg)
 {
     struct raft_copy copy;
     int err = inspect(fs, dir, &copy, msg);
     if (err)
         return err;
-    err = tidy(fs, dir, msg);
-    if (!err && copy.end_offset > copy.snapshot_end)
-        err = write_mark(fs, dir, copy.end_offset, msg);
-    if (!err && copy.first_voters)
-        err = name_voters(fs, dir, &copy, now, msg);
+    err = kafka_quorum_prepare(fs, dir, &copy, now, msg);
     raft_copy_fini(&copy);
     return err;
 }

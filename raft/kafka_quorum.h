@@ -6,6 +6,8 @@
 #include "core/base/err.h"
 #include "storage/vfs.h"
 
+struct raft_copy;
+
 // Whether a controller can start on `metadata_dir`, which is metadata.log.dir, as far as Kafka's files go. It
 // only reads. ERR_UNSUPPORTED: a migration from ZooKeeper is unfinished, or a record is unknown. ERR_CORRUPT:
 // the log is damaged. Other errors are those of raft_inspect.
@@ -15,5 +17,8 @@ int kafka_quorum_check(struct vfs *fs, const char *metadata_dir, struct errmsg *
 // afterwards, and it may be repeated. The import is complete once the caller has rewritten quorum-state.
 // Blocks.
 int kafka_quorum_import(struct vfs *fs, const char *dir, time_ms now, struct errmsg *msg);
+// The part of that which changes files, for any undamaged log without Raft indexes. `copy` is what it holds.
+int kafka_quorum_prepare(struct vfs *fs, const char *dir, const struct raft_copy *copy, time_ms now,
+                         struct errmsg *msg);
 
 #endif

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 raft_room_lib = static_library('raft_room', files(
-    'checkpoint.c', 'clone_check.c', 'entry_batch.c', 'format.c', 'found.c', 'generation.c', 'hand_over.c', 'handshake.c', 'inspect.c', 'kafka_quorum.c', 'kafka_voter.c',
+    'broker_copy.c', 'checkpoint.c', 'clone_check.c', 'entry_batch.c', 'format.c', 'found.c', 'generation.c', 'hand_over.c', 'handshake.c', 'inspect.c', 'kafka_quorum.c', 'kafka_voter.c',
     'leader_watch.c', 'membership.c', 'message.c', 'metadata_log.c', 'metadata_log_disk.c',
     'metadata_log_load.c', 'metadata_log_read.c', 'positions.c', 'presence.c', 'propose.c', 'quorum.c', 'quorum_credentials.c', 'quorum_kind.c', 'quorum_load.c', 'quorum_read.c', 'quorum_state.c', 'quorum_stop.c',
     'raft_fsm.c', 'raft_io.c', 'raft_receive.c', 'returning.c', 'salvage.c', 'snapshot_fetch.c', 'snapshots.c', 'take_over.c', 'transport.c',

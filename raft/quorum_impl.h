@@ -305,6 +305,12 @@ static inline bool quorum__leads_in(const struct quorum *q, raft_term term)
     return q->raft.state == RAFT_LEADER && q->raft.current_term == term;
 }
 
+// It was formatted with a list of initial controllers, and has never met a leader.
+static inline bool quorum__is_unformed(const struct quorum *q)
+{
+    return q->dynamic && q->current_set && q->log_store->end == 0 && !q->state.lost;
+}
+
 // ---- quorum.c ----
 void quorum__enter(struct quorum *q); // before a call into libraft
 void quorum__leave(struct quorum *q); // after it; sees to what came of it

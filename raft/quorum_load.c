@@ -2,7 +2,7 @@
 // Start: reads a metadata directory into what libraft's load callback hands over once.
 //
 //   1. quorum-state: term and vote; a file that cannot be read is never taken for a fresh node. Before it an
-//   interrupted recovery is completed, and after it a directory that Kafka wrote last is imported
+//   interrupted recovery is completed, and after it a directory that Kafka or a broker wrote last is imported
 //   2. leftovers of a crash (`.part`, `.tmp`, `.deleted`) are removed
 //   3. the newest snapshot that is complete; a damaged one is reported, and set aside once the start has
 //   succeeded without it
@@ -17,6 +17,7 @@
 #include "core/metadata/image.h"
 #include "core/record/batch.h"
 #include "raft/advice.h"
+#include "raft/broker_copy.h"
 #include "raft/format.h"
 #include "raft/found.h"
 #include "raft/generation.h"
@@ -31,6 +32,7 @@ struct found {
     char **stale;     // names to remove
     uint32_t stale_count, stale_cap;
     struct voter_set *state_voters; // listed in quorum-state; NULL none
+    bool brokers;                   // a broker wrote the log last
 };
 
 static int damaged(struct quorum *q, enum quorum_damage kind, int err)
@@ -409,11 +411,29 @@ static int finish_import(struct quorum *q, struct errmsg *msg)
     return err;
 }
 
-static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
+// The node has given no vote while it was only a broker.
+static int finish_role_change(struct quorum *q, leader_epoch last, struct errmsg *msg)
+{
+    if (q->state.term < last)
+        q->state = (struct quorum_state){.term = last, .voted = -1, .imported = true, .lost = q->state.lost};
+    int err = store_state(q, msg);
+    if (!err)
+        err = broker_copy_release(q->opts.fs, q->dir, msg);
+    if (!err)
+        log_info(q->log, "raft", "took over the metadata log of this node's broker", "log_end=%lld epoch=%d",
+                 (long long)q->log_store->end, (int)last);
+    return err;
+}
+
+static leader_epoch last_epoch(const struct quorum *q)
 {
     leader_epoch last = mlog_last_epoch(q->log_store);
-    if (last < (leader_epoch)q->current.term)
-        last = (leader_epoch)q->current.term;
+    return last < (leader_epoch)q->current.term ? (leader_epoch)q->current.term : last;
+}
+
+static int settle_term(struct quorum *q, bool had_file, struct errmsg *msg)
+{
+    leader_epoch last = last_epoch(q);
     const struct voter_set *set = quorum__voters(q);
     bool alone = set && voter_set_voters(set) == 1 && voter_set_find(set, q->self) != NULL &&
                  voter_set_find(set, q->self)->role == RAFT_VOTER;
@@ -478,6 +498,13 @@ static int load_state(struct quorum *q, struct found *f, bool *had_file, struct 
         q->known = (struct last_known){0};
         return kafka_quorum_import(fs, q->dir, node_wall(q->opts.node), msg);
     }
+    f->brokers = (!err || err == ERR_NOTFOUND) && broker_copy_exists(fs, q->dir, q->opts.directory_id);
+    if (f->brokers) {
+        voter_set_unref(q->known.voters); // older than the log
+        q->known = (struct last_known){0};
+        q->state.imported = *had_file = true;
+        return broker_copy_import(fs, q->dir, node_wall(q->opts.node), msg);
+    }
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
@@ -508,6 +535,8 @@ int quorum__load(struct quorum *q, struct errmsg *msg)
                               "%s: the snapshot at offset %lld is damaged, and the log ends before it",
                               q->dir, (long long)f.names[0].end_offset));
     }
+    if (!err && f.brokers)
+        err = finish_role_change(q, last_epoch(q), msg);
     if (!err)
         err = settle_term(q, had_state, msg);
     for (uint32_t i = 0; !err && i < f.damaged; i++)

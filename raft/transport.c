@@ -426,11 +426,12 @@ static void dial_done(struct node_conn *c, int err, void *data)
     handshake_begin(l, p->id);
 }
 
-void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint32_t magic,
+void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint8_t address, uint32_t magic,
                     void (*done)(struct node_conn *c, int err, void *data), void *data)
 {
     node_dial_peer(q->opts.loop, &(struct node_dial){.host = at->host,
                                                      .port = at->port,
+                                                     .address = address,
                                                      .timeout_ms = RAFT_DIAL_TIMEOUT_MS,
                                                      .magic = magic,
                                                      .limits = {.frame_bytes_max = QUORUM_FRAME_BYTES_MAX},
@@ -450,7 +451,7 @@ static void dial(struct peer *p)
     node_timer_stop(q->opts.loop, &p->retry);
     p->dialing = true;
     p->kafka.asking = p->kafka.suspected;
-    transport_dial(q, at, p->kafka.asking ? 0 : QUORUM_MAGIC, dial_done, p);
+    transport_dial(q, at, p->guess ? p->rounds : 0, p->kafka.asking ? 0 : QUORUM_MAGIC, dial_done, p);
 }
 
 int quorum_accept(struct quorum *q, struct node_conn *c)

@@ -41,6 +41,7 @@ struct peer {
     struct uuid directory;           // of the hand-shake
     struct quorum_endpoint endpoint; // port 0: not known
     uint32_t guess;                  // it is dialled at transport.addresses[guess - 1]; 0: at `endpoint`
+    uint8_t rounds;                  // through all of those; picks among the addresses of one name
     bool refused;                    // at `endpoint`, in this round of dials: no hurry with the next one
     bool member;                     // a link is kept to it; transport_update decides
     bool dialing;                    // a dial is out
@@ -89,7 +90,8 @@ bool transport_has_twin(const struct quorum *q, const struct peer *p); // see qu
 // Queues a frame to a peer; empties `frame`. False: dropped.
 bool transport_send(struct peer *p, struct rope *frame);
 void transport_answer(struct peer *p, struct rope *frame); // the same for an answer
-void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint32_t magic,
+// `address`: see struct node_dial.
+void transport_dial(struct quorum *q, const struct quorum_endpoint *at, uint8_t address, uint32_t magic,
                     void (*done)(struct node_conn *c, int err, void *data), void *data);
 struct link *transport_dialed(struct quorum *q, struct node_conn *c); // a link that names no peer
 void transport_send_link(struct link *l, struct rope *frame);

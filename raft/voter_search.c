@@ -37,6 +37,7 @@ bool voter_search_next(struct peer *p)
             return true;
     }
     p->guess = 0;
+    p->rounds++;
     return false;
 }
 
@@ -80,11 +81,11 @@ void voter_search_report(struct quorum *q)
     struct strbuf names;
     strbuf_init(&names);
     (void)list_unreachable(q, set, &names);
-    log_warn(
-        q->log, "raft", "no quorum: a majority of the voters cannot be reached",
-        "voters=%u unreachable=%s advice=\"start them, or list their new addresses in %s; if their disks are "
-        "lost, " ADVICE_RECOVER "\"",
-        voters, strbuf_text(&names),
-        q->dynamic ? "controller.quorum.bootstrap.servers" : "controller.quorum.voters");
+    log_warn(q->log, "raft", "no quorum: a majority of the voters cannot be reached",
+             "voters=%u unreachable=%s advice=\"start them, or list their new addresses in %s; %s\"", voters,
+             strbuf_text(&names),
+             q->dynamic ? "controller.quorum.bootstrap.servers" : "controller.quorum.voters",
+             quorum__is_unformed(q) ? "all of them need the same --initial-controllers list"
+                                    : "if their disks are lost, " ADVICE_RECOVER);
     strbuf_fini(&names);
 }

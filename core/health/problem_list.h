@@ -19,6 +19,12 @@
 PROBLEM(NO_CONTROLLER, "no_controller", CRITICAL, "quorum",
     "no active controller answers", "no active controller answers",
     "start voters until a majority runs; 'kraft-admin quorum describe' shows which of them answer")
+PROBLEM(FOREIGN_QUORUM, "foreign_quorum", CRITICAL, "quorum",
+    "controller {node} has this cluster's id, but belongs to another quorum",
+    "{count} controllers have this cluster's id, but belong to other quorums",
+    "choose the quorum to keep, and stop the nodes of the other, whose disks have records of their own; "
+    "'kraft-admin quorum describe' has the voters of this one. They can join on new directories, formatted "
+    "with --no-initial-controllers")
 PROBLEM(OFFLINE_PARTITIONS, "offline_partitions", CRITICAL, "partitions",
     "1 partition is offline", "{count} partitions are offline",
     "start the broker that 'kraft-admin partitions explain {topic} {partition}' names")

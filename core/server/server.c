@@ -27,6 +27,7 @@
 #include "core/server/broker/store_identity.h"
 #include "core/server/mirror/mirror_service.h"
 #include "core/server/tier/tier.h"
+#include "raft/broker_copy.h"
 #include "raft/kafka_quorum.h"
 #include "storage/log/log_dir.h"
 #include "storage/log/log_foreign.h"
@@ -62,6 +63,8 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                         .security = &s->to_controllers,
                                         .bootstrap = s->places,
                                         .bootstrap_count = s->places_count,
+                                        .voters = s->voters,
+                                        .cluster_id = s->cluster_id,
                                         .connect_timeout_ms = s->config->quorum_request_timeout_ms,
                                         .answer_timeout_ms = answer_ms,
                                         .frame_bytes_max = FORWARDED_ANSWER_BYTES_MAX,
@@ -355,7 +358,10 @@ static bool is_log_dir(const struct server_config *c, const char *dir)
 static int refuse_foreign_data(struct server *s, struct errmsg *msg)
 {
     const struct server_config *c = s->config;
-    int err = c->is_controller ? kafka_quorum_check(s->opts.fs, c->metadata_log_dir, msg) : 0;
+    char *log = path_join(c->metadata_log_dir, "__cluster_metadata-0");
+    bool may_be_kafkas = c->is_controller && !broker_copy_exists(s->opts.fs, log, s->opts.metadata_dir_id);
+    mem_free(log);
+    int err = may_be_kafkas ? kafka_quorum_check(s->opts.fs, c->metadata_log_dir, msg) : 0;
     for (uint32_t i = 0; err == 0 && c->is_broker && i < c->log_dirs_count; i++)
         err = log_foreign_check(s->opts.fs, c->log_dirs[i], msg);
     return err;

@@ -6,6 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "core/server/active/quorum_search.h"
 
 #define UNCLEAN_INTERVAL_MS 300000 // how often leaderless partitions are looked at, as in Kafka
 #define ANSWER_MS 5000             // a silent active controller is given up after this
@@ -64,6 +65,8 @@ static void on_leader(void *data, node_id leader, leader_epoch epoch)
         controller_channel_follow(s->registrations, leader);
     server_note_leader(s, leader, epoch);
     problem_watch_note_leader(&s->controller_watch);
+    if (s->search)
+        quorum_search_note_leader(s->search);
 }
 
 // ---- the end --------------------------------------------------------------------------------------------
@@ -83,6 +86,8 @@ void server_controller_stop(struct server *s)
     problem_watch_stop(&s->controller_watch);
     roll_call_client_stop(s->roll_call);
     server_observer_stop(s);
+    quorum_search_free(s->search);
+    s->search = NULL;
     if (s->membership)
         controller_membership_free(s->membership);
     s->membership = NULL;
@@ -238,6 +243,8 @@ void server_controller_start(struct server *s)
     server_set_kraft_version(s, quorum_kraft_version(controller_node_quorum(s->controller)));
     register_controller(s);
     server_observer_start(s);
+    server_voters_from_quorum(s);
+    s->search = quorum_search_start(s->controller, s->voters);
     problem_watch_controller(&s->controller_watch, s->controller_loop, s->controller, s->registrations,
                              s->log);
     atomic_store(&s->controller_accepts, true);

@@ -27,6 +27,7 @@ struct server_observer {
     bool in_flight;                     // it is under way
     enum standing standing;             // as last told
     log_offset committed;               // high watermark at the first answer; older images are not shown
+    uint32_t stored_voters;             // see voter_directory_store
     struct controller_channel *channel; // for fetches; NULL until needed
     struct metadata_follower *follower; // NULL on a combined node, and for a voter
 };
@@ -80,6 +81,16 @@ static void stop_observing(struct server_observer *o)
     controller_node_follow_leader(o->server->controller, -1);
 }
 
+// The next start may find none of the configured addresses in use any more.
+static void remember_voters(struct server_observer *o)
+{
+    struct server *s = o->server;
+    struct errmsg msg = {""};
+    if (voter_directory_store(s->voters, s->opts.fs, s->config->metadata_log_dir, &o->stored_voters, &msg) !=
+        0)
+        log_warn(s->log, "membership", "cannot store the addresses of the voters", "reason=\"%s\"", msg.text);
+}
+
 static void observe(struct server_observer *o, const struct kp_observe_quorum_response *answer)
 {
     struct server *s = o->server;
@@ -104,9 +115,11 @@ static void observe(struct server_observer *o, const struct kp_observe_quorum_re
         // A former leader goes on serving the log, but only the active controller lists its observers.
         controller_channel_follow(o->channel, answer->leader_id);
     }
+    if (image_offset(controller_node_image(s->controller)) + 1 < o->committed)
+        return;
+    remember_voters(o);
     // Two processes that register under one node id would overwrite each other for ever.
-    if (standing == STANDING_OUTSIDE &&
-        image_offset(controller_node_image(s->controller)) + 1 >= o->committed)
+    if (standing == STANDING_OUTSIDE)
         controller_registration_image(s->registration, controller_node_image(s->controller));
 }
 

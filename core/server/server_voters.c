@@ -36,6 +36,7 @@ void server_voters_init(struct server *s)
     struct known_voter voters[QUORUM_SERVERS_MAX];
     unsigned count = 0;
     s->voters = voter_directory_create(s->places, s->places_count, &s->to_controllers);
+    voter_directory_load(s->voters, s->opts.fs, s->config->metadata_log_dir);
     for (uint32_t i = 0; i < s->listeners_count; i++)
         s->listeners[i].request.voters = s->voters;
     for (; count < s->config->voters_count && count < QUORUM_SERVERS_MAX; count++) {

@@ -161,10 +161,15 @@ cluster_id() {
     echo 5L6g3nShT-eMCtK--X86sw # the default of Apache's image
 }
 
+# A headless service or a network alias has an address for each container.
 is_this_container() { # is_this_container HOST
-    local address
-    address=$(getent ahostsv4 "$1" | awk '{ print $1; exit }')
-    [ -n "$address" ] && [[ $address == 127.* || " $(hostname -i) " == *" $address "* ]]
+    local addresses address
+    mapfile -t addresses < <(getent ahostsv4 "$1" | awk '{ print $1 }' | sort -u)
+    [[ ${#addresses[@]} == 1 && ${addresses[0]} == 127.* ]] && return
+    for address in "${addresses[@]}"; do
+        [[ " $(hostname -i) " == *" $address "* ]] || return 1
+    done
+    [ "${#addresses[@]}" -gt 0 ]
 }
 
 # A controller of a dynamic quorum starts a new cluster only if its settings name no other controller.

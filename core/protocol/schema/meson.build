@@ -114,6 +114,7 @@ schema_files = files(
   'kraft/manage_set_aside.schema',
   'kraft/metadata_copy_header.schema',
   'kraft/observe_quorum.schema',
+  'kraft/quorum_standing.schema',
   'kraft/reach_report.schema',
   'kraft/report_load.schema',
   'kraft/report_logins.schema',

@@ -67,6 +67,7 @@ struct controller_observer {
     time_ms last_caught_up_ms; // wall clock when it last had everything
     char *listener;            // of a controller, as NAME://HOST:PORT; NULL for a broker
     bool was_voter;            // its own log names it as one
+    mono_us listener_told;     // when it last said so
 };
 #define CONTROLLER_LISTENER_BYTES (QUORUM_LISTENER_BYTES + QUORUM_HOST_BYTES + 16) // longest such text
 #define CONTROLLER_OBSERVERS_MAX 256 // remembered ones; the longest silent one makes room

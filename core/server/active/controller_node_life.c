@@ -264,6 +264,8 @@ void controller_node_wait(struct controller_node *cn, struct controller_waiter *
 }
 
 // ---- observers ------------------------------------------------------------------------------------------
+#define LISTENER_FORGET_US 3000000 // a controller names its listener every second
+
 static struct controller_observer *observer_of(struct controller_node *cn, node_id id,
                                                struct uuid directory_id)
 {
@@ -297,6 +299,7 @@ void controller_node_observe_controller(struct controller_node *cn, node_id id, 
     mem_free(o->listener);
     o->listener = slice_dup_str(listener);
     o->was_voter = was_voter;
+    o->listener_told = node_now(cn->opts.loop);
 }
 
 void controller_node_observe(struct controller_node *cn, node_id id, struct uuid directory_id,
@@ -304,6 +307,10 @@ void controller_node_observe(struct controller_node *cn, node_id id, struct uuid
 {
     time_ms now = node_wall(cn->opts.node);
     struct controller_observer *o = observer_of(cn, id, directory_id);
+    if (node_now(cn->opts.loop) - o->listener_told > LISTENER_FORGET_US) { // it runs as only a broker now
+        mem_free(o->listener);
+        o->listener = NULL;
+    }
     o->log_end_offset = log_end_offset;
     o->last_fetch_ms = now;
     if (log_end_offset >= quorum_high_watermark(cn->quorum))

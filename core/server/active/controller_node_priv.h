@@ -6,6 +6,7 @@
 #include "core/health/critical_count.h"
 #include "core/server/active/controller_node.h"
 #include "core/server/active/controller_stats.h"
+#include "core/server/active/other_quorums.h"
 #include "core/server/active/standby_reports.h"
 
 #define CONTROLLER_BATCH_BYTES (1024 * 1024) // a batch is proposed when it has this much: one Raft message
@@ -85,6 +86,7 @@ struct controller_node {
     struct controller_observer observers[CONTROLLER_OBSERVERS_MAX]; // who fetches
     unsigned observers_count;                                       // in use
     struct standby_reports standby_reports;
+    struct other_quorums other_quorums;
     struct critical_count critical;
     unsigned twin_calls; // ObserveQuorum requests in a row that came under this node's own identity
     mono_us twin_called; // the last of them

@@ -118,11 +118,13 @@ static void registration_refused(struct broker_lifecycle *lc, int16_t error)
             lc->opts.cluster_id);
     mono_us waited = node_now(lc->opts.loop) - lc->started;
     if (!lc->ever_registered && waited >= (mono_us)lc->opts.registration_timeout_ms * 1000)
-        node_stop(lc->opts.node,
-                  "broker %d could not register within %u ms (last answer: %s): is another process running "
-                  "with this "
-                  "node.id, and do the controllers have a leader?",
-                  lc->opts.id, lc->opts.registration_timeout_ms, kafka_error_name(error));
+        node_stop(
+            lc->opts.node, "broker %d could not register within %u ms (last answer: %s): %s", lc->opts.id,
+            lc->opts.registration_timeout_ms, kafka_error_name(error),
+            error == KE_REQUEST_TIMED_OUT
+                ? "no active controller was found. Start a majority of the voters, and name one that "
+                  "runs in controller.quorum.bootstrap.servers"
+                : "is another process running with this node.id, and do the controllers have a leader?");
     bool waits = error == KE_DUPLICATE_BROKER_REGISTRATION && controller_channel_is_kafka(lc->opts.channel);
     if (log_limit_allow(&lc->refused_limit, node_now(lc->opts.loop), REFUSED_LOG_PERIOD_US, 1, NULL))
         log_warn(lc->opts.log, "lifecycle", "registration was refused, trying again", "broker=%d error=%s%s",

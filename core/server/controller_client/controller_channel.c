@@ -23,11 +23,12 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/controller_client/kafka_probe.h"
 #include "core/server/controller_client/term_probe.h"
+#include "core/server/controller_client/voter_directory.h"
 #include "core/server/link/outbound.h"
 #include "core/server/link/peer_line.h"
 
 #define CHANNEL_MAGIC 0x6368616eu
-#define CHANNEL_ENDPOINTS_MAX 32           // known controllers; more than any quorum has
+#define CHANNEL_ENDPOINTS_MAX 80           // room for every configured address and every voter
 #define CHANNEL_GRACE_US 30000000ul        // after the start, in which the controllers may be starting too
 #define CHANNEL_PAUSE_MAX_MS 100           // so that a new leader is found well within a second
 #define CHANNEL_OLD_TERM_LOG_US 60000000ul // between two warnings about old controllers
@@ -53,6 +54,9 @@ struct controller_channel {
     char client_id[64];                                      // in request headers
     struct controller_endpoint known[CHANNEL_ENDPOINTS_MAX]; // places to ask
     unsigned known_count;                                    // in use
+    uint8_t dials[CHANNEL_ENDPOINTS_MAX];                    // of each; picks among the addresses of one name
+    struct voter_directory *voters;                          // from the options
+    const char *cluster_id;                                  // the same
     struct controller_endpoint *configured;                  // opts.bootstrap
     unsigned configured_count;                               // of them
     unsigned next;                                           // which to ask next
@@ -60,6 +64,7 @@ struct controller_channel {
     node_id active;                                          // last seen active controller; -1 none
     node_id sought;                                          // the last one that was named as active; -1 none
     node_id unreachable;                                     // that one, once a dial has failed; else -1
+    bool from_configured;                                    // the search has begun at a configured address
     bool standby_will_do;                                    // see controller_channel_allow_standby
     node_id logged;                                          // the controller last logged as found; -1 none
     enum channel_state state;                                // see above
@@ -147,6 +152,46 @@ static void request_deadline_cb(struct node_timer *t)
     struct channel_request *r =
         (struct channel_request *)((char *)t - offsetof(struct channel_request, timer));
     request_fail(r->channel, r, ERR_TIMEOUT);
+}
+
+// ---- places ---------------------------------------------------------------------------------------------
+static bool is_same_place(const struct controller_endpoint *a, const struct controller_endpoint *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+static bool has_place(const struct controller_endpoint *list, unsigned count,
+                      const struct controller_endpoint *at)
+{
+    for (unsigned i = 0; i < count; i++)
+        if (is_same_place(&list[i], at))
+            return true;
+    return false;
+}
+
+// In a full list, the oldest place that is not configured makes room.
+static void add_place(struct controller_channel *ch, const struct controller_endpoint *at)
+{
+    for (unsigned i = 0; ch->known_count == CHANNEL_ENDPOINTS_MAX && i < ch->known_count; i++)
+        if (!has_place(ch->configured, ch->configured_count, &ch->known[i]))
+            memmove(&ch->known[i], &ch->known[i + 1], (--ch->known_count - i) * sizeof *ch->known);
+    if (ch->known_count < CHANNEL_ENDPOINTS_MAX)
+        ch->known[ch->known_count++] = *at;
+}
+
+// The log may be older or newer than what a controller has said, so neither address replaces the other.
+static void add_voters(struct controller_channel *ch)
+{
+    unsigned count;
+    struct controller_endpoint *places = voter_directory_places(ch->voters, &count);
+    for (struct controller_endpoint *at = places; at < places + count; at++) {
+        for (unsigned i = 0; i < ch->known_count; i++)
+            if (ch->known[i].id == at->id)
+                at->id = -1;
+        if (at->port != 0 && !has_place(ch->known, ch->known_count, at))
+            add_place(ch, at);
+    }
+    mem_free(places);
 }
 
 // ---- connection -----------------------------------------------------------------------------------------
@@ -241,7 +286,9 @@ static void send_all(struct controller_channel *ch)
 static bool take_probe(struct controller_channel *ch, const struct kp_describe_cluster_response *a,
                        struct controller_endpoint *active)
 {
-    if (a->error_code != 0)
+    // Another cluster may have taken over a former voter's address. At a configured one it is a mistake,
+    // which the requests then report.
+    if (a->error_code != 0 || (!slice_equal_str(a->cluster_id, ch->cluster_id) && !ch->from_configured))
         return false;
     active->id = -1;
     for (int32_t i = 0; i < a->brokers_count; i++) {
@@ -277,7 +324,7 @@ static bool take_kafka_probe(struct controller_channel *ch, const void *response
     return true;
 }
 
-static void dial(struct controller_channel *ch, const struct controller_endpoint *to);
+static void dial(struct controller_channel *ch, const struct controller_endpoint *to, uint8_t address);
 
 static void use_standby(struct controller_channel *ch)
 {
@@ -303,7 +350,7 @@ static void after_probe(struct controller_channel *ch, const struct controller_e
         }
         ch->sought = active->id;
         channel_drop(ch);
-        dial(ch, active);
+        dial(ch, active, 0);
         return;
     }
     if (ch->logged != active->id)
@@ -429,12 +476,23 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
 
 static const struct peer_line_ops line_ops = {.ready = line_ready, .answer = line_answer, .lost = line_lost};
 
-static void dial(struct controller_channel *ch, const struct controller_endpoint *to)
+static void dial(struct controller_channel *ch, const struct controller_endpoint *to, uint8_t address)
 {
     if (to != &ch->at)
         ch->at = *to;
     ch->state = CH_DIALING;
-    peer_line_dial(&ch->line, ch->at.host, ch->at.port);
+    peer_line_dial_address(&ch->line, ch->at.host, ch->at.port, address, false);
+}
+
+// A name without a node id may stand for several controllers, this node among them.
+static void dial_next(struct controller_channel *ch)
+{
+    add_voters(ch);
+    if (ch->known_count == 0)
+        return;
+    unsigned i = ch->next++ % ch->known_count;
+    ch->from_configured = has_place(ch->configured, ch->configured_count, &ch->known[i]);
+    dial(ch, &ch->known[i], ch->known[i].id < 0 ? ch->dials[i]++ : 0);
 }
 
 static void channel_advance(struct controller_channel *ch)
@@ -443,8 +501,8 @@ static void channel_advance(struct controller_channel *ch)
         return;
     if (ch->state == CH_READY)
         send_all(ch);
-    else if (ch->state == CH_IDLE && ch->known_count > 0)
-        dial(ch, &ch->known[ch->next++ % ch->known_count]);
+    else if (ch->state == CH_IDLE)
+        dial_next(ch);
 }
 
 static void channel_timer_cb(struct node_timer *t)
@@ -471,6 +529,8 @@ struct controller_channel *controller_channel_open(const struct controller_chann
     ch->found = opts->found;
     ch->known_epoch = opts->known_epoch;
     ch->data = opts->data;
+    ch->voters = opts->voters;
+    ch->cluster_id = opts->cluster_id;
     ch->opened = node_now(opts->loop);
     snprintf(ch->name, sizeof ch->name, "%s", opts->name);
     snprintf(ch->client_id, sizeof ch->client_id, "%s", opts->client_id);
@@ -519,20 +579,6 @@ void controller_channel_cancel(struct controller_channel *ch, struct channel_req
         request_forget(ch, r);
 }
 
-static bool is_same_place(const struct controller_endpoint *a, const struct controller_endpoint *b)
-{
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
-}
-
-static bool has_place(const struct controller_endpoint *list, unsigned count,
-                      const struct controller_endpoint *at)
-{
-    for (unsigned i = 0; i < count; i++)
-        if (is_same_place(&list[i], at))
-            return true;
-    return false;
-}
-
 // A configured address is never forgotten: after a move it is right, and what the controllers have registered
 // is not.
 void controller_channel_learn(struct controller_channel *ch, const struct controller_endpoint *at)
@@ -552,8 +598,7 @@ void controller_channel_learn(struct controller_channel *ch, const struct contro
             return;
         break;
     }
-    if (ch->known_count < CHANNEL_ENDPOINTS_MAX)
-        ch->known[ch->known_count++] = add;
+    add_place(ch, &add);
 }
 
 void controller_channel_follow(struct controller_channel *ch, node_id active)

@@ -18,6 +18,7 @@
 
 struct controller_channel;
 struct log_sink;
+struct voter_directory;
 
 // Where a controller may be found.
 struct controller_endpoint {
@@ -71,9 +72,11 @@ struct controller_channel_opts {
     const char *client_id;                       // in request headers; copied
     const struct controller_endpoint *bootstrap; // first places to ask; copied
     unsigned bootstrap_count;
-    uint32_t connect_timeout_ms; // socket.connection.setup.timeout.ms
-    uint32_t answer_timeout_ms;  // without any answer for this long, the controller is taken for gone
-    uint32_t frame_bytes_max;    // longest answer
+    struct voter_directory *voters; // further places, read at every search; outlives the channel
+    const char *cluster_id;         // outlives it too
+    uint32_t connect_timeout_ms;    // socket.connection.setup.timeout.ms
+    uint32_t answer_timeout_ms;     // without any answer for this long, the controller is taken for gone
+    uint32_t frame_bytes_max;       // longest answer
     // The active controller was found (also when it is the same as before), or the connection to it was
     // lost (-1); may be NULL.
     void (*found)(void *data, node_id active);

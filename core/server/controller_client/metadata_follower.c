@@ -21,7 +21,7 @@
 #include "core/record/builder.h"
 #include "core/replica/follower.h"
 #include "core/server/controller_client/kafka_probe.h"
-#include "raft/quorum_state.h"
+#include "raft/broker_copy.h"
 #include "storage/repair/log_verify.h"
 
 #define FETCH_WAIT_MS 500         // long poll, as Kafka's observers
@@ -172,8 +172,8 @@ static int replay_log(struct metadata_follower *mf, struct errmsg *msg)
     return 0;
 }
 
-// ---- a log that Kafka wrote last ------------------------------------------------------------------------
-// Its sign is Kafka's quorum-state file, which Kraft's brokers do not write.
+// ---- a log that Kafka or this node's controller wrote last ----------------------------------------------
+// The sign of the first is Kafka's quorum-state file, which Kraft's brokers do not write.
 static bool is_kafkas(const struct metadata_follower *mf)
 {
     struct vfs_stat st;
@@ -183,11 +183,18 @@ static bool is_kafkas(const struct metadata_follower *mf)
     return exists && quorum_state_is_kafkas(mf->opts.fs, mf->path);
 }
 
+int metadata_follower__claim(struct metadata_follower *mf, struct errmsg *msg)
+{
+    bool unclaimed = mf->unconfirmed && broker_copy_is_unclaimed(mf->opts.fs, mf->path);
+    return unclaimed ? broker_copy_claim(mf->opts.fs, mf->path, msg) : 0;
+}
+
 void metadata_follower__confirm(struct metadata_follower *mf)
 {
-    if (!mf->unconfirmed)
-        return;
+    bool kafkas = mf->unconfirmed && is_kafkas(mf);
     mf->unconfirmed = false;
+    if (!kafkas)
+        return;
     char *path = path_join(mf->path, "quorum-state");
     (void)mf->opts.fs->ops->unlink(mf->opts.fs, path); // if it stays, the next start confirms the log again
     mem_free(path);
@@ -218,7 +225,9 @@ static void drop_uncommitted(struct metadata_follower *mf)
     struct errmsg msg = {.text = ""};
     make_stray_name(mf, name);
     log_warn(mf->opts.log, "metadata",
-             "Apache Kafka left metadata here that was never committed, fetching all of it again",
+             is_kafkas(mf)
+                 ? "Apache Kafka left metadata here that was never committed, fetching all of it again"
+                 : "this node's controller left metadata that was never committed, fetching all of it again",
              "dir=%s kept_as=__cluster_metadata-0.%s-stray", log_dir_path(mf->opts.dir), name);
     if (begin_anew(mf, name, &msg) != 0)
         node_stop(mf->opts.node, "the metadata log in %s cannot be replaced: %s", mf->path, msg.text);
@@ -333,9 +342,10 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
 {
     struct plog_append_result result;
     struct errmsg msg = {.text = ""};
-    int err = mf->plog ? plog_append(mf->plog, batches, count, PLOG_AS_FOLLOWER | PLOG_NO_PRODUCERS,
-                                     node_wall(mf->opts.node), &result, &msg)
-                       : 0;
+    int err = metadata_follower__claim(mf, &msg);
+    if (err == 0 && mf->plog)
+        err = plog_append(mf->plog, batches, count, PLOG_AS_FOLLOWER | PLOG_NO_PRODUCERS,
+                          node_wall(mf->opts.node), &result, &msg);
     if (err == ERR_NOSPACE || err == ERR_BUSY) {
         log_error(mf->opts.log, "metadata",
                   err == ERR_BUSY ? "no file descriptor for the metadata log, waiting"
@@ -574,6 +584,8 @@ static int load(struct metadata_follower *mf, struct errmsg *msg)
 // Keeps the log as a stray one under this name, and opens an empty one.
 static int begin_anew(struct metadata_follower *mf, const char *name, struct errmsg *msg)
 {
+    struct quorum_state state;
+    bool has_vote = quorum_state_read(mf->opts.fs, mf->path, &state, NULL, NULL) == 0 && !state.kafkas;
     int err = plog_set_stray(mf->plog, name, msg);
     mf->plog = NULL;
     image_unref(mf->image);
@@ -583,7 +595,8 @@ static int begin_anew(struct metadata_follower *mf, const char *name, struct err
     mf->opts.existing = mf->opts.clean = mf->unconfirmed = mf->last.known = false;
     err = err ? err : load(mf, msg);
     // Without its directory, a broker from ZooKeeper days would look as if it had never been migrated.
-    return err ? err : plog_materialize(mf->plog, node_wall(mf->opts.node), msg);
+    err = err ? err : plog_materialize(mf->plog, node_wall(mf->opts.node), msg);
+    return err || !has_vote ? err : broker_copy_keep_vote(mf->opts.fs, mf->path, state, msg);
 }
 
 // What is here is a copy of what the controllers have: a damaged one is kept, and fetched anew.
@@ -623,7 +636,7 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
 {
     struct metadata_follower *mf = create(opts, log_dir_path(opts->dir), image_empty());
     vfs_make_private(opts->fs, mf->path); // an older release left it open to all
-    mf->unconfirmed = is_kafkas(mf);
+    mf->unconfirmed = is_kafkas(mf) || broker_copy_is_unclaimed(opts->fs, mf->path);
     int err = load(mf, msg);
     if (err == ERR_CORRUPT && mf->plog)
         err = drop_damaged(mf, msg);

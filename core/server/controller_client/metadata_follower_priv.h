@@ -40,7 +40,7 @@ struct metadata_follower {
     char *path;                         // its directory
     struct image *image;                // of all that is in it
     struct voter_set *voters;           // of the last KRAFT_VOTERS record in it; NULL in a static quorum
-    bool unconfirmed;                   // Kafka wrote the log last, and its end may not be committed
+    bool unconfirmed;                   // Kafka or a voter wrote the log last; its end may be uncommitted
     struct follower_last_batch last;    // for comparing logs
     uint32_t compared_on;               // the connection on which that is done; 0 none
     bool comparing;                     // the request asks for `last` again
@@ -63,6 +63,8 @@ void metadata_follower__publish(struct metadata_follower *mf);
 void metadata_follower__fetch(struct metadata_follower *mf); // unless one is under way
 log_offset metadata_follower__end(const struct metadata_follower *mf);
 node_id metadata_follower__replica_id(const struct metadata_follower *mf); // for requests; -1: anonymous
+// Before the log is changed. ERR_NOSPACE, ERR_BUSY or an error of the disk: it must not be.
+int metadata_follower__claim(struct metadata_follower *mf, struct errmsg *msg);
 void metadata_follower__confirm(struct metadata_follower *mf); // the controllers have gone on from its end
 // The controller lacks what we have: tells the owner. `what` completes a sentence about the controller.
 void metadata_follower__diverge(struct metadata_follower *mf, const char *what);

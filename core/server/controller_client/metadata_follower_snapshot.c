@@ -140,6 +140,8 @@ static void install(struct metadata_follower *mf)
     vfs_file_unref(s->file);
     s->file = NULL;
     if (err == 0)
+        err = metadata_follower__claim(mf, &msg);
+    if (err == 0)
         err = load_file(mf, s->part, &msg); // checks the whole file
     if (err == ERR_FENCED) {
         metadata_follower__drop_fetched(mf);

@@ -129,3 +129,16 @@ def standby_controller_on_a_copied_disk(cluster, operator):
 @case('cloned_controller')
 def active_controller_on_a_copied_disk(cluster, operator):
     cloned_voter(cluster, operator, of_the_leader=True)
+
+
+@case('foreign_quorum')
+def second_node_that_was_formatted_as_a_first_one(cluster, operator):
+    first, second = cluster.add(1), cluster.add(2)
+    second.bootstrap = first.bootstrap  # the first one lists nobody else
+    for node in first, second:
+        node.format(cluster.cluster_id, '--standalone')
+    kraft.start_all([first, second])
+    assert operator.sees(second).startswith("controller 1 has this cluster's id")
+    assert operator.sees(first).startswith("controller 2 has this cluster's id")
+    operator.follows()
+    second.stop()

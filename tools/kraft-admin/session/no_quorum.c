@@ -24,6 +24,15 @@ static bool lacks_majority(const struct kp_describe_voters_response *r)
     return count_answering(r) <= r->voters_count / 2;
 }
 
+// Only --initial-controllers gives a directory id to a voter with an empty log.
+static bool has_never_formed(const struct kp_describe_voters_response *r)
+{
+    for (const voter *v = r->voters; v < r->voters + r->voters_count; v++)
+        if (slice_is_null(v->error) && (v->log_end_offset != 0 || uuid_is_zero(v->directory_id)))
+            return false;
+    return count_answering(r) > 0;
+}
+
 static void explain(const struct kp_describe_voters_response *r, struct errmsg *out)
 {
     struct strbuf missing;
@@ -32,7 +41,13 @@ static void explain(const struct kp_describe_voters_response *r, struct errmsg *
         if (!slice_is_null(v->error))
             strbuf_printf(&missing, "%s%d (" SLICE_FMT ":%u: " SLICE_FMT ")", missing.len ? ", " : "",
                           v->node_id, SLICE_ARG(v->host), v->port, SLICE_ARG(v->error));
-    if (lacks_majority(r))
+    if (lacks_majority(r) && has_never_formed(r))
+        (void)err_set(out, ERR_TIMEOUT,
+                      "no active controller: %d of %d voters answer, and none of them has had a leader yet. "
+                      "Start these controllers: %.260s. If this is a new cluster and they run, format all "
+                      "controllers again with one --initial-controllers list",
+                      count_answering(r), r->voters_count, strbuf_text(&missing));
+    else if (lacks_majority(r))
         (void)err_set(
             out, ERR_TIMEOUT,
             "no active controller: %d of %d voters answer, and a majority is %d. Start these "

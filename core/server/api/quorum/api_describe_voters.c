@@ -2,7 +2,7 @@
 // DescribeVoters (Kraft only): which voters answer, as this node finds by connecting to them.
 #include "core/protocol/gen/describe_voters_request.h"
 #include "core/protocol/gen/describe_voters_response.h"
-#include "core/server/active/controller_node.h"
+#include "core/server/active/other_quorums.h"
 #include "core/server/api/api.h"
 #include "core/server/controller_client/voter_survey.h"
 
@@ -15,10 +15,10 @@ static void refuse(struct request *rq, enum kafka_error error, const char *text)
     REQUEST_REPLY(rq, describe_voters_response, &out);
 }
 
-static void reply(void *data, const struct voter_report *report)
+static void reply(struct request *rq, const struct voter_report *report, struct slice standing)
 {
-    struct request *rq = data;
-    struct kp_describe_voters_response out = {.leader_id = report->leader, .leader_epoch = report->epoch};
+    struct kp_describe_voters_response out = {
+        .leader_id = report->leader, .leader_epoch = report->epoch, .standing = standing};
     out.voters = arena_alloc(&rq->arena, (report->count + 1) * sizeof *out.voters);
     for (const struct voter_state *v = report->voters; v < report->voters + report->count; v++)
         out.voters[out.voters_count++] = (struct kp_describe_voters_response_voter){
@@ -32,18 +32,30 @@ static void reply(void *data, const struct voter_report *report)
     REQUEST_REPLY(rq, describe_voters_response, &out);
 }
 
-static void describe_self(struct request *rq)
+static void surveyed_cb(void *data, const struct voter_report *report)
+{
+    reply(data, report, SLICE_NULL);
+}
+
+// `standing` is that of the controller that asks; null for any other client.
+static void describe_self(struct request *rq, struct slice standing)
 {
     struct controller_node *cn = rq->listener->controller_node;
+    if (!slice_is_null(standing)) {
+        other_quorums_note(cn, standing, rq->ctx->client_host);
+        standing = other_quorums_own_standing(cn, &rq->arena);
+    }
     const struct quorum *q = controller_node_quorum(cn);
     struct voter_state self = {.id = rq->listener->node_id,
                                .directory_id = controller_node_directory_id(cn),
                                .host = "",
                                .log_end_offset = quorum_log_end(q)};
-    reply(rq, &(struct voter_report){.leader = quorum_is_active(q) ? self.id : -1,
-                                     .epoch = quorum_term(q),
-                                     .count = 1,
-                                     .voters = &self});
+    reply(rq,
+          &(struct voter_report){.leader = quorum_is_active(q) ? self.id : -1,
+                                 .epoch = quorum_term(q),
+                                 .count = 1,
+                                 .voters = &self},
+          standing);
 }
 
 static void cancel(struct request *rq)
@@ -62,11 +74,11 @@ void api_describe_voters(struct request *rq)
     if (!from_node && !authorize(rq->ctx, ACL_DESCRIBE, ACL_CLUSTER, ACL_CLUSTER_NAME)) {
         refuse(rq, KE_CLUSTER_AUTHORIZATION_FAILED, "DescribeVoters needs DESCRIBE on the cluster.");
     } else if (self_only) {
-        describe_self(rq);
+        describe_self(rq, from_node ? in->standing : SLICE_NULL);
     } else if (atomic_load(&rq->listener->voters->surveys) >= VOTER_SURVEYS_MAX) {
         refuse(rq, KE_THROTTLING_QUOTA_EXCEEDED, "Too many clients ask for the voters at once. Try again.");
     } else {
-        rq->state = voter_survey_start(rq->listener->voters, rq->loop->loop, reply, rq);
+        rq->state = voter_survey_start(rq->listener->voters, rq->loop->loop, surveyed_cb, rq);
         rq->cancel = cancel;
     }
 }

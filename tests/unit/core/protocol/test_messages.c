@@ -170,11 +170,11 @@ static void encoding_what_json_says_gives_the_same_bytes(void **state)
     for_each_line(check_json);
 }
 
-// Kafka made the vectors, so Kraft's own APIs, its reach reports and the header of its backups have none.
+// Kafka made the vectors, so Kraft's own APIs, what travels inside them and its backups' header have none.
 static bool is_kafkas(const struct kp_message_type *type)
 {
     return type->key < KP_API_EXTENSION_BASE && strcmp(type->name, "MetadataCopyHeader") != 0 &&
-           strcmp(type->name, "ReachReport") != 0;
+           strcmp(type->name, "ReachReport") != 0 && strcmp(type->name, "QuorumStanding") != 0;
 }
 
 // The vectors leave no message and no version out, so that the three tests above cover the whole codec.

@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a node decides from its log and its peers: where the voters are, which role its directory had, and why no quorum forms."""
+import json
+import pathlib
+import signal
+import subprocess
+
+import pytest
+
+import image
+import kraft
+import quorum
+
+COMBINED = 'broker,controller'
+QUICK = {'broker.heartbeat.interval.ms': 200}
+
+
+def address_of(node):
+    return f'{node.host}:{node.controller_port}'
+
+
+def join(cluster, node_id, roles, through, extra=None):
+    node = cluster.add(node_id, roles=roles, bootstrap=address_of(through), extra={**QUICK, **(extra or {})})
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+    return node.start()
+
+
+def restart_as(node, roles, wait=True):
+    node.stop()
+    node.roles = roles
+    node.write_config()
+    node.start(wait=wait)
+
+
+def log_of(node):
+    return pathlib.Path(node.log_path).read_text()
+
+
+def metadata_file(node, name):
+    return pathlib.Path(node.data, '__cluster_metadata-0', name)
+
+
+def warnings(node):
+    return {w['problem'] for w in json.loads(kraft.admin(node.address, 'health', '-o', 'json').stdout)['warnings']}
+
+
+@pytest.mark.slow
+def test_every_kind_of_node_returns_after_the_only_listed_controller_has_gone(cluster):
+    first = cluster.single(roles='controller')
+    broker, combined, observer = (join(cluster, i, roles, first) for i, roles in ((11, 'broker'), (12, COMBINED), (13, 'controller')))
+    successor = join(cluster, 2, 'controller', first)
+    kraft.admin(broker.address, 'quorum', 'add', '2')
+    kraft.admin(broker.address, 'quorum', 'remove', '1')
+    for node in combined, observer:
+        remembered = metadata_file(node, 'voter-addresses')
+        kraft.wait_for('the new address on disk', lambda: remembered.exists() and remembered.read_text() == f'{successor.controller_port} {successor.host}\n')
+    for node in broker, combined, observer, first:
+        node.stop()
+    with kraft.Cluster() as strangers:
+        strangers.single(roles='controller', controller_port=observer.controller_port)  # the brokers know that address too
+        kraft.start_all([broker, combined])
+    observer.start()
+    kraft.admin(broker.address, 'quorum', 'add', '13')
+
+
+@pytest.mark.parametrize('snapshot_bytes', [20_000_000, pytest.param(500, marks=pytest.mark.slow)], ids=['log', 'snapshot'])
+def test_a_broker_becomes_the_only_voter(cluster, snapshot_bytes):
+    first = cluster.single(roles='controller')
+    node = join(cluster, 2, 'broker', first, {'metadata.log.max.record.bytes.between.snapshots': snapshot_bytes})
+    quorum.create_topic(node, 'kept', 10)
+    kraft.admin(node.address, 'produce', 'kept', input='one\n')
+    restart_as(node, COMBINED)
+    assert ('snapshot written' in log_of(node)) == (snapshot_bytes == 500)
+    kraft.admin(node.address, 'quorum', 'add', '2')
+    kraft.admin(node.address, 'quorum', 'remove', '1')
+    first.stop()
+    restart_as(node, COMBINED)
+    assert kraft.admin(node.address, 'consume', 'kept', '--from-beginning', '-e').stdout == 'one\n'
+
+
+@pytest.mark.slow
+def test_a_removed_voter_becomes_a_broker_and_then_a_voter_again(cluster):
+    first = cluster.single(extra=QUICK)
+    node = join(cluster, 2, COMBINED, first)
+    kraft.admin(first.address, 'quorum', 'add', '2')
+    kraft.admin(first.address, 'quorum', 'remove', '2')
+    kraft.wait_for('the advice to add it', lambda: 'controller_without_vote' in warnings(first), step=0.1)
+    restart_as(node, 'broker')
+    kraft.wait_for('the end of that advice', lambda: not warnings(first), step=0.1)
+    restart_as(node, COMBINED)
+    kraft.admin(first.address, 'quorum', 'add', '2')
+    kraft.admin(first.address, 'quorum', 'transfer', '--to', '2')
+    quorum.create_topic(node, 'later')
+
+
+@pytest.mark.slow
+def test_a_voter_that_ran_as_a_broker_keeps_its_vote_and_drops_what_was_never_committed(cluster):
+    nodes, _ = quorum.build(cluster, combined=True, extra=QUICK)
+    kraft.start_all(nodes)
+    leader = nodes[quorum.wait_leader(nodes[0]) - 1]
+    others = [node for node in nodes if node is not leader]
+    for node in others:
+        node.signal(signal.SIGSTOP)
+    quorum.create_topic(leader, 'uncommitted', timeout=1, check=False)
+    for node in nodes:
+        node.kill()
+    kraft.start_all(others)
+    vote = json.loads(metadata_file(leader, 'quorum-state').read_text())
+    restart_as(leader, 'broker')
+    assert 'never committed' in log_of(leader) and 'uncommitted' not in quorum.topics(leader)
+    kept = json.loads(metadata_file(leader, 'quorum-state').read_text())
+    assert (kept['leaderEpoch'], kept['votedId']) == (vote['leaderEpoch'], vote['votedId'])
+    restart_as(leader, COMBINED)
+    kraft.admin(leader.address, 'health', '--wait', '30')
+    others[0].stop()
+    quorum.create_topic(leader, 'later')
+
+
+def test_a_voter_without_its_own_files_does_not_pass_for_a_broker(cluster):
+    node = cluster.single()
+    node.stop()
+    for name in 'quorum-state', 'raft-mark', 'raft-last-known':
+        metadata_file(node, name).unlink()
+    node.start(wait=False)
+    assert node.process.wait(20) != 0 and 'has forgotten its vote' in log_of(node)
+
+
+@pytest.mark.slow
+def test_controllers_that_made_their_own_lists_are_told_to_use_one(cluster):
+    nodes = [cluster.add(i, roles='controller') for i in (1, 2, 3)]
+    for node in nodes:
+        node.format(cluster.cluster_id, '--initial-controllers', ','.join(f'{n.id}@{address_of(n)}:{kraft.random_uuid()}' for n in nodes))
+    kraft.start_all(nodes)
+    for node in nodes:
+        kraft.wait_for('the advice', lambda: 'again with one --initial-controllers list' in log_of(node), step=0.1)
+    done = kraft.admin(address_of(nodes[0]), 'quorum', 'describe', '--timeout', '1', check=False)
+    assert done.returncode != 0 and 'again with one --initial-controllers list' in done.stderr
+    for text in done.stdout + done.stderr, *map(log_of, nodes):
+        assert 'quorum replace' not in text and 'recover' not in text
+
+
+@pytest.fixture
+def headless(cluster, tmp_path):
+    """Three nodes behind the name `controllers`, and the prefix of a command that knows that name."""
+    (tmp_path / 'hosts').write_text('127.0.0.1 localhost\n' + ''.join(f'127.0.0.1{i} controllers\n' for i in (1, 2, 3)))
+    (tmp_path / 'host.conf').write_text('multi on\n')
+    mounts = ' && '.join(f'mount --bind {tmp_path / name} /etc/{name}' for name in ('hosts', 'host.conf'))
+    prefix = ('unshare', '-rm', 'sh', '-c', f'{mounts} && exec "$@"', 'sh')
+    if subprocess.run([*prefix, 'true'], capture_output=True).returncode:
+        pytest.skip('needs a mount namespace')
+    port = kraft.free_ports(1)[0]
+    nodes = [cluster.add(i, controller_port=port, bootstrap=f'controllers:{port}', extra=QUICK) for i in (1, 2, 3)]
+    for node in nodes:
+        node.host = f'127.0.0.1{node.id}'
+    return nodes, prefix
+
+
+def health_of(node):
+    return kraft.admin(node.address, 'health', '--timeout', '2', check=False)
+
+
+@pytest.mark.slow
+def test_quorums_behind_one_name_find_each_other_and_a_new_node_finds_the_one_that_is_kept(cluster, headless):
+    (joining, *leaders), prefix = headless
+    for node in leaders:
+        node.format(cluster.cluster_id, '--standalone')
+        node.start(wait=False, prefix=prefix)
+    for node in leaders:
+        kraft.wait_for('the report', lambda: 'belongs to another quorum' in health_of(node).stdout, step=0.1)
+    leaders[0].stop()
+    joining.format(cluster.cluster_id, '--no-initial-controllers')
+    joining.start(wait=False, prefix=prefix)  # the name's first address is its own
+    kraft.admin(leaders[1].address, 'quorum', 'add', '1')
+
+
+@pytest.mark.slow
+def test_a_static_voter_that_lists_only_itself_is_reported_on_both_sides(cluster):
+    nodes, _ = quorum.build(cluster, combined=True, static=True, extra={'controller.quorum.election.timeout.ms': 500})
+    nodes[0].extra = {**nodes[0].extra, 'controller.quorum.voters': f'1@{address_of(nodes[0])}'}
+    nodes[0].write_config()
+    kraft.start_all(nodes)
+    for node in nodes[:2]:
+        kraft.wait_for('the report', lambda: 'belongs to another quorum' in health_of(node).stdout, step=0.2)
+
+
+def test_a_container_founds_no_cluster_behind_a_name_with_several_addresses(cluster, headless):
+    (node, *_), prefix = headless
+    image.launch(node, '--format-only', prefix=prefix, **image.variables(node, 'KAFKA_'))
+    assert node.process.wait(60) == 0 and 'this controller joins the quorum at controllers' in log_of(node)
