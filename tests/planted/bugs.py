@@ -39,6 +39,8 @@ BEST_LOG = 'tests/unit/core/controller/test_controller best_log'
 REPLICA_STATE = 'tests/unit/core/replica/test_replica partition_state'
 SIM = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 12000 --fault crash,stop,cut,elect --seeds 40'
 TRANSACTIONS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/transactions-over-failovers.plan'
+LAST_EPOCHS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/epochs-run-out.plan'
+TXN_COORDINATOR = 'tests/unit/core/txn/test_txn coordinator'
 SHARE = 'tests/sim/runner/sim_run --quiet --jobs 1 --share --faults-ms 12000 --fault crash,stop,cut,elect --seeds 20'
 MISTAKES = 'tests/sim/runner/sim_run --quiet --jobs 1 --mistakes --faults-ms 30000 --fault none --seeds 60'
 GROUPS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/group-changes-protocol.plan'
@@ -206,6 +208,9 @@ BUGS = [
     Bug('aborted-list-ends-early', 'storage/log/log_txn.c', 'e->last_stable >= a->to', 'e->last_offset >= a->to', TRANSACTIONS),
     Bug('offsets-left-out-of-commit', 'core/group/offset_requests.c', 'marker->producer_id, marker->commit', 'marker->producer_id, false', TRANSACTIONS),
     Bug('transaction-stored-without-start', 'core/txn/state.c', '.transaction_start_timestamp_ms = t->started_at,', '', TRANSACTIONS),
+    Bug('late-commit-is-fatal', 'core/txn/requests.c', 'is_late_commit = commit && p->bumps_epoch;', 'is_late_commit = false;', LAST_EPOCHS),
+    Bug('replaced-producer-id-is-unknown', 'core/txn/requests.c', ' || missed_bump(t, p));', ');', TXN_COORDINATOR),
+    Bug('deposed-coordinator-fences', 'core/txn/requests.c', 'txn_confirm(s, call);', '(void)0;', TXN_COORDINATOR),
     Bug('markers-not-retried', 'core/txn/ending.c', 'if (failed)', 'if (false)', SIM),
 
     # Health

@@ -48,6 +48,7 @@ struct sim {
 #define SIM_GROUP_SESSION_MS 3000 // session and rebalance timeout of group members
 #define SIM_GROUP_HEARTBEAT_MS 400
 #define SIM_OFFSETS_TOPIC "__consumer_offsets"
+#define SIM_TXN_STATE_PARTITIONS 2
 #define SIM_TXN_TIMEOUT_MS 3000
 #define SIM_TXN_WRITES_MAX 4 // batches of a transaction
 
@@ -98,6 +99,7 @@ enum sim_note_kind {
     NOTE_TOLD,    // client, node: a broker answered what it knows of the cluster: `told`
     NOTE_ASKED,   // client: it sends a request, which is the `answer` of `told`
     NOTE_WAITING, // client: it has tried in vain since `asked_us` to do `text`, with topic and partition
+    NOTE_REFUSED, // client, error, refusal: an answer to a correct request had that error
     NOTE_IDLE,    // nobody has asked for anything for SIM_IDLE_MS, and there was no fault
     NOTE_REST,    // node: it serves, and no client is left: what it holds is `held`
     NOTE_LOG,     // node wrote a log line: level in error, `text`
@@ -192,6 +194,14 @@ struct sim_request {
     mono_us since_us; // when it was sent, or when all before it on its connection had their outcome
 };
 
+// What a client knows about a request that was refused.
+struct sim_refusal {
+    int16_t api;        // key
+    bool transactional; // it has a transactional id
+    bool fenced;        // its epoch may have ended, by a timeout or because it was replaced
+    bool replaced;      // another producer may have taken over its transactional id
+};
+
 // An OffsetCommit or OffsetFetch of a group member.
 struct sim_group_request {
     mono_us sent_us;  // when it left
@@ -269,6 +279,7 @@ struct sim_note {
     const struct sim_voters *voters;
     const struct sim_addresses *addresses;
     const struct sim_request *request;
+    const struct sim_refusal *refusal;
     const struct sim_group_request *group;
     const struct sim_txn *txn;
     const struct sim_share *share;

@@ -9,6 +9,7 @@ extern const struct sim_checker check_metadata_acked;
 extern const struct sim_checker check_no_answer_before_commit;
 extern const struct sim_checker check_metadata_told;
 extern const struct sim_checker check_producer_ids;
+extern const struct sim_checker check_fatal_errors;
 extern const struct sim_checker check_answers_in_time;
 extern const struct sim_checker check_bounded;
 extern const struct sim_checker check_leaks;

@@ -51,6 +51,7 @@ const struct sim_checker *const sim_checker_table[] = {
     // share groups
     &check_share_group,
     // all of them
+    &check_fatal_errors,
     &check_committed_is_durable,
     &check_logs,
     &check_idle_loads,

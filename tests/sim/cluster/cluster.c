@@ -55,7 +55,7 @@ static void add_groups(struct strbuf *b, const struct plan *p)
 static void add_transactions(struct strbuf *b, const struct plan *p)
 {
     add_number(b, "transaction.max.timeout.ms", SIM_TXN_TIMEOUT_MS);
-    add_number(b, "transaction.state.log.num.partitions", 2);
+    add_number(b, "transaction.state.log.num.partitions", SIM_TXN_STATE_PARTITIONS);
     add_number(b, "transaction.state.log.min.isr", p->min_isr);
     add_number(b, "transaction.abort.timed.out.transaction.cleanup.interval.ms", 500);
 }

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include "core/protocol/gen/errors.h"
 #include "tests/sim/load/load_priv.h"
 
 #define EFFORT_PAUSE_US 2000000 // longer than any client waits between two ticks
@@ -42,6 +43,13 @@ void client_note(struct client *c, struct sim_note *n)
 {
     n->client = c->number;
     sim_note(c->load->sim, n);
+}
+
+void client_note_error(struct client *c, int error)
+{
+    struct sim_refusal refusal = {.api = c->wire.answered_api};
+    if (error != KE_NONE)
+        client_note(c, &(struct sim_note){.kind = NOTE_REFUSED, .error = error, .refusal = &refusal});
 }
 
 void client_tries(struct client *c, struct effort *e, const char *what, const char *topic, int32_t partition)

@@ -76,6 +76,8 @@ bool client_chance(struct client *c, uint32_t percent);
 uint64_t client_now_ms(const struct client *c);         // of the world
 uint64_t client_pause(struct client *c);                // drawn around plan.pace_ms
 void client_note(struct client *c, struct sim_note *n); // fills in the client and sends it
+// Notes an error, if it is one, of the answer that is being handled.
+void client_note_error(struct client *c, int error);
 // Runs `fn` on the client's loop; from outside of the world's events.
 void client_run(struct client *c, void (*fn)(void *data), void *data);
 bool client_rests(const struct client *c); // a writer of a mirror plan begins nothing new for now

@@ -54,6 +54,8 @@ bool member_succeeded(struct member *m, int error)
     if (error == KE_NONE)
         return true;
     sim_trace(sim_of(m), m->client->wire.client_id, "group error %d from n%d", error, m->coordinator);
+    if (!m->leaving)
+        client_note_error(m->client, error);
     if (error == KE_NOT_COORDINATOR || error == KE_COORDINATOR_NOT_AVAILABLE)
         m->coordinator = -1;
     if (error == KE_UNKNOWN_MEMBER_ID)
@@ -73,6 +75,7 @@ static void on_answer(void *data, enum wire_outcome outcome, const void *answer)
         answered(m, answer);
     else
         m->coordinator = -1;
+    m->leaving = false;
 }
 
 void member_ask(struct member *m, int16_t api, int16_t version, const void *body, member_answered answered)
@@ -93,6 +96,7 @@ void member_ask(struct member *m, int16_t api, int16_t version, const void *body
 static void on_coordinator(struct member *m, const void *answer)
 {
     const struct kp_find_coordinator_response *a = answer;
+    client_note_error(m->client, a->error_code);
     if (a->error_code == KE_NONE)
         m->coordinator = a->node_id - 1;
 }
@@ -191,6 +195,7 @@ static void heartbeat_or_misbehave(struct member *m, uint64_t now)
         m->heartbeat_ms = m->stalled_ms + SIM_GROUP_HEARTBEAT_MS;
     } else if (may_misbehave && client_chance(m->client, 3)) {
         member_revoke(m);
+        m->leaving = true;
         m->protocol->leave(m);
         m->id[0] = 0;
     } else {

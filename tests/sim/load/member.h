@@ -31,6 +31,7 @@ struct member {
     char id[96];                             // member id; empty: none yet
     int32_t epoch;                           // generation or member epoch
     bool joined;                             // it has an assignment of that epoch
+    bool leaving;                            // the request in flight ends its membership, whatever the answer
     struct uuid topic_id;                    // consumer protocol: as assigned
     uint32_t owned;                          // bits by partition
     uint32_t standby;                        // streams protocol: its standby tasks

@@ -6,7 +6,8 @@
 // an answer, never sends one before those ahead of it, and has at most five under way in a lane. Where the
 // head of a lane is refused for its sequence, or for good, it raises its epoch and begins the lane's
 // sequences anew, but only when no attempt of the lane is under way. A lane whose head got no outcome for
-// long gives up all its batches as unknown, so that none can come twice.
+// long gives up all its batches as unknown, so that none can come twice. So do all lanes once the epochs are
+// used up, and the producer gets a new id.
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/protocol/gen/errors.h"
@@ -224,15 +225,28 @@ static void again(struct batch *b)
     topics_refresh_soon(&l->client->topics);
 }
 
+// A batch behind another one, or behind one that was given up, is rightly out of order.
+static void note_refusal(const struct batch *b, int error)
+{
+    if (error == KE_OUT_OF_ORDER_SEQUENCE_NUMBER && (b->lane->first != b || b->lane->must_raise))
+        return;
+    struct sim_note n = note_of(b, NOTE_REFUSED);
+    n.error = error;
+    n.refusal = &(struct sim_refusal){.api = KP_API_PRODUCE};
+    client_note(b->lane->client, &n);
+}
+
 static void answered_idempotent(struct batch *b, int error, log_offset offset)
 {
     struct lane *l = b->lane;
     bool is_head = l->first == b;
-    if (error != KE_NONE)
+    if (error != KE_NONE) {
         sim_trace(l->client->load->sim, l->client->wire.client_id,
                   "%s-%d sequence %d of epoch %d: error %d%s", l->topic, l->partition,
                   batch_base_sequence(b->bytes), batch_producer_epoch(b->bytes), error,
                   is_head ? "" : ", not the first");
+        note_refusal(b, error);
+    }
     if (error == KE_NONE || error == KE_DUPLICATE_SEQUENCE_NUMBER) {
         acked(b, error == KE_NONE ? offset : -1);
     } else if (is_retriable(error)) {
@@ -370,10 +384,10 @@ static void raise_epoch(struct lane *l)
 {
     struct producer *p = producer_of(l->client);
     give_up_unknown(l);
-    MUST(p->epoch < INT16_MAX - 1);
+    MUST(l->epoch < INT16_MAX);
     if (l->epoch == p->epoch)
         p->epoch++;
-    l->has_older = true;
+    l->has_older = l->epoch >= 0;
     l->has_acked = false;
     l->epoch = p->epoch;
     l->must_raise = false;
@@ -395,6 +409,33 @@ static void give_up(struct lane *l, bool gone)
     l->must_raise = true;
 }
 
+static bool lacks_epoch(const struct lane *l)
+{
+    return l->must_raise && l->epoch == INT16_MAX;
+}
+
+static bool is_used_up(const struct producer *p)
+{
+    for (const struct lane *l = p->lanes; l; l = l->next)
+        if (lacks_epoch(l))
+            return true;
+    return false;
+}
+
+// Does nothing while an attempt is under way.
+static void give_up_id(struct producer *p)
+{
+    for (const struct lane *l = p->lanes; l; l = l->next)
+        if (l->sent_count > 0)
+            return;
+    for (struct lane *l = p->lanes; l; l = l->next) {
+        give_up(l, false);
+        l->epoch = -1; // takes up the new id's epoch with its next batch
+        l->must_raise = l->has_acked = l->has_older = false;
+    }
+    p->id = -1;
+}
+
 // Sends what the lane may send.
 static void pump(struct lane *l)
 {
@@ -411,6 +452,8 @@ static void pump(struct lane *l)
             give_up(l, gone);
         return;
     }
+    if (is_used_up(producer_of(c)))
+        return;
     if (l->must_raise) {
         if (l->sent_count > 0)
             return;
@@ -548,10 +591,13 @@ static void on_producer_id(void *data, enum wire_outcome outcome, const void *an
     struct producer *p = producer_of(c);
     const struct kp_init_producer_id_response *m = answer;
     p->asking = false;
+    if (outcome == WIRE_ANSWERED)
+        client_note_error(c, m->error_code);
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE)
         return; // the next tick asks again
     p->id = m->producer_id;
-    p->epoch = m->producer_epoch;
+    p->epoch = (int16_t)(c->plan.epochs > 0 ? INT16_MAX + 1 - (int)c->plan.epochs : m->producer_epoch);
+    p->getting_id = (struct effort){0};
 }
 
 static void ask_producer_id(struct client *c)
@@ -581,7 +627,9 @@ static uint64_t tick(struct client *c)
     for (struct lane *l = p->lanes; l; l = l->next)
         if (l->first && topics_of_id(&c->topics, l->topic_id))
             client_tries(c, &l->writing, "write", l->topic, l->partition);
-    if (c->stopped || client_rests(c))
+    if (is_used_up(p))
+        give_up_id(p);
+    if (c->stopped || client_rests(c) || is_used_up(p))
         return 50;
     if (p->idempotent && p->id < 0) {
         client_tries(c, &p->getting_id, "get a producer id", NULL, -1);

@@ -31,7 +31,10 @@ static void on_coordinator(void *data, enum wire_outcome outcome, const void *an
     struct share_client *s = data;
     const struct kp_find_coordinator_response *a = answer;
     s->answered = NULL;
-    if (outcome == WIRE_ANSWERED && a->error_code == KE_NONE)
+    if (outcome != WIRE_ANSWERED)
+        return;
+    client_note_error(s->client, a->error_code);
+    if (a->error_code == KE_NONE)
         s->coordinator = a->node_id - 1;
 }
 

@@ -77,6 +77,8 @@ static void on_heartbeat(void *state, const void *answer)
 {
     struct worker *w = state;
     const struct kp_share_group_heartbeat_response *a = answer;
+    if (a)
+        client_note_error(w->link.client, a->error_code);
     if (!a || a->error_code != KE_NONE) {
         sim_trace(sim_of(w), w->link.client->wire.client_id, "share heartbeat: error %d",
                   a ? a->error_code : -1);
@@ -375,6 +377,7 @@ static void on_fetched(void *state, const void *answer)
         MUST(p->partition_index >= 0 && p->partition_index < PARTITIONS);
         check_error(w, p->partition_index, p->acknowledge_error_code);
         check_error(w, p->partition_index, p->error_code);
+        client_note_error(w->link.client, p->error_code);
         take_ack_result(w, p->partition_index, p->acknowledge_error_code);
         take_records(w, p);
         if (p->error_code != KE_NONE)

@@ -67,7 +67,10 @@ static void on_coordinator(void *data, enum wire_outcome outcome, const void *an
     struct txn_client *t = data;
     const struct kp_find_coordinator_response *a = answer;
     t->answered = NULL;
-    if (outcome == WIRE_ANSWERED && a->error_code == KE_NONE)
+    if (outcome != WIRE_ANSWERED)
+        return;
+    client_note_error(t->client, a->error_code);
+    if (a->error_code == KE_NONE)
         t->coordinator[t->target] = a->node_id - 1;
 }
 

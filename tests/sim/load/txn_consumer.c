@@ -58,6 +58,7 @@ static void on_fetched(void *state, const void *answer)
     MUST(a->responses_count == 1 && a->responses[0].partitions_count == 1);
     const struct kp_fetch_response_partition_data *d = &a->responses[0].partitions[0];
     int32_t p = d->partition_index;
+    client_note_error(x->link.client, d->error_code);
     if (d->error_code != KE_NONE) {
         topics_refresh_soon(&x->link.client->topics);
         return;
@@ -108,6 +109,7 @@ static void on_offsets(void *state, const void *answer)
 {
     struct txn_consumer *x = state;
     const struct kp_offset_fetch_response *a = answer;
+    client_note_error(x->link.client, a->error_code);
     if (txn_client_retries(&x->link, a->error_code) || a->error_code != KE_NONE)
         return;
     MUST(a->topics_count == 1 && a->topics[0].partitions_count == PLAN_TXN_PARTITIONS);

@@ -2,8 +2,9 @@
 // A transactional producer of either protocol version (KIP-98, KIP-890).
 //
 // It commits and aborts transactions of a few batches and an offset. Now and then it restarts in the middle
-// of one, or stalls past the timeout and carries on. Producers that share an id fence each other. Once the
-// clients are stopped it must commit once more, and may then leave a last transaction to time out.
+// of one, or stalls past the timeout and carries on. After an abort it may ask for the next epoch (KIP-360).
+// Producers that share an id fence each other. Once the clients are stopped it must commit once more, and may
+// then leave a last transaction to time out.
 #include <stdlib.h>
 #include "core/protocol/gen/add_offsets_to_txn_request.h"
 #include "core/protocol/gen/add_offsets_to_txn_response.h"
@@ -18,11 +19,12 @@
 #include "core/protocol/gen/txn_offset_commit_request.h"
 #include "core/protocol/gen/txn_offset_commit_response.h"
 #include "core/record/builder.h"
-#include "tests/sim/load/txn_client.h"
+#include "tests/sim/load/txn_aging.h"
 
-#define IDS 2 // so that a third producer shares one
+#define IDS 2                                        // so that a third producer shares one
+#define TIMEOUT_MS_MIN (SIM_TXN_TIMEOUT_MS * 9 / 10) // by a coordinator's clock, which may be fast
 
-enum step { INIT, ADD_PARTITION, PRODUCE, ADD_OFFSETS, COMMIT_OFFSET, END, DONE };
+enum step { RESTART, INIT, BUMP, ADD_PARTITION, PRODUCE, ADD_OFFSETS, COMMIT_OFFSET, END, DONE };
 
 struct txn_producer {
     struct txn_client link;                // to the cluster
@@ -39,6 +41,15 @@ struct txn_producer {
     bool abandon;                          // it is the last one and stays open
     uint64_t stalled_ms;                   // nothing is sent until then
     struct effort ending;
+    struct txn_aging aging;
+
+    // What may have fenced it.
+    uint64_t begun_ms;     // when the transaction began
+    uint64_t init_sent_ms; // when its last INIT left
+    uint64_t init_over_ms; // when that had its outcome; UINT64_MAX: not yet
+    unsigned lost_inits;   // got no answer, so each may still fence a producer
+    bool replaced;         // one of those is taken to have fenced it
+    unsigned bumps_sent;   // for this epoch
 };
 
 static int32_t offset_partition(const struct txn_producer *p)
@@ -77,6 +88,7 @@ static void begin(struct txn_producer *p)
     struct client *c = p->link.client;
     struct sim_mirror *m = c->load->sim->mirror;
     p->at = (struct txn_value){.number = m ? ++m->transactions : ++c->load->transactions};
+    p->begun_ms = client_now_ms(c);
     p->writes = (uint32_t)client_between(c, 1, SIM_TXN_WRITES_MAX);
     note(p, TXN_BEGUN, -1, -1);
     next_write(p);
@@ -95,7 +107,60 @@ static void take_epoch(struct txn_producer *p, int64_t id, int16_t epoch)
     p->id = id;
     p->epoch = epoch;
     p->link.in_doubt = false;
+    p->bumps_sent = 0;
     memset(p->sequence, 0, sizeof p->sequence);
+}
+
+// ---- errors
+
+static bool may_have_timed_out(const struct txn_producer *p)
+{
+    const struct plan *plan = p->link.client->load->sim->plan;
+    bool clocks_differ = plan_has_event(plan, PLAN_CLOCK_JUMP) || plan_has_event(plan, PLAN_CLOCK_DRIFT) ||
+                         plan_has_event(plan, PLAN_CLOCK_WRONG);
+    return clocks_differ || client_now_ms(p->link.client) - p->begun_ms >= TIMEOUT_MS_MIN;
+}
+
+static bool may_be_replaced(struct txn_producer *p)
+{
+    const struct sim_load *l = p->link.client->load;
+    struct txn_producer *lost = NULL;
+    for (unsigned i = 0; i < l->count; i++) {
+        struct txn_producer *other = l->clients[i]->state;
+        if (l->clients[i]->type != &txn_producer_type || strcmp(other->link.id, p->link.id) != 0)
+            continue;
+        if (other != p && other->init_over_ms >= p->init_sent_ms)
+            return true;
+        if (other->lost_inits > 0)
+            lost = other;
+    }
+    if (lost && !p->replaced) {
+        lost->lost_inits--;
+        p->replaced = true;
+    }
+    return p->replaced;
+}
+
+static bool may_be_fenced(struct txn_producer *p)
+{
+    if (p->step == INIT)
+        return false;
+    // At level 0 the records have no room to tell the next coordinator who asked for an epoch.
+    if (p->step == BUMP && p->bumps_sent > 1 && p->link.client->load->sim->plan->transaction_version == 0)
+        return true;
+    bool outlives_timeout = p->step == BUMP || (p->v2 && p->step == END && !p->commit);
+    return (!outlives_timeout && may_have_timed_out(p)) || may_be_replaced(p);
+}
+
+static void note_refusal(struct txn_producer *p, int error)
+{
+    bool says_fenced = error == KE_PRODUCER_FENCED || error == KE_INVALID_PRODUCER_EPOCH;
+    struct sim_refusal refusal = {.api = p->link.client->wire.answered_api,
+                                  .transactional = true,
+                                  .fenced = says_fenced && may_be_fenced(p),
+                                  .replaced = error == KE_INVALID_PRODUCER_ID_MAPPING && may_be_replaced(p)};
+    client_note(p->link.client,
+                &(struct sim_note){.kind = NOTE_REFUSED, .error = error, .refusal = &refusal});
 }
 
 static bool succeeded(struct txn_producer *p, int error)
@@ -105,8 +170,14 @@ static bool succeeded(struct txn_producer *p, int error)
         return true;
     sim_trace(c->load->sim, c->wire.client_id, "transaction %u of %s (%lld/%d), step %d: error %d",
               p->at.number, p->link.id, (long long)p->id, p->epoch, p->step, error);
-    if (!txn_client_retries(&p->link, error)) {
-        p->step = INIT;
+    note_refusal(p, error);
+    if (txn_client_retries(&p->link, error))
+        return false;
+    if (p->v2 && p->step == PRODUCE && error == KE_INVALID_PRODUCER_EPOCH) { // as Java does
+        p->step = END;
+        p->commit = false;
+    } else {
+        p->step = RESTART;
         stall(p, SIM_TXN_TIMEOUT_MS); // lets the producer that fenced this one get something done
     }
     return false;
@@ -123,12 +194,44 @@ static void on_init(void *state, const void *answer)
     begin(state);
 }
 
+// Counts as an INIT, because it may fence another producer.
+static void restart(struct txn_producer *p)
+{
+    p->step = INIT;
+    p->link.in_doubt = false;
+    if (p->link.client->plan.epochs > 0) {
+        p->init_over_ms = UINT64_MAX;
+        txn_aging_start(&p->aging, &p->link);
+    }
+}
+
+static void settle_init(struct txn_producer *p)
+{
+    txn_aging_cancel(&p->aging);
+    p->init_over_ms = client_now_ms(p->link.client);
+    p->lost_inits += p->link.in_doubt;
+    p->link.in_doubt = false;
+}
+
+static void bump(struct txn_producer *p)
+{
+    struct kp_init_producer_id_request q = {.transactional_id = slice_str(p->link.id),
+                                            .transaction_timeout_ms = SIM_TXN_TIMEOUT_MS,
+                                            .producer_id = p->id,
+                                            .producer_epoch = p->epoch};
+    p->bumps_sent += p->link.coordinator[TO_TXN_COORDINATOR] >= 0;
+    txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_INIT_PRODUCER_ID, p->v2 ? 5 : 4, &q, on_init);
+}
+
 static void init(struct txn_producer *p)
 {
     struct kp_init_producer_id_request q = {.transactional_id = slice_str(p->link.id),
                                             .transaction_timeout_ms = SIM_TXN_TIMEOUT_MS,
                                             .producer_id = -1,
                                             .producer_epoch = -1};
+    p->init_sent_ms = client_now_ms(p->link.client);
+    p->init_over_ms = UINT64_MAX;
+    p->replaced = false;
     txn_client_ask(&p->link, TO_TXN_COORDINATOR, KP_API_INIT_PRODUCER_ID, p->v2 ? 5 : 4, &q, on_init);
 }
 
@@ -247,6 +350,12 @@ static void commit_offset(struct txn_producer *p)
                    on_offset_committed);
 }
 
+// A new producer id is aged by the next restart.
+static bool wants_to_age(const struct txn_producer *p)
+{
+    return p->link.client->plan.epochs > 0 && p->epoch < INT16_MAX / 2 && client_chance(p->link.client, 70);
+}
+
 static void on_ended(void *state, const void *answer)
 {
     struct txn_producer *p = state;
@@ -260,8 +369,10 @@ static void on_ended(void *state, const void *answer)
     p->abandon = p->commit && p->link.client->stopped;
     if (p->abandon && client_chance(p->link.client, 70))
         p->step = DONE;
-    else if (p->link.in_doubt) // in version 1, only a new epoch keeps a late request out of the next one
-        p->step = INIT;
+    else if (p->link.in_doubt || wants_to_age(p)) // version 1 needs a new epoch to keep a late request out
+        p->step = RESTART;
+    else if (!p->commit && client_chance(p->link.client, 50))
+        p->step = BUMP;
     else
         begin(p);
 }
@@ -286,8 +397,8 @@ static bool idle(const struct client *c)
 
 static uint64_t tick(struct client *c)
 {
-    static void (*const steps[DONE])(struct txn_producer *) = {init,        add_partition, produce,
-                                                               add_offsets, commit_offset, end};
+    static void (*const steps[DONE])(struct txn_producer *) = {
+        restart, init, bump, add_partition, produce, add_offsets, commit_offset, end};
     struct txn_producer *p = c->state;
     if (!txn_client_topic(&p->link)) {
         if (c->stopped && p->at.number == 0) // it could not be created, or the shrinker took it out
@@ -295,6 +406,8 @@ static uint64_t tick(struct client *c)
         topics_refresh_soon(&c->topics);
         return client_pause(c);
     }
+    if (p->init_over_ms == UINT64_MAX && !p->link.answered)
+        settle_init(p);
     if (idle(c) || client_rests(c) || client_now_ms(c) < p->stalled_ms)
         return client_pause(c);
     if (!sim_is_copying(c->load->sim))
@@ -304,7 +417,7 @@ static uint64_t tick(struct client *c)
     if (c->load->sim->calm || !client_chance(c, 1))
         steps[p->step](p);
     else if (client_chance(c, 60))
-        p->step = INIT;
+        p->step = RESTART;
     else
         stall(p, 2ull * SIM_TXN_TIMEOUT_MS);
     return client_pause(c);
@@ -315,6 +428,7 @@ static void *make(struct client *c)
     struct txn_producer *p = calloc(1, sizeof *p);
     MUST(p != NULL);
     txn_client_init(&p->link, c);
+    p->step = INIT;
     (void)snprintf(p->link.id, sizeof p->link.id, "x%d", offset_partition(p));
     p->v2 = c->plan.kind == PLAN_TXN_PRODUCER && c->load->sim->plan->transaction_version == 2;
     return p;

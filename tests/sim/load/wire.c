@@ -174,6 +174,7 @@ static void decode_answer(struct wire_call *call, struct slice frame)
         sim_fail(w->sim, "answers-in-order", "client %d: an answer of node %u to %s v%d cannot be read: %s",
                  w->client, call->conn->node, api->name, call->q.version, msg.text);
     note_told(call, out);
+    w->answered_api = call->q.api;
     finish(call, WIRE_ANSWERED, out);
 }
 

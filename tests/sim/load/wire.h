@@ -58,6 +58,7 @@ struct wire {
     unsigned under_way;                        // requests without an outcome
     void (*lost)(struct wire *w);              // a node has closed a connection; may be NULL
     struct arena arena;                        // of the answer being handled
+    int16_t answered_api;                      // of the same
 };
 
 void wire_init(struct wire *w, struct sim *s, int client, struct node_loop *loop);

@@ -217,6 +217,7 @@ struct plan_client {
     uint32_t value_bytes; // most bytes of a record
     uint32_t in_flight;   // most requests under way
     int32_t acks;         // producers: -1, 1 or 0
+    uint32_t epochs;      // idempotent and transactional producers: left to a new producer id; 0: all
     bool compressed;      // producers: batches of drawn codecs
     unsigned site;        // the cluster that it uses
     enum plan_library library;

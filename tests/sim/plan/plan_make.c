@@ -248,6 +248,16 @@ static void draw_mirror(struct plan *p, struct plan_random *r)
         draw_paced_client(p, r, PLAN_TXN_PRODUCER, 0, 20);
 }
 
+static void draw_epochs(struct plan *p, struct plan_random *r)
+{
+    for (struct plan_client *c = p->clients; c < p->clients + p->clients_count; c++) {
+        bool has_id = c->kind == PLAN_IDEMPOTENT_PRODUCER || c->kind == PLAN_TXN_PRODUCER ||
+                      c->kind == PLAN_TXN_PRODUCER_V1;
+        if (has_id && plan_chance(r, 40))
+            c->epochs = (uint32_t)plan_between(r, 1, 4);
+    }
+}
+
 void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
 {
     static const struct plan_filter everything;
@@ -295,6 +305,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "mirror");
     if (f->mirror && p->mode == PLAN_SURVIVE)
         draw_mirror(p, &r);
+    r = plan_random_make(seed, "epochs");
+    draw_epochs(p, &r);
     r = plan_random_make(seed, "names");
     if (!p->mirror) // its pattern selects the plain ones
         draw_names(p, &r);

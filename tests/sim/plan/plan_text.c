@@ -151,6 +151,8 @@ void plan_print(const struct plan *p, FILE *to)
                 c->compressed ? " compressed=1" : "", c->site ? " site=1" : "");
         if (c->library)
             fprintf(to, " library=%d", (int)c->library);
+        if (c->epochs > 0)
+            fprintf(to, " epochs=%u", c->epochs);
         fputc('\n', to);
     }
     for (size_t i = 0; i < p->events_count; i++) {
@@ -262,6 +264,8 @@ static int read_client(struct reader *r)
             c.value_bytes = (uint32_t)n;
         else if (strcmp(word, "in-flight") == 0 && n >= 1)
             c.in_flight = (uint32_t)n;
+        else if (strcmp(word, "epochs") == 0 && n < INT16_MAX)
+            c.epochs = (uint32_t)n;
         else if (strcmp(word, "compressed") == 0)
             c.compressed = n != 0;
         else if (strcmp(word, "site") == 0 && n <= 1)

@@ -289,6 +289,7 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_TOLD:
     case NOTE_ASKED:
     case NOTE_WAITING:
+    case NOTE_REFUSED:
         break;
     }
     bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;

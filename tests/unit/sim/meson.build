@@ -16,6 +16,7 @@ groups = [
   'check_addresses',
   'check_disks',
   'check_elections',
+  'check_fatal_errors',
   'check_groups',
   'check_metadata',
   'check_quorum',
