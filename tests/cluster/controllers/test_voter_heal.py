@@ -57,6 +57,23 @@ def test_a_combined_node_keeps_its_partitions_whatever_happens_to_its_metadata(c
     assert brokers.produce('single-copy', wire.batch()) == 3
 
 
+@pytest.mark.slow
+def test_a_removed_voter_that_lost_its_vote_and_its_former_peers_is_told_how_to_join(cluster, tmp_path):
+    brokers = disaster.start(cluster, controllers=3, brokers=1)
+    node, gone, _ = brokers.controllers
+    for removed in node, gone:
+        kraft.admin(brokers.bootstrap, 'quorum', 'remove', str(removed.id))
+        removed.stop()
+    Path(node.data, disaster.METADATA_LOG, 'quorum-state').unlink()
+    disaster.wait_logged(node.start(wait=False), 'shows a leader, stop this controller, move __cluster_metadata-0 and meta.properties')
+    node.stop()
+    for name in disaster.METADATA_LOG, 'meta.properties':
+        shutil.move(Path(node.data, name), tmp_path)
+    node.format(cluster.cluster_id, '--no-initial-controllers', '--ignore-formatted')
+    disaster.wait_logged(node.start(wait=False), 'follows the quorum as an observer')
+    kraft.admin(brokers.bootstrap, 'quorum', 'add', '--node', str(node.id))
+
+
 def test_a_single_node_refuses_a_damaged_log_and_a_restore_names_what_it_drops(cluster):
     node = cluster.single()
     brokers = replicated.Brokers([node])

@@ -296,6 +296,34 @@ def test_each_wiped_voter_is_replaced_without_a_command(cluster):
 
 
 @pytest.mark.slow
+def test_the_old_disk_of_a_replaced_voter_does_not_displace_its_stopped_successor(cluster):
+    brokers = replicated.start(cluster, brokers=1, controllers=5, extra=QUICK)
+    before = wait_voters(brokers, [1, 2, 3, 4, 5])
+    node, witness = brokers.controllers[:2]
+    node.stop()
+    old_disk = shutil.copytree(node.data, f'{node.data}.old')
+    wipe(cluster, node)
+    successor = wait_voters(brokers, [1, 2, 3, 4, 5], without=[before[node.id]])[node.id]
+    node.stop()
+    shutil.rmtree(node.data)
+    shutil.move(old_disk, node.data)
+
+    def voters():
+        done = run(brokers, 'quorum describe --output json', check=False)
+        rows = json.loads(done.stdout)['replicas'] if done.returncode == 0 else []
+        return {r['directory_id']: r['role'] != 'observer' for r in rows}
+    node.start(wait=False)
+    kraft.wait_for('the old disk as an observer', lambda: before[node.id] in voters(), 60, 0.2)
+    wipe(cluster, witness)  # whose turn comes later
+
+    def witness_is_replaced():
+        now = voters()
+        return sum(now.values()) == 5 and before[witness.id] not in now and now
+    assert kraft.wait_for('the replacement of the witness', witness_is_replaced, 60, 0.2).get(successor)
+    run(brokers, f'quorum replace --node {node.id}')
+
+
+@pytest.mark.slow
 def test_a_successor_that_vanishes_holds_up_no_other_voter_and_a_later_controller_adds_it(cluster):
     brokers = replicated.start(cluster, brokers=1, controllers=4, extra=QUICK)
     directories = wait_voters(brokers, [1, 2, 3, 4])
