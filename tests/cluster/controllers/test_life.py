@@ -183,7 +183,7 @@ def test_a_cluster_grows_is_replaced_and_shrinks_without_losing_a_record(cluster
     site = Site(cluster, seed)
     site.admin('topics create events -p 3')
     with group_member(site) as read:
-        with Load(site, CLIENT) as load:
+        with Load(site, {**CLIENT, 'enable.idempotence': True}) as load:
             kraft.wait_for('a first record at the consumer', lambda: read)
             for stage in grow_to_three, separate_the_controllers, grow_to_five_voters, replace_the_machines, go_back_to_three:
                 stage(site)
