@@ -15,8 +15,7 @@
 #define ADVICE_NEW_IDENTITY                                                                                  \
     "stop this controller, move __cluster_metadata-0 and meta.properties to another place, format it with "  \
     "--no-initial-controllers --ignore-formatted, start it, and run kraft-admin quorum add, or quorum "      \
-    "replace "                                                                                               \
-    "if it is still listed"
+    "replace if it is still listed"
 
 // For a format with the metadata directory and the cluster id.
 #define ADVICE_IDENTIFY                                                                                      \

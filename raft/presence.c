@@ -47,7 +47,7 @@ static bool restore_directory(const struct quorum *q)
 static bool restore_state(struct quorum *q)
 {
     bool lacks_generation = q->generation > 0 && lacks(q, q->dir, "raft-generation");
-    bool lacks_vote = q->state.term > 0 && lacks(q, q->dir, "quorum-state");
+    bool lacks_vote = q->presence.had_state && lacks(q, q->dir, "quorum-state");
     if (!lacks_generation && !lacks_vote)
         return true;
     if (!restore_directory(q))

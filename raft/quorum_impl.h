@@ -166,6 +166,7 @@ struct hand_over {
 struct file_presence {
     mono_us look_at;   // the next time
     bool saw_snapshot; // the newest one had a file at some look
+    bool had_state;    // quorum-state was loaded or written; a new member has none until its term changes
     bool lacks_state;  // the files of term and vote are gone, and cannot be written
 };
 

@@ -74,6 +74,7 @@ int quorum__write_state(struct quorum *q, const struct quorum_state *s, struct e
 {
     // A voter that has missed the upgrade can vote for one that was added after it.
     bool dynamic = q->dynamic || !uuid_is_zero(s->voted_directory);
+    q->presence.had_state = true;
     return quorum_state_write(q->opts.fs, q->dir, dynamic, q->cluster_id, quorum__voters(q), s, msg);
 }
 

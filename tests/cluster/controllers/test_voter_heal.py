@@ -61,6 +61,7 @@ def test_a_combined_node_keeps_its_partitions_whatever_happens_to_its_metadata(c
 def test_a_removed_voter_that_lost_its_vote_and_its_former_peers_is_told_how_to_join(cluster, tmp_path):
     brokers = disaster.start(cluster, controllers=3, brokers=1)
     node, gone, _ = brokers.controllers
+    assert 'were deleted' not in disaster.log_of(node)  # a new voter has no quorum-state until its first election
     for removed in node, gone:
         kraft.admin(brokers.bootstrap, 'quorum', 'remove', str(removed.id))
         removed.stop()
@@ -70,7 +71,7 @@ def test_a_removed_voter_that_lost_its_vote_and_its_former_peers_is_told_how_to_
     for name in disaster.METADATA_LOG, 'meta.properties':
         shutil.move(Path(node.data, name), tmp_path)
     node.format(cluster.cluster_id, '--no-initial-controllers', '--ignore-formatted')
-    disaster.wait_logged(node.start(wait=False), 'follows the quorum as an observer')
+    disaster.wait_logged(node.start(wait=False), 'follows the quorum as an observer', count=2)
     kraft.admin(brokers.bootstrap, 'quorum', 'add', '--node', str(node.id))
 
 
