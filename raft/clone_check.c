@@ -30,10 +30,20 @@ static bool same_address(const struct quorum_endpoint *a, const struct quorum_en
 }
 
 // ---- the member that checks ----
+// A broker's registration decides for its node, and two judges could stop both twins. But twins of the only
+// voter each register with themselves.
+static bool is_judge(const struct quorum *q)
+{
+    const struct voter_set *set = quorum__voters(q);
+    const struct quorum_server *own = voter_set_find(set, q->self);
+    bool is_only_voter = own && own->role == RAFT_VOTER && voter_set_voters(set) == 1;
+    return q->opts.hooks.on_clone && (!q->opts.has_broker || is_only_voter);
+}
+
 static void schedule(struct quorum *q, const struct quorum_endpoint *address, mono_us delay)
 {
     struct clone_check *c = &q->clone_check;
-    if (c->step != CLONE_CHECK_IDLE || !q->opts.hooks.on_clone)
+    if (c->step != CLONE_CHECK_IDLE || !is_judge(q))
         return;
     c->step = CLONE_CHECK_DUE;
     c->address = *address;
@@ -58,7 +68,7 @@ static void dial_done(struct node_conn *conn, int err, void *data)
 static const struct quorum_endpoint *other_recorded_address(const struct quorum *q)
 {
     const struct quorum_server *own = voter_set_find(quorum__voters(q), q->self);
-    if (!own || own->voter.endpoints_count == 0 || !q->opts.hooks.on_clone)
+    if (!own || own->voter.endpoints_count == 0 || !is_judge(q))
         return NULL;
     const struct quorum_endpoint *recorded = transport_endpoint(q, &own->voter);
     return recorded->port == 0 || same_address(recorded, &q->opts.endpoint) ? NULL : recorded;

@@ -54,9 +54,8 @@
 #define RAFT_CLOCK_STEP_TICKS 3   // a longer gap in this member's own running counts as that long
 #define RAFT_UPGRADE_WAIT_MS 5000 // for the first dynamic snapshot, before an upgrade is answered without it
 #define RAFT_NO_QUORUM_MS 5000    // without a majority, until the first warning: voters seldom start together
-#define RAFT_NO_QUORUM_AGAIN_MS 30000                  // between further warnings
-#define RAFT_INTRODUCTION_TICKS 2                      // after a start, for the voters that are up to connect
-#define RAFT_CALLERS_MS (RAFT_DIAL_RETRY_MS_MAX + 500) // the same for voters that this member does not dial
+#define RAFT_NO_QUORUM_AGAIN_MS 30000 // between further warnings
+#define RAFT_INTRODUCTION_TICKS 2     // after a start, for the voters that are up to connect
 #define RAFT_OBJECTION_ELECTIONS 4    // election timeouts for the voter with the longest log to stand twice
 #define RAFT_FALL_BACK_TICKS 3        // of answers below a peer's match index, until the leader believes them
 #define RAFT_SALVAGE_ROUNDS 6         // loads at one start: each may find another kind of damage

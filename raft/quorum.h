@@ -76,7 +76,7 @@ struct quorum_hooks {
     // again.
     void (*on_cut_off)(void *data, bool cut_off);
     // Another process with this identity runs where the voters dial it (clone_check.c), so this one must end.
-    // NULL: this member never checks.
+    // NULL: this member never checks. See also quorum_opts.has_broker.
     void (*on_clone)(void *data, const char *reason);
     // quorum_shutdown is done: the log is closed and synced, no hook comes after this one. quorum_destroy is
     // allowed inside.
@@ -99,6 +99,7 @@ struct quorum_opts {
     uint32_t addresses_count;                 // of them
     struct quorum_endpoint endpoint;          // this node's own controller endpoint, as others reach it
     bool peers_are_authorized; // before quorum_accept, so only accepted connections may carry requests
+    bool has_broker;           // on this node; its registration then decides which of two clones stops
     bool disk_replaced; // static quorum: this node's disk was replaced on purpose, peers shall forget the old
                         // directory id
     uint32_t election_timeout_ms; // controller.quorum.election.timeout.ms; 0 = 1000. The heartbeat is a tenth

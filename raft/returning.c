@@ -65,30 +65,12 @@ static const struct peer *peer_of(const struct quorum *q, const struct quorum_vo
     return NULL;
 }
 
-static bool objects(const struct quorum *q, const struct peer *p, const struct log_tip *log)
-{
-    const struct peer_report *r = &p->report;
-    mono_us recent = RAFT_OBJECTION_ELECTIONS * 1000ULL * q->raft.election_timeout;
-    return r->has_tip && !reaches(q, log, r->tip) && transport_connected(p) && r->at != 0 &&
-           node_clock(q->opts.node) - r->at < recent;
-}
-
-// A log from before this member's addition does not name the voters. So it waits until they have dialled it,
-// and heeds everybody who has.
-static bool satisfies_callers(const struct quorum *q, const struct log_tip *log)
-{
-    LIST_FOR_EACH(it, &q->transport.peers)
-    {
-        if (objects(q, LIST_ENTRY(it, struct peer, node), log))
-            return false;
-    }
-    return node_clock(q->opts.node) - q->returning.started_at >= RAFT_CALLERS_MS * 1000ULL;
-}
-
 static struct survey survey(const struct quorum *q, const struct log_tip *log)
 {
     // A shortened log may name the voters of long ago.
     const struct voter_set *set = q->state.lost && q->known.voters ? q->known.voters : quorum__voters(q);
+    mono_us now = node_clock(q->opts.node),
+            recent = RAFT_OBJECTION_ELECTIONS * 1000ULL * q->raft.election_timeout;
     struct survey s = {0};
     for (uint32_t i = 0; set && i < set->count; i++) {
         if (set->servers[i].role != RAFT_VOTER || set->servers[i].voter.id == q->opts.id)
@@ -102,7 +84,8 @@ static struct survey survey(const struct quorum *q, const struct log_tip *log)
         s.answered++;
         s.witnesses += !r->lost;
         s.reached += reached;
-        s.objections += objects(q, p, log);
+        s.objections +=
+            r->has_tip && !reached && transport_connected(p) && r->at != 0 && now - r->at < recent;
         s.term = r->term > s.term ? r->term : s.term;
     }
     return s;
@@ -125,7 +108,8 @@ static bool is_complete(const struct quorum *q, const struct log_tip *log)
     bool above_floor = reaches(q, log, r->floor);
     if (q->state.lost == LOST_LOG)
         return r->floor_term != 0 ? above_floor : has_heard_all(q, &s) && s.reached == s.others;
-    if (!voter_set_find(quorum__voters(q), q->self) && !satisfies_callers(q, log))
+    // A voter had stored its own addition. So this disk has gone back, and does not know whom to ask how far.
+    if (!voter_set_find(quorum__voters(q), q->self))
         return false;
     bool waited = node_clock(q->opts.node) - r->started_at >= RAFT_INTRODUCTION_TICKS * 1000ULL * q->tick_ms;
     return (r->floor_term == 0 || above_floor) && s.objections == 0 && (waited || s.answered == s.others);

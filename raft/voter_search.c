@@ -85,7 +85,7 @@ void voter_search_report(struct quorum *q)
              "voters=%u unreachable=%s advice=\"start them, or list their new addresses in %s; %s\"", voters,
              strbuf_text(&names),
              q->dynamic ? "controller.quorum.bootstrap.servers" : "controller.quorum.voters",
-             quorum__is_unformed(q) ? "all of them need the same --initial-controllers list"
+             quorum__is_unformed(q) ? "in a new cluster, all of them need the same --initial-controllers list"
                                     : "if their disks are lost, " ADVICE_RECOVER);
     strbuf_fini(&names);
 }

@@ -198,10 +198,12 @@ static const char *address_of(struct controller *c, const struct image_broker *b
 }
 
 // A disk that was copied to another machine has the registered directory ids, but is known to end earlier.
+// Other brokers cannot reclaim an id, and Kafka's may send an old epoch after a start that was interrupted.
 static bool was_left_behind(const struct kp_broker_registration_request *in, const struct image_broker *old)
 {
-    return same_dirs(old, in) && !same_endpoints(old, in) && in->previous_broker_epoch >= 0 &&
-           in->previous_broker_epoch < old->epoch && !controller__kept_all_records(in, old);
+    return release_asking(in) >= RELEASE_0_4 && same_dirs(old, in) && !same_endpoints(old, in) &&
+           in->previous_broker_epoch >= 0 && in->previous_broker_epoch < old->epoch &&
+           !controller__kept_all_records(in, old);
 }
 
 static struct refusal check_superseded(struct controller *c, const struct kp_broker_registration_request *in,
@@ -214,7 +216,7 @@ static struct refusal check_superseded(struct controller *c, const struct kp_bro
     if (former_dirs_are_superseded(c->image, in->broker_id, in->log_dirs, in->log_dirs_count))
         why = "other log directories";
     else if (old && was_left_behind(in, old))
-        why = "a copy of these log directories";
+        why = "a copy of these log directories, or on those of which they are a backup";
     else
         return NO_REFUSAL;
     kp_tag_add_flag(&out->unknown_tags, KP_TAG_SUPERSEDED, c->arena);
@@ -284,6 +286,11 @@ static struct refusal check_registration(struct controller *c,
     return no;
 }
 
+static bool registers_dirs(struct controller *c)
+{
+    return controller__mv(c)->register_broker >= 3;
+}
+
 static void registration_record(struct controller *c, const struct kp_broker_registration_request *in,
                                 const struct image_broker *old, struct record_list *records)
 {
@@ -311,7 +318,7 @@ static void registration_record(struct controller *c, const struct kp_broker_reg
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
     COPY_FEATURES(c, r, in);
-    if (version >= 3 && in->log_dirs_count > 0) {
+    if (registers_dirs(c) && in->log_dirs_count > 0) {
         r->log_dirs = in->log_dirs;
         r->log_dirs_count = in->log_dirs_count;
     }
@@ -374,7 +381,8 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
             out->error_code = KE_REQUEST_TIMED_OUT; // more may be left: asked again, the next ones follow
             return;
         }
-        former_dirs_update(c->image, in->broker_id, in->log_dirs, in->log_dirs_count, records);
+        former_dirs_update(c->image, in->broker_id, in->log_dirs, in->log_dirs_count, registers_dirs(c),
+                           records);
     }
     bool promises_hold = controller__promises_hold(in, old);
     registration_record(c, in, old, records);
@@ -406,7 +414,7 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
         return;
     controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
     if (records->count + FORMER_DIRS_RECORDS_MAX + 1 < CONTROLLER_RECORDS_MAX)
-        former_dirs_update(c->image, b->id, NULL, 0, records);
+        former_dirs_update(c->image, b->id, NULL, 0, false, records);
     if (records->count + 1 < CONTROLLER_RECORDS_MAX)
         drain__set_mark(c->image, b->id, false, records);
     if (records->count + NODE_LISTENER_KINDS < CONTROLLER_RECORDS_MAX && !controller_is_voter(c, b->id))

@@ -104,14 +104,18 @@ static void make_room(const struct image_config *section, int32_t wanted, struct
         private_state_set(records, SECTION, entries[i].key, SLICE_NULL);
 }
 
+static struct slice value_of(const struct image *img, const char *state, struct arena *arena)
+{
+    return slice_str(arena_printf(arena, "%s %lld", state, (long long)image_offset(img)));
+}
+
 void former_dirs_update(const struct image *img, broker_id id, const struct uuid *dirs, int32_t count,
-                        struct record_list *records)
+                        bool registered, struct record_list *records)
 {
     const struct image_config *section = private_state_section(img, SECTION);
     const struct image_broker *old = image_broker(img, id);
     bool is_new_machine = count > 0 && !are_of_present_machine(img, id, dirs, counted(count));
-    struct slice value = slice_str(arena_printf(
-        records->arena, "%s %lld", is_new_machine ? SUPERSEDED : ABSENT, (long long)image_offset(img)));
+    struct slice value = value_of(img, is_new_machine ? SUPERSEDED : ABSENT, records->arena);
     char key[KEY_BYTES];
 
     struct uuid leaving[FORMER_DIRS_OF_ONE_MAX];
@@ -122,10 +126,14 @@ void former_dirs_update(const struct image *img, broker_id id, const struct uuid
     for (int32_t i = 0; is_new_machine && i < section->entries_count && i < FORMER_DIRS_MAX; i++)
         if (is_of(section->entries[i].key, id) && says(section->entries[i].value, ABSENT))
             private_state_set(records, SECTION, section->entries[i].key, value);
-    make_room(section, leaving_count, records);
+    make_room(section, leaving_count + (registered ? 0 : counted(count)), records);
     for (int32_t i = 0; i < leaving_count; i++)
         private_state_set(records, SECTION, key_of(id, leaving[i], key), value);
-    for (int32_t i = 0; i < counted(count); i++)
-        if (!slice_is_null(private_state_get(img, SECTION, key_of(id, dirs[i], key))))
+    for (int32_t i = 0; i < counted(count); i++) {
+        struct slice stored = private_state_get(img, SECTION, key_of(id, dirs[i], key));
+        if (!registered)
+            private_state_set(records, SECTION, slice_str(key), value_of(img, ABSENT, records->arena));
+        else if (!slice_is_null(stored))
             private_state_set(records, SECTION, slice_str(key), SLICE_NULL);
+    }
 }

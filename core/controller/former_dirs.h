@@ -13,13 +13,15 @@
 
 #define FORMER_DIRS_MAX 1024      // in the cluster; absent ones make room first, then the oldest
 #define FORMER_DIRS_OF_ONE_MAX 64 // that count of a registration; log.dirs has no more
-#define FORMER_DIRS_RECORDS_MAX (FORMER_DIRS_MAX + 3 * FORMER_DIRS_OF_ONE_MAX) // appended by one call
+#define FORMER_DIRS_RECORDS_MAX (FORMER_DIRS_MAX + 4 * FORMER_DIRS_OF_ONE_MAX) // appended by one call
 
 // Whether these are the directories of a machine that another has replaced.
 bool former_dirs_are_superseded(const struct image *img, broker_id id, const struct uuid *dirs,
                                 int32_t count);
 // Appends the records that go with a registration of these directories. None stands for an unregistration.
+// `registered`: its record holds them. Before metadata.version 3.7 it does not, and they are stored as
+// absent.
 void former_dirs_update(const struct image *img, broker_id id, const struct uuid *dirs, int32_t count,
-                        struct record_list *records);
+                        bool registered, struct record_list *records);
 
 #endif

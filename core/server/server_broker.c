@@ -648,7 +648,8 @@ static int32_t if_set(const struct server_config *c, const char *key, int32_t va
 void server_broker_start(struct server *s)
 {
     const struct server_config *c = s->config;
-    bool reclaims = server_identity_check(s);
+    server_identity_check(s);
+    bool reclaims = server_identity_reclaim(s);
     s->heartbeats =
         server_open_channel(s, s->broker_loop, "heartbeat", c->broker_session_ms / 2, on_heartbeat_line);
     s->forwards = server_open_channel(s, s->broker_loop, "forward", REQUEST_TIMEOUT_MS, on_found);

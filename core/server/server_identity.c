@@ -6,7 +6,6 @@
 // register although it was superseded. It counts for one start, so it cannot be forgotten there.
 #include "core/server/server_priv.h"
 
-#include "core/server/replicas/replica_manager.h"
 #include "storage/layout.h"
 #include "storage/small_file.h"
 
@@ -23,19 +22,18 @@ static uint32_t dirs_count(const struct server *s)
     return s->config->is_broker ? s->config->log_dirs_count : 1;
 }
 
-// NULL: it is offline.
-static const char *dir_at(const struct server *s, uint32_t index)
-{
-    if (!s->config->is_broker)
-        return s->config->metadata_log_dir;
-    return replica_manager_dir_is_online(s->broker.replicas, index) ? s->config->log_dirs[index] : NULL;
-}
-
 static bool has_file(const struct server *s, const char *dir, const char *name)
 {
     char path[LAYOUT_PATH_BYTES];
     struct vfs_stat st;
     return dir && layout_join(path, dir, name) && s->opts.fs->ops->stat(s->opts.fs, path, &st) == 0;
+}
+
+// NULL: its disk has failed or is not mounted.
+static const char *dir_at(const struct server *s, uint32_t index)
+{
+    const char *dir = s->config->is_broker ? s->config->log_dirs[index] : s->config->metadata_log_dir;
+    return has_file(s, dir, "meta.properties") ? dir : NULL;
 }
 
 // The first directory that has the file; NULL none.
@@ -62,20 +60,25 @@ static void remove_everywhere(const struct server *s, const char *name)
     }
 }
 
-bool server_identity_check(const struct server *s)
+// The broker may be reclaiming the id meanwhile, so the files are read in the order opposite to their
+// removal.
+void server_identity_check(const struct server *s)
 {
-    if (dir_with(s, RECLAIM_NAME)) {
-        log_warn(s->log, "server", "reclaiming the node id from the machine that replaced this one",
-                 "node=%d", s->config->id);
-        remove_everywhere(s, REPLACED_NAME);
-        remove_everywhere(s, RECLAIM_NAME);
-        return true;
-    }
-    const char *marked = dir_with(s, REPLACED_NAME);
+    const char *marked = dir_with(s, RECLAIM_NAME) ? NULL : dir_with(s, REPLACED_NAME);
     if (marked)
         node_stop(s->node, "another machine has taken over as %s %d, as %s/" REPLACED_NAME " says. " ADVICE,
                   s->config->is_broker ? "broker" : "controller", s->config->id, marked, marked);
-    return false;
+}
+
+bool server_identity_reclaim(const struct server *s)
+{
+    if (!dir_with(s, RECLAIM_NAME))
+        return false;
+    log_warn(s->log, "server", "reclaiming the node id from the machine that replaced this one", "node=%d",
+             s->config->id);
+    remove_everywhere(s, REPLACED_NAME);
+    remove_everywhere(s, RECLAIM_NAME);
+    return true;
 }
 
 void server_identity_give_up(void *server, const char *reason)

@@ -270,8 +270,8 @@ struct controller_channel *server_open_channel(struct server *s, struct node_loo
                                                uint32_t answer_ms, void (*found)(void *data, node_id active));
 
 // ---- server_identity.c ----
-// Stops a node whose id is known to be another machine's. True: the operator reclaims it with this start.
-bool server_identity_check(const struct server *s);
+void server_identity_check(const struct server *s); // stops a node whose id is known to be another machine's
+bool server_identity_reclaim(const struct server *s); // true: the operator wants the id back; call it once
 void server_identity_give_up(void *server, const char *reason); // marks the directories and stops the node
 
 #endif

@@ -19,9 +19,12 @@ static struct kp_quorum_standing own_standing(struct controller_node *cn, struct
 {
     struct quorum_description *d = arena_alloc(arena, sizeof *d);
     quorum_describe(cn->quorum, d);
+    if (cn->other_quorums.process == 0)
+        cn->other_quorums.process = (int64_t)(node_random_u64(cn->opts.node) | 1);
     struct kp_quorum_standing own = {.cluster_id = cn->opts.controller->cluster_id,
                                      .node_id = cn->opts.controller->id,
                                      .directory_id = cn->directory_id,
+                                     .process = cn->other_quorums.process,
                                      .leader_id = -1,
                                      .leader_epoch = d->term,
                                      .has_log = quorum_log_end(cn->quorum) > 0,
@@ -65,8 +68,11 @@ static int32_t count_common_voters(const struct kp_quorum_standing *a, const str
     return count;
 }
 
+// Of two different processes. If both lead under one identity, one is a clone.
 static bool have_same_leader(const struct kp_quorum_standing *a, const struct kp_quorum_standing *b)
 {
+    if (a->leader_id == a->node_id && b->leader_id == b->node_id)
+        return false;
     return a->leader_id == b->leader_id &&
            (uuid_is_zero(a->leader_directory_id) || uuid_is_zero(b->leader_directory_id) ||
             uuid_equal(a->leader_directory_id, b->leader_directory_id));
@@ -139,7 +145,7 @@ void other_quorums_note(struct controller_node *cn, struct slice standing, struc
     struct kp_quorum_standing own = own_standing(cn, &arena);
     if (kp_quorum_standing_decode(&peer, &in, 0) == 0 && peer.node_id >= 0 &&
         peer.voters_count <= QUORUM_SERVERS_MAX && slice_equal(peer.cluster_id, own.cluster_id) &&
-        (peer.node_id != own.node_id || !uuid_equal(peer.directory_id, own.directory_id))) {
+        peer.process != own.process) {
         if (own.leader_id >= 0 && peer.leader_id >= 0)
             compare_leaders(cn, &own, &peer, host);
         if (!own.has_log)

@@ -21,6 +21,7 @@ struct dissenter {
 
 // Starts zeroed.
 struct other_quorums {
+    int64_t process; // in this controller's standing; 0 until the first
     struct dissenter dissenters[OTHER_QUORUMS_MAX];
     // What others have said while this controller had no log.
     bool has_met, has_met_log, has_met_voters;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// One probe for each listed name, which walks through that name's addresses.
+// One probe for each listed name and each voter's, which walks through that name's addresses.
 //
 // A probe begins at the second address and ends at the first. If there is no second one, and the name is that
 // of this node or of a connected voter, it is done without a connection. So a sound cluster makes none.
@@ -30,6 +30,8 @@ struct quorum_search {
     struct controller_node *cn;
     struct node_timer timer;
     mono_us round_at, explain_at; // the next ones
+    struct voter_directory *directory;
+    unsigned configured; // the first probes; the others are of the voters
     unsigned count;
     struct probe probes[];
 };
@@ -101,6 +103,37 @@ static void line_lost(struct peer_line *l, int err, bool was_ready)
         go_on(p, err == ERR_RESOLVE || p->address >= QUORUM_SERVERS_MAX);
 }
 
+static void add_probe(struct quorum_search *s, const struct controller_endpoint *at)
+{
+    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost};
+    for (const struct probe *p = s->probes; p < s->probes + s->count; p++)
+        if (p->at.port == at->port && strcmp(p->at.host, at->host) == 0)
+            return;
+    struct probe *p = &s->probes[s->count++];
+    *p = (struct probe){.search = s, .at = *at};
+    peer_line_init(&p->line, &(struct peer_line_opts){.loop = s->cn->opts.loop,
+                                                      .ops = &ops,
+                                                      .client_id = "kraft-quorum-search",
+                                                      .connect_timeout_ms = STEP_MS,
+                                                      .versions_timeout_ms = STEP_MS,
+                                                      .frame_bytes_max = RESPONSE_BYTES_MAX,
+                                                      .security = s->directory->security});
+}
+
+static void renew_voters(struct quorum_search *s)
+{
+    for (unsigned i = s->configured; i < s->count; i++)
+        if (s->probes[i].line.state != PEER_LINE_CLOSED)
+            return;
+    unsigned count;
+    struct known_voter *voters = voter_directory_get(s->directory, &count);
+    s->count = s->configured;
+    for (unsigned i = 0; i < count && i < QUORUM_SERVERS_MAX; i++)
+        if (voters[i].at.port != 0)
+            add_probe(s, &voters[i].at);
+    mem_free(voters);
+}
+
 static void tick(struct node_timer *t)
 {
     struct quorum_search *s = LIST_ENTRY(t, struct quorum_search, timer);
@@ -116,43 +149,23 @@ static void tick(struct node_timer *t)
         !(quorum_is_active(cn->quorum) && (now >= s->round_at || other_quorums_are_suspected(cn))))
         return;
     s->round_at = now + ROUND_US;
+    renew_voters(s);
     for (struct probe *p = s->probes; p < s->probes + s->count; p++)
         if (p->line.state == PEER_LINE_CLOSED)
             dial(p, 1);
 }
 
-static void add_probe(struct quorum_search *s, const struct controller_endpoint *at,
-                      const struct dial_security *security)
-{
-    static const struct peer_line_ops ops = {.ready = line_ready, .lost = line_lost};
-    for (const struct probe *p = s->probes; p < s->probes + s->count; p++)
-        if (p->at.port == at->port && strcmp(p->at.host, at->host) == 0)
-            return;
-    struct probe *p = &s->probes[s->count++];
-    *p = (struct probe){.search = s, .at = *at};
-    peer_line_init(&p->line, &(struct peer_line_opts){.loop = s->cn->opts.loop,
-                                                      .ops = &ops,
-                                                      .client_id = "kraft-quorum-search",
-                                                      .connect_timeout_ms = STEP_MS,
-                                                      .versions_timeout_ms = STEP_MS,
-                                                      .frame_bytes_max = RESPONSE_BYTES_MAX,
-                                                      .security = security});
-}
-
 struct quorum_search *quorum_search_start(struct controller_node *cn, struct voter_directory *directory)
 {
-    unsigned count = 0;
-    struct known_voter *voters =
-        quorum_log_end(cn->quorum) == 0 ? voter_directory_get(directory, &count) : NULL;
-    struct quorum_search *s = mem_zalloc(sizeof *s + (directory->places_count + count) * sizeof *s->probes);
+    struct quorum_search *s =
+        mem_zalloc(sizeof *s + (directory->places_count + QUORUM_SERVERS_MAX) * sizeof *s->probes);
     s->cn = cn;
+    s->directory = directory;
     s->timer.fire = tick;
     s->explain_at = node_now(cn->opts.loop) + FIRST_EXPLANATION_US;
     for (unsigned i = 0; i < directory->places_count; i++)
-        add_probe(s, &directory->places[i], directory->security);
-    for (unsigned i = 0; i < count; i++)
-        add_probe(s, &voters[i].at, directory->security);
-    mem_free(voters);
+        add_probe(s, &directory->places[i]);
+    s->configured = s->count;
     node_timer_start(cn->opts.loop, &s->timer, TICK_MS);
     return s;
 }

@@ -2,11 +2,13 @@
 """What a node decides from its log and its peers: where the voters are, which role its directory had, and why no quorum forms."""
 import json
 import pathlib
+import shutil
 import signal
 import subprocess
 
 import pytest
 
+import disaster
 import image
 import kraft
 import quorum
@@ -171,6 +173,35 @@ def test_quorums_behind_one_name_find_each_other_and_a_new_node_finds_the_one_th
     joining.format(cluster.cluster_id, '--no-initial-controllers')
     joining.start(wait=False, prefix=prefix)  # the name's first address is its own
     kraft.admin(leaders[1].address, 'quorum', 'add', '1')
+
+
+@pytest.mark.slow
+def test_copies_of_a_single_node_that_have_each_run_alone_find_each_other(cluster, headless):
+    (first, copy, _), prefix = headless
+    copy.id = first.id
+    first.format(cluster.cluster_id, '--standalone')
+    copy.write_config()
+    shutil.copytree(first.data, copy.data)
+    copy.start(wait=False, prefix=prefix)
+    disaster.wait_logged(copy, "updated this voter's endpoint")
+    first.start(wait=False, prefix=prefix)
+    for node in first, copy:
+        kraft.wait_for('the report', lambda: 'belongs to another quorum' in health_of(node).stdout, step=0.2)
+
+
+@pytest.mark.slow
+def test_a_voter_that_no_file_lists_is_reported_when_it_founds_its_own_quorum(cluster):
+    first = cluster.single(extra=QUICK)
+    _, node = (join(cluster, i, COMBINED, first) for i in (2, 3))
+    for i in '23':
+        kraft.admin(first.address, 'quorum', 'add', i)
+    node.stop()
+    shutil.rmtree(node.data)
+    node.bootstrap = address_of(node)
+    node.format(cluster.cluster_id, '--standalone')
+    node.start()
+    for side in first, node:
+        kraft.wait_for('the report', lambda: 'belongs to another quorum' in health_of(side).stdout, step=0.2)
 
 
 @pytest.mark.slow

@@ -73,6 +73,37 @@ def test_a_disk_that_was_not_mounted_for_one_start_comes_back_with_its_records(c
     assert brokers.produce('t', wire.batch()) == 1
 
 
+def test_a_replaced_machine_is_refused_where_registrations_hold_no_directories(cluster):
+    (controller,), (old,) = quorum.build(cluster, 1, 1, static=True, options=[['--release-version', '3.6']])
+    kraft.start_all([controller, old])
+    old.stop()
+    old.start().stop()
+    new = twin_of(cluster, old)
+    new.format(cluster.cluster_id)
+    new.start().stop()
+    assert 'This machine or disk was replaced' in last_words(old.start(wait=False))
+    new.start()
+
+
+def test_a_backup_at_another_address_runs_once_it_has_reclaimed_the_id(cluster):
+    brokers = replicated.start(cluster, brokers=1)
+    lost, restored = brokers[11], twin_of(cluster, brokers[11])
+    lost.stop()
+    shutil.copytree(lost.data, restored.data)
+    lost.start().stop()
+    assert 'of which they are a backup' in last_words(restored.start(wait=False))
+    reclaim(restored).start()
+
+
+def test_a_clone_of_a_single_node_stops(cluster):
+    holder = cluster.single()
+    clone = twin_of(cluster, holder)
+    with kraft.frozen(holder):
+        shutil.copytree(holder.data, clone.data)
+    assert f'Another process is controller 1, at {kraft.HOST}:{holder.controller_port}' in last_words(clone.start(wait=False))
+    quorum.create_topic(holder, 'later')
+
+
 def test_a_clone_of_a_running_broker_stops(cluster):
     brokers = replicated.start(cluster, brokers=1, extra={'broker.session.timeout.ms': 600000})
     holder, clone = brokers[11], twin_of(cluster, brokers[11])

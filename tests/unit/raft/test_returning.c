@@ -244,23 +244,17 @@ static struct world_disk *add_last(struct cluster *c)
 // Its log does not name it, and the other voter can win no election without it.
 static void one_of_two_voters_heals_from_before_its_own_addition(void **state)
 {
-    for (unsigned damaged = 0; damaged < 2; damaged++) {
-        struct cluster *c = running(3, (struct cluster_opts){.voters = 1, .servers = 2, .dynamic = true});
-        struct world_disk *before = add_last(c);
-        cluster_crash(c, 1, false);
-        cluster_run(c, 5000);
-        if (damaged)
-            assert_int_equal(vfs_faulty_corrupt(disk(c, 1), files_of(c, 1, ".log").paths[0], 1500, 1), 0);
-        else
-            world_disk_restore(c->servers[1].host, before);
-        world_disk_free(c->w, before);
-        start_forgetful(c, 1);
-        assert_null(voter_set_find(quorum__voters(c->servers[1].q), c->servers[1].q->self));
-        expect_healed(c, 1);
-    }
+    struct cluster *c = running(3, (struct cluster_opts){.voters = 1, .servers = 2, .dynamic = true});
+    world_disk_free(c->w, add_last(c));
+    cluster_crash(c, 1, false);
+    cluster_run(c, 5000);
+    assert_int_equal(vfs_faulty_corrupt(disk(c, 1), files_of(c, 1, ".log").paths[0], 1500, 1), 0);
+    start_forgetful(c, 1);
+    assert_null(voter_set_find(quorum__voters(c->servers[1].q), c->servers[1].q->self));
+    expect_healed(c, 1);
 }
 
-static void a_disk_from_before_its_addition_votes_for_the_longest_log_in_sight(void **state)
+static void a_disk_from_before_its_addition_elects_no_lagging_voter(void **state)
 {
     for (uint64_t seed = 10; seed < 20; seed++) {
         struct cluster *c = running(seed, (struct cluster_opts){.voters = 2, .servers = 3, .dynamic = true});
@@ -275,6 +269,7 @@ static void a_disk_from_before_its_addition_votes_for_the_longest_log_in_sight(v
         world_disk_free(c->w, before);
         cluster_start(c, 1 - leader);
         start_forgetful(c, 2);
+        assert_false(cluster_wait_active(c, 20000));
         cluster_start(c, leader);
         assert_true(cluster_wait_active(c, 20000));
         assert_int_equal(cluster_active(c), leader);
@@ -499,7 +494,7 @@ TEST_GROUP("returning")
         cmocka_unit_test(a_crash_during_the_salvage_loses_no_restriction),
         cmocka_unit_test(one_of_two_voters_heals),
         cmocka_unit_test(one_of_two_voters_heals_from_before_its_own_addition),
-        cmocka_unit_test(a_disk_from_before_its_addition_votes_for_the_longest_log_in_sight),
+        cmocka_unit_test(a_disk_from_before_its_addition_elects_no_lagging_voter),
         cmocka_unit_test(the_first_voter_does_not_lead_alone_again),
         cmocka_unit_test(an_upgraded_quorum_heals_without_its_list_of_voters),
         cmocka_unit_test(a_voter_without_its_vote_and_its_voters_asks_to_be_replaced),

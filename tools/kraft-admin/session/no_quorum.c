@@ -42,11 +42,12 @@ static void explain(const struct kp_describe_voters_response *r, struct errmsg *
             strbuf_printf(&missing, "%s%d (" SLICE_FMT ":%u: " SLICE_FMT ")", missing.len ? ", " : "",
                           v->node_id, SLICE_ARG(v->host), v->port, SLICE_ARG(v->error));
     if (lacks_majority(r) && has_never_formed(r))
-        (void)err_set(out, ERR_TIMEOUT,
-                      "no active controller: %d of %d voters answer, and none of them has had a leader yet. "
-                      "Start these controllers: %.260s. If this is a new cluster and they run, format all "
-                      "controllers again with one --initial-controllers list",
-                      count_answering(r), r->voters_count, strbuf_text(&missing));
+        (void)err_set(
+            out, ERR_TIMEOUT,
+            "no active controller: %d of %d voters answer, and none of them has had a leader yet. "
+            "Start these controllers: %.200s. Only if this cluster has never run and they do, "
+            "move their directories away and format all of them again with one --initial-controllers list",
+            count_answering(r), r->voters_count, strbuf_text(&missing));
     else if (lacks_majority(r))
         (void)err_set(
             out, ERR_TIMEOUT,

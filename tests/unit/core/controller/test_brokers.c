@@ -247,7 +247,9 @@ static void a_disk_that_was_copied_to_another_machine_is_superseded(void **state
     assert_int_equal(cluster_register(k, in), KE_NONE);
     in = start_on(k, 1, 0);
     in->previous_broker_epoch = left_at;
-    assert_non_null(strstr(refuse(k, in), "a copy of these log directories, at elsewhere:9092"));
+    assert_non_null(
+        strstr(refuse(k, in),
+               "a copy of these log directories, or on those of which they are a backup, at elsewhere:9092"));
     in->listeners[0].host = SLICE_LIT("elsewhere"); // a backup that is put back
     assert_int_equal(cluster_register(k, in), KE_NONE);
 }
