@@ -326,6 +326,15 @@ static void return_old_voters(struct run *r, struct run_recovery *rec)
     }
 }
 
+// An observer needs no rejoin, so it can be made a voter of the new quorum, and lead it, before its turn.
+void run_recovery_note(struct run *r, const struct sim_note *n)
+{
+    static const char words[] = "state=leader term=";
+    const char *said = n->kind == NOTE_LOG && n->node && n->node->superseded ? strstr(n->text, words) : NULL;
+    if (said && strtol(said + strlen(words), NULL, 10) > r->recovery->generation)
+        n->node->superseded = false;
+}
+
 static void on_gather(struct run *r, void *data, uint64_t number)
 {
     struct run_recovery *rec = data;

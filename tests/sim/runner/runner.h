@@ -221,6 +221,7 @@ void run_pauses_free(struct run *r);
 void run_show_hung_disks(struct run *r);
 // recovery.c: a new quorum is founded.
 void run_recover(struct run *r, const struct plan_event *e);
+void run_recovery_note(struct run *r, const struct sim_note *n);
 bool run_recovery_is_open(const struct run *r);
 void run_recovery_free(struct run *r);
 // mirror.c: the operator of both clusters, and the network between them. `r` is site 0, except for the fault.

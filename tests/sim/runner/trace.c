@@ -110,6 +110,7 @@ static const char *const note_words[] = {
     [NOTE_CALM] = "calm",
     [NOTE_WELL] = "well",
     [NOTE_IDLE] = "idle",
+    [NOTE_REFUSED] = "refused",
     [NOTE_REST] = "rest",
     [NOTE_LOG] = "log",
     [NOTE_FAULT] = "fault",
@@ -249,6 +250,9 @@ void run_trace_note(struct run *r, const struct sim_note *n)
         add_partition(&b, n);
         add(&b, " %" PRId64 " error %d", n->offset, n->error);
         break;
+    case NOTE_REFUSED:
+        add(&b, " api %d error %d", n->refusal->api, n->error);
+        break;
     case NOTE_SHARE:
         add_share(&b, n->share);
         break;
@@ -289,7 +293,6 @@ void run_trace_note(struct run *r, const struct sim_note *n)
     case NOTE_TOLD:
     case NOTE_ASKED:
     case NOTE_WAITING:
-    case NOTE_REFUSED:
         break;
     }
     bool traffic = n->kind >= NOTE_PRODUCE_SENT && n->kind <= NOTE_TXN;
@@ -311,6 +314,7 @@ void sim_note(struct sim *s, const struct sim_note *n)
         run_truth_logged(r, n);
     run_loss_note(r, n);
     run_pauses_note(r, n);
+    run_recovery_note(r, n);
     if (s->checks)
         sim_checks_note(s->checks, n);
     run_life_note(r, n);

@@ -143,14 +143,28 @@ static struct plan small_plan(uint64_t seed, bool combined)
                      .data_loops = 1 + (seed & 2),
                      .segment_bytes = 20000,
                      .snapshot_bytes = 5000};
-    p.clients[0] = (struct plan_client){PLAN_PRODUCER, 50, 5, 200, 3, -1, false, 0};
-    p.clients[1] = (struct plan_client){PLAN_PRODUCER, 50, 5, 200, 3, 1, true, 0};
-    p.clients[2] = (struct plan_client){PLAN_PRODUCER, 50, 5, 200, 3, 0, false, 0};
-    p.clients[3] = (struct plan_client){PLAN_IDEMPOTENT_PRODUCER, 20, 5, 200, 8, -1, true, 0};
-    p.clients[4] = (struct plan_client){PLAN_CONSUMER, 30, 0, 0, 0, 0, false, 0};
-    p.clients[5] = (struct plan_client){PLAN_CONSUMER, 30, 0, 0, 0, 0, false, 0};
-    p.clients[6] = (struct plan_client){PLAN_ADMIN, 300, 0, 0, 0, 0, false, 0};
-    p.clients[7] = (struct plan_client){PLAN_GHOST, 100, 0, 0, 0, 0, false, 0};
+    p.clients[0] = (struct plan_client){
+        .kind = PLAN_PRODUCER, .pace_ms = 50, .batch = 5, .value_bytes = 200, .in_flight = 3, .acks = -1};
+    p.clients[1] = (struct plan_client){.kind = PLAN_PRODUCER,
+                                        .pace_ms = 50,
+                                        .batch = 5,
+                                        .value_bytes = 200,
+                                        .in_flight = 3,
+                                        .acks = 1,
+                                        .compressed = true};
+    p.clients[2] = (struct plan_client){
+        .kind = PLAN_PRODUCER, .pace_ms = 50, .batch = 5, .value_bytes = 200, .in_flight = 3, .acks = 0};
+    p.clients[3] = (struct plan_client){.kind = PLAN_IDEMPOTENT_PRODUCER,
+                                        .pace_ms = 20,
+                                        .batch = 5,
+                                        .value_bytes = 200,
+                                        .in_flight = 8,
+                                        .acks = -1,
+                                        .compressed = true};
+    p.clients[4] = (struct plan_client){.kind = PLAN_CONSUMER, .pace_ms = 30};
+    p.clients[5] = (struct plan_client){.kind = PLAN_CONSUMER, .pace_ms = 30};
+    p.clients[6] = (struct plan_client){.kind = PLAN_ADMIN, .pace_ms = 300};
+    p.clients[7] = (struct plan_client){.kind = PLAN_GHOST, .pace_ms = 100};
     p.clients_count = 8;
     return p;
 }
