@@ -15,12 +15,17 @@ void liveness_init(struct liveness *l, uint32_t period_ms)
     *l = (struct liveness){.period = (int64_t)period_ms * 1000};
 }
 
+void liveness_ignore_reply(struct liveness *l)
+{
+    l->overdue = l->asked != 0;
+}
+
 void liveness_forget(struct liveness *l)
 {
     l->state = PEER_UNKNOWN;
     l->trusted = false;
     l->one_way_in = 0;
-    l->overdue = l->asked != 0; // that reply would measure an outage
+    liveness_ignore_reply(l);
 }
 
 // The threads that report events read the clock at different moments, so `now` may be slightly behind.

@@ -52,7 +52,8 @@ static inline bool peer_is_missed(enum peer_state state)
 }
 
 void liveness_init(struct liveness *l, uint32_t period_ms);
-void liveness_forget(struct liveness *l); // back to UNKNOWN, until the next round trip
+void liveness_ignore_reply(struct liveness *l); // the one that is owed, which would measure an outage
+void liveness_forget(struct liveness *l);       // back to UNKNOWN, until the next round trip
 
 void liveness_heard(struct liveness *l, mono_us now);        // on the observer's own connection to it
 void liveness_fetched(struct liveness *l, mono_us now);      // the fetch that was due has come

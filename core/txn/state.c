@@ -10,6 +10,8 @@
 #include "core/protocol/gen/transaction_log_key.h"
 #include "core/protocol/kraft_tags.h"
 
+#define EXPIRY_GRACE_MS 3600000 // as long as Kafka waits between two looks for expired ids
+
 struct txn *txn_find(struct shard *s, struct shard_call *call, struct slice id)
 {
     struct txn *t = hmap_get(&txn_shard_of(s)->txns, id);
@@ -103,6 +105,15 @@ static int64_t remaining_ms(const struct shard *s, time_ms since, int64_t period
     return since <= s->wall - period_ms ? 0 : period_ms - (s->wall - since);
 }
 
+// An expiry ends the producer. So a new coordinator, whose clock may be ahead, first lets it show itself.
+static int64_t ms_until_expiry(struct shard *s, const struct txn *t)
+{
+    int64_t period_ms = txn_shard_of(s)->expiration_ms;
+    int64_t least_ms = period_ms < EXPIRY_GRACE_MS ? period_ms : EXPIRY_GRACE_MS;
+    int64_t ms = remaining_ms(s, t->updated_at, period_ms);
+    return ms > least_ms ? ms : least_ms;
+}
+
 static void schedule(struct shard *s, struct txn *t)
 {
     if (txn_is_ending(t))
@@ -110,8 +121,7 @@ static void schedule(struct shard *s, struct txn *t)
     else if (t->state == TXN_ONGOING)
         shard_timer_start(s, &t->timer, remaining_ms(s, t->started_at, t->timeout_ms), txn_time_out);
     else
-        shard_timer_start(s, &t->timer, remaining_ms(s, t->updated_at, txn_shard_of(s)->expiration_ms),
-                          expire);
+        shard_timer_start(s, &t->timer, ms_until_expiry(s, t), expire);
 }
 
 static bool may_enter(const struct txn *t, enum txn_state state)

@@ -442,6 +442,8 @@ static void update_peer(struct peer *p, const struct image_broker *b, bool judgi
         p->backoff = (struct rejoin_backoff){.removals = 0};
     } else if (judged && !p->judged) {
         liveness_forget(&p->liveness);
+    } else if (!judged && p->judged) {
+        liveness_ignore_reply(&p->liveness);
     }
     p->epoch = epoch;
     p->judged = judged;

@@ -506,7 +506,8 @@ static int check_entries(const struct image_config *c, void *data)
     copy_text(name, c->name);
     if (c->type != CONFIG_RESOURCE_TOPIC && strcmp(name, "recovery") == 0)
         return 0; // written when a quorum is founded, and in no batch
-    const struct image_topic *t = image_topic_named(l->img, c->name);
+    const struct image_topic *t =
+        c->type == CONFIG_RESOURCE_TOPIC ? image_topic_named(l->img, c->name) : NULL;
     const struct topic_life *life = t ? life_of(m, topic_id(t)) : NULL;
     if (c->type == CONFIG_RESOURCE_TOPIC && !life)
         sim_fail(m->sim, DURABLE, "topic %s is gone, but its configs are not", name);

@@ -33,11 +33,11 @@ static const struct pause_fault stops[] = {
 static const struct pause_fault deaths[] = {
     {PLAN_CRASH, LEADER, ALL, 0, 0}, {PLAN_CRASH, FOLLOWER, ALL, 0, 0}, {0}};
 static const struct pause_fault silent_follower[] = {
-    {PLAN_PAUSE, FOLLOWER, ALL, 0, 0},
-    {PLAN_POWER, FOLLOWER, ALL, 1, 0},
-    {PLAN_CUT, FOLLOWER, ALL, 0, 0},
-    {PLAN_CUT_ONE_WAY, FOLLOWER, ALL, 0, 0},
-    {PLAN_CUT_ONE_WAY, FOLLOWER, ALL, 1, 0},
+    {PLAN_PAUSE, FOLLOWER, ALL, 0, 0},       {PLAN_POWER, FOLLOWER, ALL, 1, 0},
+    {PLAN_CUT, FOLLOWER, ALL, 0, 0},         {PLAN_CUT_ONE_WAY, FOLLOWER, ALL, 0, 0},
+    {PLAN_CUT_ONE_WAY, FOLLOWER, ALL, 1, 0}, {0},
+};
+static const struct pause_fault cut_follower[] = {
     {PLAN_CUT, FOLLOWER, LEADER, 0, 0},
     {PLAN_CUT_ONE_WAY, FOLLOWER, LEADER, 0, 0},
     {PLAN_CUT_ONE_WAY, FOLLOWER, LEADER, 1, 0},
@@ -72,10 +72,12 @@ static const struct pause_fault failed_follower[] = {
 const struct pause_promise pause_promises[] = {
     {"SIGTERM", "a retry", RETRY_MS, false, 0, ANYWHERE, stops},
     {"The process dies", "about 0.1 s", ABOUT(100), false, 0, ANYWHERE, deaths},
-    {"A follower is silent, or cut from the leader alone", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE,
-     silent_follower},
+    {"A follower is silent", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE, silent_follower},
     {"The same, and it is the active controller", "under 1 s", 999, false, 0, AT(ON_FOLLOWER),
      silent_follower},
+    {"A follower is cut from the leader alone", "about 0.3 s", ABOUT(300), false, 0, ELSEWHERE, cut_follower},
+    {"The active controller is cut from the leader alone", "about 1 s", ABOUT(1000), false, 0,
+     AT(ON_FOLLOWER), cut_follower},
     {"The leader is cut from the other nodes but not from clients", "about 1.1 s", ABOUT(1100), false, 0,
      ANYWHERE, cut_leader},
     {"The leader is silent", "[the client's request timeout](#client-settings-for-a-silent-leader)", RETRY_MS,

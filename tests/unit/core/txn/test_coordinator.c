@@ -471,6 +471,18 @@ static void only_idle_ids_expire(void **state)
     assert_int_equal(add(f, &p, 0), KE_INVALID_PRODUCER_ID_MAPPING);
 }
 
+static void a_new_coordinator_whose_clock_is_ahead_keeps_an_id_that_is_in_use(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, true);
+    assert_int_equal(end(f, &p, true), KE_NONE);
+    write_markers(f, 0);
+    f->shard->wall += 2 * EXPIRATION_MS;
+    reload(f);
+    advance(f, 60000);
+    assert_int_equal(add(f, &p, 0), KE_NONE);
+}
+
 TEST_GROUP("coordinator")
 {
     const struct CMUnitTest tests[] = {
@@ -492,6 +504,7 @@ TEST_GROUP("coordinator")
         TXN_TEST(at_level_0_a_timeout_fences_for_good_even_at_the_last_epoch),
         TXN_TEST(verification_waits_for_the_record_that_added_the_partition),
         TXN_TEST(only_idle_ids_expire),
+        TXN_TEST(a_new_coordinator_whose_clock_is_ahead_keeps_an_id_that_is_in_use),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
