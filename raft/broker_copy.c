@@ -9,6 +9,8 @@
 #include "core/base/path.h"
 #include "raft/inspect.h"
 #include "raft/kafka_quorum.h"
+#include "storage/format/epoch_cache.h"
+#include "storage/small_file.h"
 
 #define CLAIM_NAME "broker-wrote-last"
 
@@ -24,6 +26,14 @@ static bool has_file(struct vfs *fs, const char *dir, const char *name)
 bool broker_copy_is_unclaimed(struct vfs *fs, const char *dir)
 {
     return !quorum_state_is_kafkas(fs, dir) && !has_file(fs, dir, CLAIM_NAME);
+}
+
+int broker_copy_forget_epochs(struct vfs *fs, const char *dir, struct errmsg *msg)
+{
+    char *path = path_join(dir, EPOCH_CACHE_NAME);
+    int err = small_file_remove(fs, path, msg);
+    mem_free(path);
+    return err;
 }
 
 int broker_copy_claim(struct vfs *fs, const char *dir, struct errmsg *msg)

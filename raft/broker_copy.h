@@ -12,6 +12,8 @@
 // ---- for the broker ----
 // Whether Kraft's controller wrote the log last, so that its end may not be committed.
 bool broker_copy_is_unclaimed(struct vfs *fs, const char *dir);
+// Removes the epoch file of an earlier broker from such a log: the controller has not kept it up.
+int broker_copy_forget_epochs(struct vfs *fs, const char *dir, struct errmsg *msg);
 int broker_copy_claim(struct vfs *fs, const char *dir, struct errmsg *msg); // before its first change
 // Puts the term and vote of a log that was given up beside the new one, and records the loss.
 int broker_copy_keep_vote(struct vfs *fs, const char *dir, struct quorum_state state, struct errmsg *msg);

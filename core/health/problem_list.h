@@ -146,7 +146,8 @@ PROBLEM(TOO_FEW_BROKERS, "too_few_brokers", FAILING, "brokers",
     "start the missing ones; 'kraft-admin brokers list' has those that have registered")
 PROBLEM(VOTER_BEHIND, "voter_behind", FAILING, "quorum",
     "voter {node} is down or behind", "{count} voters are down or behind",
-    "start it; 'kraft-admin quorum describe' shows how far it is")
+    "start it, with the controller role; 'kraft-admin quorum describe' shows how far it is. If it runs on a "
+    "new disk, run 'kraft-admin quorum replace {node}'")
 PROBLEM(TOO_FEW_VOTERS, "too_few_voters", FAILING, "quorum",
     "the recovered quorum survives no failure, while controller {node} runs without a vote",
     "the recovered quorum survives no failure, while {count} controllers run without a vote",

@@ -636,8 +636,12 @@ int metadata_follower_start(const struct metadata_follower_opts *opts, struct me
 {
     struct metadata_follower *mf = create(opts, log_dir_path(opts->dir), image_empty());
     vfs_make_private(opts->fs, mf->path); // an older release left it open to all
-    mf->unconfirmed = is_kafkas(mf) || broker_copy_is_unclaimed(opts->fs, mf->path);
-    int err = load(mf, msg);
+    bool is_controllers = broker_copy_is_unclaimed(opts->fs, mf->path);
+    mf->unconfirmed = is_controllers || is_kafkas(mf);
+    mf->opts.clean &= !is_controllers;
+    int err = is_controllers ? broker_copy_forget_epochs(opts->fs, mf->path, msg) : 0;
+    if (err == 0)
+        err = load(mf, msg);
     if (err == ERR_CORRUPT && mf->plog)
         err = drop_damaged(mf, msg);
     if (err != 0) {

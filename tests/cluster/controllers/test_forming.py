@@ -118,6 +118,29 @@ def test_a_voter_that_ran_as_a_broker_keeps_its_vote_and_drops_what_was_never_co
     quorum.create_topic(leader, 'later')
 
 
+def test_the_only_voter_survives_starts_as_a_broker(cluster):
+    node = cluster.single()
+    for round_number in 1, 2:
+        quorum.create_topic(node, f't{round_number}')
+        restart_as(node, 'broker', wait=False)
+        disaster.wait_logged(node, 'replayed the metadata log from disk', round_number)
+        restart_as(node, COMBINED)
+    assert {'t1', 't2'} <= set(quorum.topics(node).split())
+
+
+@pytest.mark.slow
+def test_a_mistyped_or_repeated_command_keeps_the_size_of_the_quorum(cluster):
+    first = cluster.single(extra=QUICK)
+    for node_id in 2, 3, 4:
+        join(cluster, node_id, 'controller', first)
+    for node_id, words in ('2', 'is now a voter'), ('3', 'is now a voter'), ('3', 'is a voter already'):
+        assert words in kraft.admin(first.address, 'quorum', 'add', node_id).stdout
+    for old, new, words in ('2', '3', 'node 3 is a voter already'), ('22', '4', 'node 22 is not a voter'):
+        done = kraft.admin(first.address, 'quorum', 'replace', old, '--with', new, check=False)
+        assert done.returncode == 1 and words in done.stderr
+    assert {row['node'] for row in quorum.describe(first)['replicas'] if row['role'] != 'observer'} == {1, 2, 3}
+
+
 def test_a_voter_without_its_own_files_does_not_pass_for_a_broker(cluster):
     node = cluster.single()
     node.stop()

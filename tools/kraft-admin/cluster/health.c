@@ -18,6 +18,7 @@
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
+#include "tools/kraft-admin/session/no_quorum.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
 #include "tools/kraft-admin/controllers/quorum.h"
@@ -65,7 +66,7 @@ static void leave_unchecked(struct health *h, const char *check, node_id node, c
 static void miss_controller(struct health *h, const char *reason)
 {
     problems_add(&h->found, PROBLEM_NO_CONTROLLER, OF_CLUSTER, "%s", reason);
-    h->is_in_doubt = kclient_now_ms() - h->asked_ms < h->a->timeout_ms;
+    h->is_in_doubt = kclient_now_ms() - h->asked_ms < h->a->timeout_ms && !no_quorum_is_lost(h->a);
 }
 
 // Only the active controller answers this request, so it also shows that there is one.

@@ -157,7 +157,7 @@ int quorum_add_voter_at(struct admin *a, node_id id, struct uuid directory_id, c
 }
 
 // A controller that has just been started takes a moment to show up, and its old disk may still be listed.
-static int await_observer(struct admin *a, node_id id, const char **listener)
+static int await_observer(struct admin *a, node_id id, const char **listener, bool *votes)
 {
     struct kp_describe_quorum_response r;
     const quorum_state *s;
@@ -166,9 +166,10 @@ static int await_observer(struct admin *a, node_id id, const char **listener)
         if (status != ADMIN_OK)
             return status;
         const replica_state *observer = quorum_find_observer(s, id);
+        const replica_state *voter = quorum_find_voter(s, id);
         *listener = quorum_listener_of(a, observer);
-        if ((*listener && quorum_is_online(s, observer)) || quorum_find_voter(s, id) ||
-            kclient_now_ms() >= deadline)
+        *votes = voter && quorum_is_online(s, voter);
+        if ((*listener && quorum_is_online(s, observer)) || voter || kclient_now_ms() >= deadline)
             return ADMIN_OK;
     }
 }
@@ -176,6 +177,7 @@ static int await_observer(struct admin *a, node_id id, const char **listener)
 static int quorum_add(struct admin *a)
 {
     static const struct view view = {.line = "node {node} is now a voter"};
+    static const struct view unchanged = {.line = "node {node} is a voter already"};
     const char *listener = NULL;
     struct uuid directory_id;
     node_id id;
@@ -183,9 +185,12 @@ static int quorum_add(struct admin *a)
         return ADMIN_USAGE;
     bool has_listener = args_value(&a->args, "listener") != NULL;
     if (!has_listener || !args_value(&a->args, "directory-id")) {
-        int status = await_observer(a, id, &listener);
+        bool votes = false;
+        int status = await_observer(a, id, &listener, &votes);
         if (status != ADMIN_OK)
             return status;
+        if (votes && !has_listener && !args_value(&a->args, "directory-id"))
+            return admin_print(a, json_pack("{s:i}", "node", id), &unchanged);
         if (has_listener)
             listener = NULL;
         else if (!listener)

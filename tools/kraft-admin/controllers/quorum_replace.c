@@ -13,6 +13,7 @@ struct replacement {
     const replica_state *observer; // the new controller, while it runs without a vote; else NULL
     bool old_runs;                 // the leader hears from `old`
     bool added;                    // the new controller has another node id, and is a voter already
+    bool may_be_half_done;         // the number of voters is even, as an interrupted replacement leaves it
     bool is_static;                // the quorum is
 };
 
@@ -24,6 +25,7 @@ static int look(struct admin *a, struct replacement *r)
     if (status != ADMIN_OK)
         return status;
     r->is_static = s->current_voters_count > 0 && uuid_is_zero(s->current_voters[0].replica_directory_id);
+    r->may_be_half_done = s->current_voters_count % 2 == 0;
     r->old = quorum_find_voter(s, r->old_id);
     r->old_runs = r->old && quorum_is_online(s, r->old);
     r->added = r->new_id != r->old_id && quorum_find_voter(s, r->new_id);
@@ -58,12 +60,31 @@ static int refuse(struct admin *a, const struct replacement *r)
         r->new_id);
 }
 
+// Half of the work seems to be done. Unless the number of voters bears that out, an id was mistyped.
+static int check_ids(struct admin *a, const struct replacement *r)
+{
+    if (r->may_be_half_done || r->new_id == r->old_id)
+        return ADMIN_OK;
+    if (r->added)
+        return admin_refused(
+            a,
+            "node %d is a voter already, and cannot take the place of another. For a smaller "
+            "quorum, run kraft-admin quorum remove %d",
+            r->new_id, r->old_id);
+    if (!r->old)
+        return admin_refused(a,
+                             "node %d is not a voter; kraft-admin quorum describe lists the voters. For a "
+                             "larger quorum, run kraft-admin quorum add %d",
+                             r->old_id, r->new_id);
+    return ADMIN_OK;
+}
+
 // A voter that runs goes last, so that the quorum is never smaller. One that is down goes first, because the
 // larger quorum would need one more answer.
 static int exchange(struct admin *a, const struct replacement *r)
 {
-    int status = ADMIN_OK;
-    if (r->old && !r->old_runs)
+    int status = check_ids(a, r);
+    if (status == ADMIN_OK && r->old && !r->old_runs)
         status = quorum_remove_voter_at(a, r->old_id, r->old->replica_directory_id, !r->added);
     if (status == ADMIN_OK && r->observer)
         status = quorum_add_voter_at(a, r->new_id, r->observer->replica_directory_id,

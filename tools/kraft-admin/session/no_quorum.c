@@ -82,6 +82,11 @@ bool no_quorum_find(struct admin *a, const struct kclient_conn *conn)
     return a->no_quorum != NULL;
 }
 
+bool no_quorum_is_lost(const struct admin *a)
+{
+    return a->no_quorum && lacks_majority(a->no_quorum);
+}
+
 bool no_quorum_ends_retries(struct admin *a, int64_t since_ms)
 {
     struct errmsg failure = a->err;

@@ -15,6 +15,7 @@ int no_quorum_call(struct admin *a, struct kclient_conn *conn, int api_key, cons
                    void *response);
 // Asks the server for the voters. True if none is active: a->no_quorum and a->err are set then.
 bool no_quorum_find(struct admin *a, const struct kclient_conn *conn);
+bool no_quorum_is_lost(const struct admin *a); // the last request has failed for want of a majority
 // For a loop that has retried since `since_ms`: true if no majority of the voters runs, so that no leader can
 // change, and the command is not patient. It then prints a->err, and replaces it with that reason.
 bool no_quorum_ends_retries(struct admin *a, int64_t since_ms);
