@@ -180,6 +180,7 @@ def test_without_a_majority_the_tools_name_the_voters_to_start(cluster):
         (n.address, "unreachable" if n in dead else "running", 1, True) for n in nodes
     ]
     assert admin_json(survivor, "cluster")[0]["controller"] == -1
+    assert "no active controller" in kraft.admin(survivor.address, "health", check=False, timeout=40).stdout
 
     assert "--timeout waits" in kraft.admin(survivor.address, "topics", "create", "early", check=False).stderr
     assert "1 of 3 voters answer" in admin_json(survivor, "groups", "list", status=3)[1]
