@@ -125,7 +125,7 @@ def test_the_only_voter_survives_starts_as_a_broker(cluster):
         restart_as(node, 'broker', wait=False)
         disaster.wait_logged(node, 'replayed the metadata log from disk', round_number)
         restart_as(node, COMBINED)
-    assert {topic['name'] for topic in json.loads(quorum.topics(node))} == {'t1', 't2'}
+    assert {topic['topic'] for topic in json.loads(quorum.topics(node))} == {'t1', 't2'}
 
 
 @pytest.mark.slow
