@@ -48,6 +48,27 @@ static CURLcode present(CURL *transfer, struct slice pem)
     return result == CURLE_OK ? curl.easy_setopt(transfer, CURLOPT_SSLKEY_BLOB, &blob) : result;
 }
 
+static bool is_transient(CURLcode result, long status)
+{
+    switch (result) {
+    case CURLE_OK:
+        return status == 408 || status == 429 || (status >= 500 && status != 501);
+    case CURLE_COULDNT_RESOLVE_HOST:
+    case CURLE_COULDNT_CONNECT:
+    case CURLE_OPERATION_TIMEDOUT:
+    case CURLE_SSL_CONNECT_ERROR:
+    case CURLE_SEND_ERROR:
+    case CURLE_RECV_ERROR:
+    case CURLE_GOT_NOTHING:
+    case CURLE_PARTIAL_FILE:
+    case CURLE_HTTP2:
+    case CURLE_HTTP2_STREAM:
+        return true;
+    default:
+        return false;
+    }
+}
+
 int http_client_fetch(const struct http_client_request *request, struct strbuf *out, struct errmsg *msg)
 {
     int err = curl_library_load(msg);
@@ -89,6 +110,8 @@ int http_client_fetch(const struct http_client_request *request, struct strbuf *
     curl.easy_cleanup(transfer);
     if (request->status)
         *request->status = status;
+    if (request->transient)
+        *request->transient = is_transient(result, status);
     if (result != CURLE_OK)
         return err_set(msg, ERR_IO, "%s (curl error %d)", error, (int)result);
     if (status / 100 == 3)

@@ -16,6 +16,7 @@ struct http_client_request {
     struct slice identity;       // a client certificate with its key as PEM; empty: none
     bool no_redirects;
     long *status;                // gets the status of the response, or 0; may be NULL
+    bool *transient;             // gets whether the same request may succeed a little later; may be NULL
     struct slice authorities;    // trusted certificates as PEM; empty: those of the system
     int64_t connect_ms, read_ms; // time limits
     size_t response_bytes_max;   // a longer body fails the request

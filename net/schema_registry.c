@@ -61,6 +61,14 @@ static int explain(int err, long status, struct errmsg *msg)
     return status == 500 ? ERR_REFUSED : ERR_IO;
 }
 
+// A registry explains its 404 in JSON, unless it is too old to have GUIDs. A proxy that has lost the registry
+// does not, and that must not pass for a missing schema.
+static bool is_from_proxy(const struct registry_request *request, long status, const struct strbuf *body)
+{
+    return status == 404 && !strstr(request->url, "/schemas/guids/") &&
+           (body->len == 0 || body->data[strspn(body->data, " \t\r\n")] != '{');
+}
+
 static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)
 {
     struct tls_settings tls;
@@ -79,13 +87,29 @@ static int get(const struct registry_request *request, struct strbuf *out, struc
                                        .read_ms = READ_MS,
                                        .response_bytes_max = SCHEMA_RESPONSE_BYTES_MAX,
                                        .canceled = request->canceled,
-                                       .status = &status};
+                                       .status = &status,
+                                       .transient = request->transient};
     set_login(&http, request->settings, &tls.arena);
     err = err ? err : http_client_fetch(&http, out, msg);
     strbuf_fini(&authorities);
     strbuf_fini(&identity);
     tls_settings_fini(&tls);
+    if (is_from_proxy(request, status, out)) {
+        *request->transient = true;
+        return err_set(msg, ERR_REFUSED,
+                       "the HTTP status 404 does not come from a schema registry: check its URL");
+    }
     return err ? explain(out->len > SCHEMA_RESPONSE_BYTES_MAX ? ERR_TOO_LARGE : err, status, msg) : 0;
 }
 
-const struct registry_system registry_over_http = {get, http_clock};
+static bool is_set_cb(const void *canceled)
+{
+    return *(const atomic_bool *)canceled;
+}
+
+static void sleep_for(uint64_t duration_us, const atomic_bool *canceled)
+{
+    (void)http_pause(duration_us, (struct http_cancel){is_set_cb, canceled});
+}
+
+const struct registry_system registry_over_http = {get, http_clock, sleep_for};

@@ -107,9 +107,9 @@ static void read_number(struct tree_builder *b, const struct avro_type *t, struc
         set_time(b, out, t, value);
 }
 
-static void read_bytes(struct tree_builder *b, const struct avro_type *t, struct slice *in, struct datum *out)
+static void set_bytes(struct tree_builder *b, const struct avro_type *t, struct slice bytes,
+                      struct datum *out)
 {
-    struct slice bytes = t->kind == AVRO_FIXED ? tree_take(b, in, t->count) : take_sized(b, in);
     if (t->logical == AVRO_DECIMAL && bytes.len > 0 && bytes.len <= DECIMAL_BYTES_MAX)
         set_decimal(b, out, bytes, t->scale);
     else if (t->logical == AVRO_UUID && bytes.len > 0)
@@ -191,7 +191,7 @@ static void read_value(struct tree_builder *b, const struct avro_type *t, struct
         break;
     case AVRO_BYTES:
     case AVRO_FIXED:
-        read_bytes(b, t, in, out);
+        set_bytes(b, t, t->kind == AVRO_FIXED ? tree_take(b, in, t->count) : take_sized(b, in), out);
         break;
     case AVRO_ENUM:
         if ((member = take_member(b, t, in)))
@@ -205,7 +205,10 @@ static void read_value(struct tree_builder *b, const struct avro_type *t, struct
 const struct datum *avro_read(struct tree_builder *b, const struct avro_type *type, struct slice bytes)
 {
     struct datum *root = datum_add(b, NULL, SLICE_NULL);
-    read_value(b, type, &bytes, root);
+    if (type->kind == AVRO_BYTES) // Confluent's serializers write these without a length
+        set_bytes(b, type, tree_take(b, &bytes, bytes.len), root);
+    else
+        read_value(b, type, &bytes, root);
     if (bytes.len > 0)
         (void)tree_fail(b, "bytes are left over");
     return root;

@@ -192,29 +192,32 @@ static bool find_schema_id(struct decoder *d, enum decoder_part part, struct att
     for (struct slice rest = d->record->headers; record_header_next(&rest, &h);)
         if (slice_equal(h.key, name) && take_schema_id(&h.value, true, id))
             a->path = h.value;
-    return !slice_is_null(a->path) || take_schema_id(&a->bytes, false, id);
+    return !slice_is_null(a->path) || take_schema_id(&a->bytes, d->registry != NULL, id);
 }
 
-static int acquire_schema(struct decoder *d, struct decoded *out, struct errmsg *msg)
+static int acquire_schema(struct decoder *d, enum decoder_part part, struct errmsg *msg)
 {
     if (!d->registry)
         return err_set(msg, ERR_NOTFOUND, "%s", d->no_registry);
+    struct decoded *out = &d->parts[part];
+    struct schema_key key;
+    schema_key_init(&key, out->schema_id, d->topic, part == DECODER_KEY);
     int err;
-    while ((err = registry_acquire(d->registry, out->schema_id, &out->schema, msg)) == ERR_AGAIN && d->waits)
+    while ((err = registry_acquire(d->registry, &key, &out->schema, msg)) == ERR_AGAIN && d->waits)
         registry_load_wanted(d->registry);
     d->pending |= err == ERR_AGAIN;
     out->registry_failed = err != 0 && err != ERR_NOTFOUND && err != ERR_INVALID;
     return err;
 }
 
-// Any binary value may begin with 0, so one whose id is not in the registry is still guessed at.
+// Any binary value may begin with 0 or 1, so one whose id is not in the registry is still guessed at.
 static void read_named_schema(struct decoder *d, enum decoder_part part, struct attempt *a)
 {
     static const enum data_format formats[] = {
         [SCHEMA_AVRO] = FORMAT_AVRO, [SCHEMA_PROTOBUF] = FORMAT_PROTOBUF, [SCHEMA_JSON] = FORMAT_JSON};
     struct decoded *out = &d->parts[part];
     struct errmsg msg;
-    int err = acquire_schema(d, out, &msg);
+    int err = acquire_schema(d, part, &msg);
     if (err == 0) {
         a->format = formats[out->schema->type];
         if (attempt(d, part, a))

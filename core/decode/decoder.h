@@ -2,7 +2,7 @@
 // Decodes the keys and values of records, for the console and for kraft-admin consume.
 //
 // Unless it is told the format, it tries these in order: the records of an internal topic, a schema id in a
-// header or in the first five bytes, text, and guesses at an integer, a UUID and Protobuf without a schema.
+// header or in the first bytes, text, and guesses at an integer, a UUID and Protobuf without a schema.
 // Each part is decoded only when it is asked for. A decoder belongs to one thread.
 #ifndef KRAFT_DECODE_DECODER_H
 #define KRAFT_DECODE_DECODER_H

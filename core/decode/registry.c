@@ -2,6 +2,7 @@
 // Caches schemas. One that is loaded never changes, so readers use it without the lock.
 #include "core/decode/registry.h"
 
+#include "core/base/backoff.h"
 #include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/base/mutex.h"
@@ -13,12 +14,15 @@
 #define CACHE_BYTES (8u << 20)
 #define OUTAGE_US 10000000  // how long the registry is left alone after it has failed
 #define MISSING_US 60000000 // how long it is believed that a schema is missing or unusable
-#define LOADING_US 30000000 // for a schema with all its references
+#define LOADING_US 30000000 // for a schema with all its references, without the pauses
+#define RETRIES 2
+#define PAUSE_MS_FIRST 250
+#define PAUSE_MS_LIMIT 500
 
 struct entry {
     struct schema schema;
     struct list_node link; // in `wanted` or `loaded`
-    struct uuid id;
+    struct schema_key key;
     unsigned readers;
     int err;         // ERR_AGAIN: it is wanted or being loaded
     char *problem;   // of `err`
@@ -30,6 +34,7 @@ struct registry {
     struct config_values settings; // its arena holds the URLs too
     const char *urls[URLS_MAX];
     unsigned urls_count;
+    struct registry_retries retries;
     atomic_bool canceled;
 
     // These belong to the thread that loads.
@@ -71,9 +76,10 @@ int registry_create(const struct registry_system *system, struct slice urls,
     struct registry *r = mem_zalloc(sizeof *r);
     size_t len = strlen(prefix);
     r->system = system;
+    r->retries = (struct registry_retries){RETRIES, PAUSE_MS_FIRST, PAUSE_MS_LIMIT};
     config_values_init(&r->settings);
     mutex_init(&r->lock, LOCK_LEAF);
-    hmap_init_for_peers(&r->entries, HMAP_UUID);
+    hmap_init_for_peers(&r->entries, HMAP_SLICE);
     list_init(&r->wanted);
     list_init(&r->loaded);
     for (size_t i = 0; i < values->count; i++) {
@@ -88,6 +94,11 @@ int registry_create(const struct registry_system *system, struct slice urls,
     else
         *out = r;
     return err;
+}
+
+void registry_set_retries(struct registry *r, struct registry_retries retries)
+{
+    r->retries = retries;
 }
 
 void registry_cancel(struct registry *r)
@@ -118,6 +129,11 @@ void registry_free(struct registry *r)
 
 // ---- the cache
 
+static struct slice bytes_of_key(const struct schema_key *key)
+{
+    return slice_of(key, offsetof(struct schema_key, subject) + strlen(key->subject));
+}
+
 // An arena's blocks can be half empty.
 static size_t bytes_of(const struct entry *e)
 {
@@ -129,7 +145,7 @@ static void drop_locked(struct registry *r, struct entry *e)
     MUST_HOLD(&r->lock);
     r->bytes -= bytes_of(e);
     list_remove(&e->link);
-    (void)hmap_remove_uuid(&r->entries, e->id);
+    (void)hmap_remove(&r->entries, bytes_of_key(&e->key));
     free_entry(e);
 }
 
@@ -146,17 +162,18 @@ static void add_loaded_locked(struct registry *r, struct entry *loaded)
     list_add_tail(&r->loaded, &loaded->link);
 }
 
-int registry_acquire(struct registry *r, struct uuid id, const struct schema **out, struct errmsg *msg)
+int registry_acquire(struct registry *r, const struct schema_key *key, const struct schema **out,
+                     struct errmsg *msg)
 {
     mutex_lock(&r->lock);
-    struct entry *e = hmap_get_uuid(&r->entries, id);
+    struct entry *e = hmap_get(&r->entries, bytes_of_key(key));
     if (e && e->problem && r->system->clock() >= e->expires) {
         drop_locked(r, e);
         e = NULL;
     }
     if (!e && r->wanted_count < WANTED_MAX) {
-        e = mem_dup(&(struct entry){.id = id, .err = ERR_AGAIN}, sizeof *e);
-        (void)hmap_put_uuid(&r->entries, id, e);
+        e = mem_dup(&(struct entry){.key = *key, .err = ERR_AGAIN}, sizeof *e);
+        (void)hmap_put(&r->entries, bytes_of_key(&e->key), e);
         list_add_tail(&r->wanted, &e->link);
         r->wanted_count++;
     }
@@ -190,31 +207,60 @@ bool registry_has_wanted(struct registry *r)
 
 // ---- loading
 
-static int get_cb(void *data, const char *path, struct strbuf *out, struct errmsg *msg)
+static bool is_answer(int err)
 {
-    struct registry *r = data;
+    return err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID;
+}
+
+static bool may_ask(const struct registry *r)
+{
+    return !r->canceled && r->system->clock() < r->deadline;
+}
+
+// Asks each URL once, until one answers. *transient: one of the failures may pass soon.
+static int ask_in_turn(struct registry *r, const char *path, struct strbuf *out, bool *transient,
+                       struct errmsg *msg)
+{
     struct strbuf url = {0};
     int err = err_set(msg, ERR_TIMEOUT, "the registry is too slow");
-    for (unsigned i = 0; i < r->urls_count && !r->canceled && r->system->clock() < r->deadline; i++) {
+    *transient = false;
+    for (unsigned i = 0; i < r->urls_count && may_ask(r); i++) {
+        bool may_pass = false;
         strbuf_clear(&url);
         strbuf_clear(out);
         strbuf_printf(&url, "%s%s", r->urls[r->url], path);
-        err = r->system->get(&(struct registry_request){url.data, &r->settings, &r->canceled}, out, msg);
-        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID)
+        err = r->system->get(&(struct registry_request){url.data, &r->settings, &r->canceled, &may_pass}, out,
+                             msg);
+        if (is_answer(err))
             break;
+        *transient |= may_pass;
         r->url = (r->url + 1) % r->urls_count;
     }
     strbuf_fini(&url);
     return err;
 }
 
+static int get_cb(void *data, const char *path, struct strbuf *out, struct errmsg *msg)
+{
+    struct registry *r = data;
+    for (uint32_t failures = 1;; failures++) {
+        bool transient = false;
+        int err = ask_in_turn(r, path, out, &transient, msg);
+        if (is_answer(err) || !transient || failures > r->retries.count || !may_ask(r))
+            return err;
+        uint64_t pause_us = 1000 * backoff_ms(r->retries.first_ms, r->retries.limit_ms, failures);
+        r->system->sleep(pause_us, &r->canceled);
+        r->deadline += pause_us;
+    }
+}
+
 static int load(struct registry *r, struct entry *e, struct errmsg *msg)
 {
     if (r->system->clock() >= r->outage_end) {
         r->deadline = r->system->clock() + LOADING_US;
-        int err = schema_load(e->id, get_cb, r, &e->schema, msg);
+        int err = schema_load(&e->key, get_cb, r, &e->schema, msg);
         e->expires = r->system->clock() + (err == ERR_REFUSED ? OUTAGE_US : MISSING_US);
-        if (err == 0 || err == ERR_NOTFOUND || err == ERR_INVALID || err == ERR_REFUSED)
+        if (is_answer(err) || err == ERR_REFUSED)
             return err;
         r->outage_end = r->system->clock() + OUTAGE_US;
         r->outage_err = err;

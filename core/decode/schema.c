@@ -29,17 +29,38 @@ struct loading {
     struct errmsg *msg;
 };
 
+// Where a schema is asked for.
+struct address {
+    const char *path;     // by its id or GUID
+    struct slice subject; // selects the context; may be empty
+};
+
+static bool is_guid(struct uuid id)
+{
+    return bytes_load_be64(id.b) != 0 || bytes_load_be32(id.b + 8) != 0;
+}
+
+void schema_key_init(struct schema_key *key, struct uuid id, struct slice topic, bool of_key)
+{
+    const char *suffix = of_key ? "-key" : "-value";
+    key->id = id;
+    key->subject[0] = 0;
+    if (is_guid(id) || topic.len == 0 || topic.len + strlen(suffix) >= sizeof key->subject)
+        return;
+    memcpy(key->subject, topic.data, topic.len);
+    memcpy(key->subject + topic.len, suffix, strlen(suffix) + 1);
+}
+
 bool schema_id_format(struct uuid id, char out[SCHEMA_ID_TEXT_BYTES])
 {
     const uint8_t *at = id.b;
-    bool is_guid = bytes_load_be64(at) != 0 || bytes_load_be32(at + 8) != 0;
-    if (is_guid)
+    if (is_guid(id))
         (void)snprintf(out, SCHEMA_ID_TEXT_BYTES, "%08x-%04x-%04x-%04x-%04x%08x", bytes_load_be32(at),
                        bytes_load_be16(at + 4), bytes_load_be16(at + 6), bytes_load_be16(at + 8),
                        bytes_load_be16(at + 10), bytes_load_be32(at + 12));
     else
         (void)snprintf(out, SCHEMA_ID_TEXT_BYTES, "%u", bytes_load_be32(at + 12));
-    return is_guid;
+    return is_guid(id);
 }
 
 static int unusable(struct loading *l, const char *problem)
@@ -61,6 +82,35 @@ static int ask(struct loading *l, const char *path, const struct datum **out)
     return err;
 }
 
+static const char *escape(struct loading *l, struct slice subject)
+{
+    struct strbuf escaped = {0};
+    for (size_t i = 0; i < subject.len && tree_spend(&l->b, 6); i++) {
+        uint8_t c = subject.data[i];
+        strbuf_printf(&escaped, isalnum(c) || c == '-' || c == '_' || c == '.' ? "%c" : "%%%02X", c);
+    }
+    const char *text = arena_printf(l->b.arena, SLICE_FMT, SLICE_ARG(strbuf_slice(&escaped)));
+    strbuf_fini(&escaped);
+    return text;
+}
+
+static int ask_at(struct loading *l, struct address at, bool serialized, const struct datum **out)
+{
+    const char *path = arena_printf(l->b.arena, "%s%s", at.path, serialized ? "?format=serialized" : "");
+    if (at.subject.len > 0)
+        path =
+            arena_printf(l->b.arena, "%s%csubject=%s", path, serialized ? '&' : '?', escape(l, at.subject));
+    return ask(l, path, out);
+}
+
+// The ":.CONTEXT:" that a subject begins with. Empty in the default context.
+static struct slice context_of(struct slice subject)
+{
+    bool qualified = subject.len > 2 && memcmp(subject.data, ":.", 2) == 0;
+    const uint8_t *end = qualified ? memchr(subject.data + 2, ':', subject.len - 2) : NULL;
+    return slice_of(subject.data, end ? (size_t)(end + 1 - subject.data) : 0);
+}
+
 // Null unless the response has the descriptor in base64.
 static struct slice descriptor_in(struct loading *l, const struct datum *response)
 {
@@ -70,7 +120,7 @@ static struct slice descriptor_in(struct loading *l, const struct datum *respons
     return bytes && base64_decode(BASE64_STANDARD, text, bytes, &len) ? slice_of(bytes, len) : SLICE_NULL;
 }
 
-static int add_descriptor(struct loading *l, const char *path, const struct datum *response)
+static int add_descriptor(struct loading *l, struct address at, const struct datum *response)
 {
     struct slice *file = &l->files[l->count++];
     if (!slice_is_null(*file = descriptor_in(l, response)))
@@ -80,33 +130,30 @@ static int add_descriptor(struct loading *l, const char *path, const struct datu
     if (!problem || l->b.exhausted)
         return 0;
     l->b.problem = NULL;
-    int err = ask(l, arena_printf(l->b.arena, "%s?format=serialized", path), &response);
+    int err = ask_at(l, at, true, &response);
+    if (err != 0 && err != ERR_NOTFOUND && err != ERR_INVALID) {
+        err_prefix(l->msg, "%s, so its descriptor is needed", problem);
+        return err;
+    }
     return err == 0 && !slice_is_null(*file = descriptor_in(l, response)) ? 0 : unusable(l, problem);
 }
 
-// NULL if the reference is incomplete.
-static const char *path_of_reference(struct loading *l, const struct datum *reference)
+static int add_schema(struct loading *l, struct address at, const struct datum *response);
+
+// A reference that names no context is in that of the schema which has it.
+static int add_reference(struct loading *l, struct slice context, const struct datum *reference)
 {
     struct slice subject = datum_string_of(reference, "subject");
     const struct datum *version = datum_member(reference, SLICE_LIT("version"));
-    if (subject.len == 0 || !version || version->kind != DATUM_INTEGER || !tree_spend(&l->b, 3 * subject.len))
-        return NULL;
-    struct strbuf escaped = {0};
-    for (const uint8_t *c = subject.data; c < subject.data + subject.len; c++)
-        strbuf_printf(&escaped, isalnum(*c) || *c == '-' || *c == '_' || *c == '.' ? "%c" : "%%%02X", *c);
-    const char *path = arena_printf(l->b.arena, "/subjects/%s/versions/%lld?deleted=true", escaped.data,
-                                    (long long)version->integer);
-    strbuf_fini(&escaped);
-    return path;
-}
-
-static int add_schema(struct loading *l, const char *path, const struct datum *response);
-
-static int add_reference(struct loading *l, const struct datum *reference)
-{
-    const char *path = path_of_reference(l, reference);
-    if (!path)
+    if (subject.len == 0 || !version || version->kind != DATUM_INTEGER)
         return unusable(l, "a reference has no subject or version");
+    if (context_of(subject).len == 0 && tree_spend(&l->b, context.len + subject.len))
+        subject =
+            slice_str(arena_printf(l->b.arena, SLICE_FMT SLICE_FMT, SLICE_ARG(context), SLICE_ARG(subject)));
+    const char *path = arena_printf(l->b.arena, "/subjects/%s/versions/%lld?deleted=true", escape(l, subject),
+                                    (long long)version->integer);
+    if (l->b.exhausted)
+        return unusable(l, "it is too large");
     for (size_t i = 0; i < l->asked_count; i++)
         if (strcmp(l->asked[i], path) == 0)
             return 0;
@@ -116,33 +163,38 @@ static int add_reference(struct loading *l, const struct datum *reference)
     const struct datum *response = NULL;
     int err = ask(l, path, &response);
     if (err != 0) {
-        err_prefix(l->msg, "its reference " SLICE_FMT, SLICE_ARG(datum_string_of(reference, "subject")));
+        err_prefix(l->msg, "its reference " SLICE_FMT, SLICE_ARG(subject));
         return err == ERR_NOTFOUND ? ERR_INVALID : err;
     }
-    return add_schema(
-        l, arena_printf(l->b.arena, "/schemas/ids/%lld", (long long)datum_count_of(response, "id")),
-        response);
+    path = arena_printf(l->b.arena, "/schemas/ids/%lld", (long long)datum_count_of(response, "id"));
+    return add_schema(l, (struct address){path, subject}, response);
 }
 
-// `path` names the schema by its id.
-static int add_schema(struct loading *l, const char *path, const struct datum *response)
+static int add_schema(struct loading *l, struct address at, const struct datum *response)
 {
     const struct datum *references = datum_member(response, SLICE_LIT("references"));
     const struct datum *r = references && references->kind == DATUM_ARRAY ? references->first : NULL;
+    struct slice context = context_of(datum_string_of(response, "subject"));
     int err = 0;
     for (; r && err == 0; r = r->next)
-        err = add_reference(l, r);
+        err = add_reference(l, context.len > 0 ? context : context_of(at.subject), r);
     if (err == 0 && l->type == SCHEMA_PROTOBUF)
-        err = add_descriptor(l, path, response);
+        err = add_descriptor(l, at, response);
     else if (err == 0)
         l->trees[l->count++] = datum_from_json(&l->b, datum_string_of(response, "schema"));
     return err == 0 && l->b.problem ? unusable(l, l->b.problem) : err;
 }
 
-static int load(struct loading *l, const char *path, struct schema *out)
+static int load(struct loading *l, struct address at, struct schema *out)
 {
     const struct datum *response = NULL;
-    int err = ask(l, path, &response);
+    int err = ask_at(l, at, false, &response);
+    // The subject need not be named after the topic. Confluent's registry then turns to the default context
+    // by itself, but others do not.
+    if (err == ERR_NOTFOUND && at.subject.len > 0) {
+        at.subject.len = 0;
+        err = ask_at(l, at, false, &response);
+    }
     if (err != 0)
         return err;
     struct slice type = datum_string_of(response, "schemaType");
@@ -153,7 +205,7 @@ static int load(struct loading *l, const char *path, struct schema *out)
     out->type = l->type = slice_equal_str(type, "PROTOBUF") ? SCHEMA_PROTOBUF : SCHEMA_AVRO;
     if (l->type == SCHEMA_AVRO && type.len > 0 && !slice_equal_str(type, "AVRO"))
         return unusable(l, "its type is not Avro, Protobuf or JSON");
-    if ((err = add_schema(l, path, response)) != 0)
+    if ((err = add_schema(l, at, response)) != 0)
         return err;
     struct tree_builder b = {.arena = &out->arena, .bytes_left = SCHEMA_BYTES_MAX};
     if (l->type == SCHEMA_AVRO)
@@ -163,14 +215,16 @@ static int load(struct loading *l, const char *path, struct schema *out)
     return b.problem ? unusable(l, b.exhausted ? "it is too large" : b.problem) : 0;
 }
 
-int schema_load(struct uuid id, schema_getter *get, void *data, struct schema *out, struct errmsg *msg)
+int schema_load(const struct schema_key *key, schema_getter *get, void *data, struct schema *out,
+                struct errmsg *msg)
 {
     struct arena arena = {0};
     struct loading l = {.get = get, .data = data, .b = {&arena, .bytes_left = LOADING_BYTES_MAX}, .msg = msg};
     char text[SCHEMA_ID_TEXT_BYTES];
-    const char *route = schema_id_format(id, text) ? "guids" : "ids";
+    const char *route = schema_id_format(key->id, text) ? "guids" : "ids";
     *out = (struct schema){0};
-    int err = load(&l, arena_printf(&arena, "/schemas/%s/%s", route, text), out);
+    struct address at = {arena_printf(&arena, "/schemas/%s/%s", route, text), slice_str(key->subject)};
+    int err = load(&l, at, out);
     if (err != 0)
         arena_fini(&out->arena);
     arena_fini(&arena);

@@ -11,6 +11,7 @@
 
 #define SCHEMA_RESPONSE_BYTES_MAX (2u << 20)
 #define SCHEMA_ID_TEXT_BYTES 37
+#define SCHEMA_SUBJECT_BYTES 256 // the longest name of a topic, "-value" and a NUL
 
 // A GUID, or a number in the last four bytes.
 static inline struct uuid schema_id_of(const uint8_t *bytes, size_t len)
@@ -20,6 +21,14 @@ static inline struct uuid schema_id_of(const uint8_t *bytes, size_t len)
     return id;
 }
 bool schema_id_format(struct uuid id, char out[SCHEMA_ID_TEXT_BYTES]); // true: it is a GUID
+
+// What a schema is asked for by. Each context of a registry counts its ids separately, and the registry finds
+// the context by the subject. A GUID is the same in all of them.
+struct schema_key {
+    struct uuid id;
+    char subject[SCHEMA_SUBJECT_BYTES]; // empty for a GUID
+};
+void schema_key_init(struct schema_key *key, struct uuid id, struct slice topic, bool of_key);
 
 enum schema_type { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON };
 
@@ -35,6 +44,7 @@ typedef int schema_getter(void *data, const char *path, struct strbuf *out, stru
 
 // Blocks. ERR_NOTFOUND, ERR_INVALID: the schema is missing or unusable. Other errors are those of `get`.
 // The caller frees out->arena after success.
-int schema_load(struct uuid id, schema_getter *get, void *data, struct schema *out, struct errmsg *msg);
+int schema_load(const struct schema_key *key, schema_getter *get, void *data, struct schema *out,
+                struct errmsg *msg);
 
 #endif

@@ -59,7 +59,7 @@ static struct slice take(struct slice *in, size_t len)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct registry_system system = {get, stopped_clock};
+    static const struct registry_system system = {.get = get, .clock = stopped_clock}; // no request fails
     if (size < 3)
         return 0;
     struct arena arena = {0};

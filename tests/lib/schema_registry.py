@@ -21,6 +21,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
+    def hiccup(self, kind):
+        if kind == 'proxy':
+            self.send_error(404)
+        elif kind != 'hang up':
+            self.reply(kind, {})
+
     def route(self):
         url = urllib.parse.urlsplit(self.path)
         return [urllib.parse.unquote(part) for part in url.path.split('/')[1:]], urllib.parse.parse_qs(url.query)
@@ -36,13 +42,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
         registry.answering.wait()
         if registry.authorization and self.headers['Authorization'] != registry.authorization:
             return self.reply(401, {'error_code': 401})
-        if self.path in registry.failures:
-            return self.reply(registry.failures[self.path], {})
+        if registry.hiccups:
+            return self.hiccup(registry.hiccups.pop(0))
+        if failure := registry.failures.get(self.path) or registry.failures.get(self.path.partition('?')[0]):
+            return self.reply(failure, {})
         if registry.redirect:
             return self.reply(307, {}, [('Location', registry.redirect + self.path)])
         wanted = {'ids': {'id': names[0]}, 'guids': {'guid': names[0]}}.get(kind, {'subject': kind, 'version': names[-1]})
         wanted = {name: value for name, value in wanted.items() if value != 'latest'}
-        found = next((s for s in reversed(registry.schemas) if all(str(s.get(name)) == value for name, value in wanted.items())), None)
+        matches = [s for s in reversed(registry.schemas) if all(str(s.get(name)) == value for name, value in wanted.items())]
+        found = registry.choose_context(matches, query.get('subject', [''])[0]) if kind == 'ids' else next(iter(matches), None)
         if not found:
             return self.reply(404, {'error_code': 40403, 'message': 'Schema not found'})
         return self.reply(200, found if 'format' in query else {**found, 'schema': registry.texts.get(found['subject'], found['schema'])})
@@ -57,6 +66,8 @@ class Registry(http.server.ThreadingHTTPServer):
         self.schemas, self.asked, self.authorization, self.redirect = [], [], None, None
         self.texts = {}  # .proto files by subject, which are served unless the descriptor is asked for
         self.failures = {}  # HTTP statuses by path
+        self.hiccups = []  # for the next requests: an HTTP status, 'hang up', or 'proxy' for the 404 of a web server
+        self.needs_subject = False  # an id is not found under a subject that does not have it
         self.answering = threading.Event()
         self.answering.set()
         if identity:
@@ -77,12 +88,18 @@ class Registry(http.server.ThreadingHTTPServer):
     def handle_error(self, *_):
         """Clients that give up are part of the tests."""
 
+    def choose_context(self, matches, subject):
+        """Of the schemas with one id, that of the subject, or else the one in the default context."""
+        own = [s for s in matches if subject in (s['subject'], s['subject'].rpartition(':')[2])]
+        others = [] if subject and self.needs_subject else [s for s in matches if not s['subject'].startswith(':.')]
+        return next(iter(own + others), None)
+
     def add(self, subject, schema):
         versions = [s for s in self.schemas if s['subject'] == subject]
         for version in versions:
             if version['schema'] == schema['schema']:
                 return version
-        self.schemas.append({**schema, 'subject': subject, 'version': len(versions) + 1, 'id': len(self.schemas) + 1})
+        self.schemas.append({'id': len(self.schemas) + 1, **schema, 'subject': subject, 'version': len(versions) + 1})
         return self.schemas[-1]
 
     def avro(self, schema, **more):

@@ -205,10 +205,15 @@ int client_properties_load(const char *path, struct config_values *values, struc
     int rc = read_file(path, values, msg);
     if (rc != 0 || (rc = config_providers_resolve(values, msg)) != 0)
         return rc;
+    return client_properties_translate(values, msg);
+}
+
+int client_properties_translate(struct config_values *values, struct errmsg *msg)
+{
     clear_if(values, "ssl.ca.location", "probe");
     clear_if(values, "ssl.endpoint.identification.algorithm", "none");
     rename_keys(values);
     make_login(values);
-    rc = inline_file(values, "ssl.key.location", "ssl.keystore.key", msg);
+    int rc = inline_file(values, "ssl.key.location", "ssl.keystore.key", msg);
     return rc ? rc : inline_file(values, "ssl.certificate.location", "ssl.keystore.certificate.chain", msg);
 }

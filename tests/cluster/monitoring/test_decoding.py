@@ -148,7 +148,7 @@ def test_a_proto_file_that_cannot_be_parsed_is_asked_for_as_a_descriptor(site):
 def test_a_failing_registry_ends_a_filter_before_its_group_moves_on(site):
     with Registry() as registry:
         registry.redirect = site.registry.url
-        assert 'redirect that is not followed' in consume(site.node, 'orders', '--schema-registry', registry.url).stderr
+        assert 'redirect that is not followed' in consume(site.node, 'orders', '--schema-registry', registry.url, check=False).stderr
         options = ['--group', 'careful', '--filter', 'value.total == 0', '-f', '%o', '--schema-registry']
         failed = consume(site.node, 'orders', *options, registry.url, check=False)
         assert failed.returncode == 1 and 'the filter needs schema 1' in failed.stderr
@@ -158,9 +158,11 @@ def test_a_failing_registry_ends_a_filter_before_its_group_moves_on(site):
 def test_a_schema_that_is_refused_does_not_hide_the_others(site):
     site.registry.failures = {'/schemas/ids/403': 403, '/schemas/ids/500': 500}
     fill(site.node, 'refused', (403).to_bytes(5, 'big'), (500).to_bytes(5, 'big'), site.registry.avro('boolean') + b'\1')
-    denied, failed, good = both(site, 'refused')
-    assert 'HTTP status 403' in denied[2] and 'HTTP status 500' in failed[2]
-    assert good == ('avro', True, None)
+    denied, failed, good = (record['value'] for record in site.viewer.decoded_page('refused')['records'])
+    assert 'HTTP status 403' in denied['note'] and 'HTTP status 500' in failed['note']
+    assert good['decoded']['text'] == 'true' and 'note' not in good
+    done = consume(site.node, 'refused', '--schema-registry', site.registry.url, check=False)
+    assert (done.returncode, done.stdout) == (1, '') and 'HTTP status 403' in done.stderr
 
 
 def test_a_slow_registry_blocks_nothing(cluster, site):
@@ -179,7 +181,7 @@ def test_a_slow_registry_blocks_nothing(cluster, site):
         kraft.wait_for('the request', lambda: len(registry.asked) == 2)
         registry.answering.set()
         assert viewer.decoded_page('late')['records'][0]['value']['decoded']['text'] == '1'
-        assert registry.asked == ['/schemas/ids/1', '/schemas/ids/2']
+        assert registry.asked == ['/schemas/ids/1?subject=known-value', '/schemas/ids/2?subject=late-value']
         registry.answering.clear()
         fill(node, 'never', registry.avro('null'))
         assert viewer.page('never')['schemas_pending']
@@ -198,11 +200,14 @@ def test_logins_and_tls(cluster, tmp_path):
         def read(tls, more):
             lines = [*(f'schema.registry.{key}={value}' for key, value in tls.items()), *(f'{key}={value}' for key, value in more.items())]
             (tmp_path / 'client.properties').write_text('\n'.join(lines))
-            done = consume(node, 'locked', '--schema-registry', registry.url, '--command-config', tmp_path / 'client.properties')
+            done = consume(node, 'locked', '--schema-registry', registry.url, '--command-config', tmp_path / 'client.properties', check=False)
+            assert (done.returncode == 0) == (done.stdout != '')
             return done.stdout + done.stderr
         registry.authorization = 'Basic ' + base64.b64encode(b'user:pass:word').decode()
         assert Viewer(node).decoded_page('locked')['records'][0]['value']['decoded']['text'] == '1'
         assert read(stores, login) == '1\n' and 'refuses access (HTTP status 401)' in read(stores, {})
-        assert 'certificate' in read({}, login) and 'cannot be asked' in read(trust, login)
+        assert 'certificate' in read({}, login) and 'cannot be asked' in read(trust, {**login, 'max.retries': 0})
+        client = authority.issue('other-client')
+        assert read({'ssl.ca.location': authority.cert, 'ssl.certificate.location': client.cert, 'ssl.key.location': client.key}, login) == '1\n'
         registry.authorization = 'Bearer token'
         assert read(stores, {'bearer.auth.token': 'token'}) == '1\n'

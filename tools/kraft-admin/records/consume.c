@@ -12,6 +12,7 @@
 #include "tools/kraft-admin/session/profile.h"
 #include "tools/kraft-admin/records/record_decoding.h"
 #include "tools/kraft-admin/records/record_text.h"
+#include "tools/kraft-admin/records/registry_properties.h"
 #include "tools/kraft-admin/records/share_consumer.h"
 #include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -39,8 +40,6 @@ static int select_record(struct consumer *consumer, const struct source_partitio
 static void print_record(struct consumer *consumer, const struct source_partition *s, const struct record *r)
 {
     struct consume *c = consumer->data;
-    if (c->decoding.shows && !consumer->select)
-        decoder_begin(&c->decoding.decoder, slice_str(s->topic->name), r);
     record_print(&c->format, (struct record_origin){s->topic->name, s->index, consumer->append_time}, r,
                  stdout);
     if (c->decoding.shows)
@@ -336,13 +335,11 @@ static void apply_properties(struct admin *a)
         {"auto.offset.reset", "earliest|smallest|beginning", "from-beginning", NULL, STARTS},
         {"auto.offset.reset", "latest|largest|end", NULL, NULL, NULL},
         {0}};
-    static const char *const used_elsewhere[] = {
-        // By producers.
-        "*acks", "compression.*", "enable.idempotence", "partitioner*", "transaction*", "*.serializer",
-        // With --schema-registry.
-        "schema.registry.url", "*basic.auth.user.info", "*bearer.auth.token", "*.auth.credentials.source",
-        "schema.registry.ssl.keystore.*", "schema.registry.ssl.truststore.*",
-        "schema.registry.ssl.key.password", NULL};
+    static const char *const used_elsewhere[] = {// By producers.
+                                                 "*acks", "compression.*", "enable.idempotence",
+                                                 "partitioner*", "transaction*", "*.serializer",
+                                                 // With a schema registry.
+                                                 REGISTRY_PROPERTIES, NULL};
     const struct profile_option in_share_group[] = {of_any[0], of_any[1], of_any[2], of_any[3], {0}};
     profile_apply(a, args_flag(&a->args, "share-group") ? in_share_group : of_any, used_elsewhere);
 }
@@ -380,7 +377,9 @@ static int consume(struct admin *a)
         return status;
     }
     c.format.decoder = c.decoding.shows ? &c.decoding.decoder : NULL;
-    c.consumer.select = c.decoding.filter ? select_record : NULL;
+    for (int part = 0; part < DECODER_PARTS; part++)
+        c.decoding.prints[part] = record_format_prints(&c.format, part);
+    c.consumer.select = c.decoding.filter || c.decoding.shows ? select_record : NULL;
     static const size_t output_bytes = 256 << 10;
     char *buffer = mem_alloc(output_bytes);
     setvbuf(stdout, buffer, _IOFBF, output_bytes);
@@ -422,7 +421,9 @@ static const struct args_option consume_options[] = {
     {"format", "FORMAT", "value (default), key-value, json or a template; one record per line"},
     {"decode", NULL,
      "print binary keys and values as JSON where their format is recognized, and else as hex"},
-    {"schema-registry", "URL", "decode, with the Avro, Protobuf and JSON schemas of this registry"},
+    {"schema-registry", "URL",
+     "decode, with the Avro, Protobuf and JSON schemas of this registry (default: the client property "
+     "schema.registry.url; none ignores that)"},
     {"key-format", FORMAT_CHOICES, "decode, and read keys as this (default: auto)"},
     {"value-format", FORMAT_CHOICES, "the same for values"},
     {"filter", "CONDITION", "print only the records for which this holds"},

@@ -2,40 +2,19 @@
 // Sets up the decoder from the options and client properties, and says why records stay hex or are left out.
 #include "tools/kraft-admin/records/record_decoding.h"
 
-#include "net/schema_registry.h"
+#include "tools/kraft-admin/records/registry_properties.h"
 
-#define PREFIX "schema.registry."
 #define WARNINGS_MAX 20
 #define TREE_BYTES_MAX (128 << 20)
-
-// Confluent's clients take the login without the prefix too.
-static int open_registry(struct record_decoding *d, const char *urls)
-{
-    struct admin *a = d->a;
-    const struct config_values *properties = admin_properties(a);
-    struct config_values values;
-    config_values_init(&values);
-    for (size_t i = 0; i < properties->count; i++) {
-        const struct config_entry *e = properties->items[i];
-        bool is_login =
-            slice_equal_str(e->key, "basic.auth.user.info") || slice_equal_str(e->key, "bearer.auth.token");
-        const char *key = arena_printf(&a->arena, "%s" SLICE_FMT, is_login ? PREFIX : "", SLICE_ARG(e->key));
-        config_values_set(&values, slice_str(key), e->value, e->origin, e->line);
-    }
-    int err =
-        registry_create(&registry_over_http, slice_str(urls), &values, PREFIX, &d->decoder.registry, &a->err);
-    config_values_fini(&values);
-    return err ? admin_usage(a, "--schema-registry: %s", a->err.text) : ADMIN_OK;
-}
 
 int record_decoding_open(struct record_decoding *d, struct admin *a)
 {
     static const char *const format_options[DECODER_PARTS] = {"key-format", "value-format"};
-    const char *urls = args_value(&a->args, "schema-registry"), *filter = args_value(&a->args, "filter");
+    const char *filter = args_value(&a->args, "filter");
     *d = (struct record_decoding){
         .a = a,
         .decoder = {.no_registry = "give --schema-registry", .waits = true, .bytes_max = TREE_BYTES_MAX},
-        .shows = urls || args_flag(&a->args, "decode"),
+        .shows = args_flag(&a->args, "decode"),
         .warnings = json_object()};
     for (int part = 0; part < DECODER_PARTS; part++) {
         const char *name = args_value(&a->args, format_options[part]);
@@ -45,7 +24,9 @@ int record_decoding_open(struct record_decoding *d, struct admin *a)
     }
     if (filter && !(d->filter = field_filter_parse(slice_str(filter), &d->arena, &a->err)))
         return admin_usage(a, "--filter is wrong %s", a->err.text);
-    return urls ? open_registry(d, urls) : ADMIN_OK;
+    int status = registry_properties_open(a, &d->decoder.registry);
+    d->shows |= d->decoder.registry != NULL;
+    return status;
 }
 
 void record_decoding_close(struct record_decoding *d)
@@ -84,6 +65,12 @@ int record_decoding_select(struct record_decoding *d, const char *topic, int32_t
             warn(d, partition, undecoded);
         d->undecoded += undecoded != NULL;
         return ERR_NOTFOUND;
+    }
+    for (int part = 0; d->shows && part < DECODER_PARTS; part++) {
+        const struct decoded *shown = d->prints[part] ? decoder_show(&d->decoder, part) : NULL;
+        if (shown && shown->registry_failed)
+            return err_set(&d->a->err, ERR_STATE,
+                           "%s; try again once it answers, or give --schema-registry none", shown->note);
     }
     return 0;
 }

@@ -10,6 +10,7 @@ struct record_decoding {
     struct admin *a;
     struct decoder decoder;
     bool shows;                        // records are printed decoded
+    bool prints[DECODER_PARTS];        // the format has that part; set by the owner
     const struct field_filter *filter; // NULL: none
     struct arena arena;                // holds it
     json_t *warnings;                  // that were printed, as keys
@@ -21,7 +22,7 @@ int record_decoding_open(struct record_decoding *d,
 void record_decoding_close(struct record_decoding *d); // also after a failure
 
 // Makes this the decoder's record. ERR_NOTFOUND: the filter leaves it out.
-// ERR_STATE, with a->err: the filter needs the registry, which has failed.
+// ERR_STATE, with a->err: the filter or the output needs the registry, which has failed.
 int record_decoding_select(struct record_decoding *d, const char *topic, int32_t partition,
                            const struct record *r);
 void record_decoding_warn(struct record_decoding *d,

@@ -170,6 +170,16 @@ static void print_template(const struct record_format *f, struct record_origin f
     }
 }
 
+bool record_format_prints(const struct record_format *f, enum decoder_part part)
+{
+    if (f->kind != RECORD_TEMPLATE)
+        return part == DECODER_VALUE || f->kind != RECORD_VALUE;
+    for (const char *at = f->text; (at = strpbrk(at, "%\\")); at += 2)
+        if (*at == '%' && strchr(part == DECODER_KEY ? "k" : "vs", at[1]))
+            return true;
+    return false;
+}
+
 static bool is_template(const char *text)
 {
     for (const char *at = text; (at = strpbrk(at, "%\\")); at += 2)

@@ -28,6 +28,7 @@ struct record_origin {
 
 // Takes "value", "key-value", "json" or a template. False: it is none of them.
 bool record_format_parse(const char *name, const char *key_separator, struct record_format *out);
+bool record_format_prints(const struct record_format *f, enum decoder_part part);
 void record_print(const struct record_format *f, struct record_origin from, const struct record *r,
                   FILE *out);
 

@@ -205,6 +205,13 @@ static bool settle(struct walk *w, int64_t end, enum ack_type type)
     return any;
 }
 
+// The offsets below this one must be settled.
+static bool is_acquired(const struct walk *w, int64_t offset)
+{
+    return w->range < w->from->acquired_records_count && offset >= w->next &&
+           offset >= w->from->acquired_records[w->range].first_offset;
+}
+
 static int take_batch(struct consumer *c, struct walk *w, const uint8_t *batch)
 {
     const struct source_partition source = {.topic = c->topics, .index = w->from->partition_index};
@@ -216,8 +223,11 @@ static int take_batch(struct consumer *c, struct walk *w, const uint8_t *batch)
         record_iter_init(&it, batch, c->cache, NULL);
         while (c->left > 0 && (rc = record_iter_next(&it, &r, &c->a->err)) == 0) {
             (void)settle(w, r.offset, ACK_GAP);
-            if (!settle(w, r.offset + 1, ACK_ACCEPT))
+            if (!is_acquired(w, r.offset))
                 continue;
+            if (c->select && (rc = c->select(c, &source, &r)) != 0) // there is no filter, so it has failed
+                break;
+            (void)settle(w, r.offset + 1, ACK_ACCEPT);
             c->deliver(c, &source, &r);
             c->left--;
         }

@@ -21,6 +21,7 @@ static struct {
     struct record record;
     const char *schema; // Avro, for every id
     int err;            // of every request
+    bool transient;     // that error
     int requests;
     mono_us now;
 } t;
@@ -28,6 +29,7 @@ static struct {
 static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)
 {
     t.requests++;
+    *request->transient = t.transient;
     if (t.err != 0)
         return err_set(msg, t.err, "failed");
     strbuf_add_str(out, "{\"schema\":");
@@ -41,9 +43,14 @@ static mono_us now(void)
     return t.now;
 }
 
+static void sleep_for(uint64_t duration_us, const atomic_bool *canceled)
+{
+    t.now += (mono_us)duration_us;
+}
+
 static int set_up(void **state)
 {
-    static const struct registry_system system = {get, now};
+    static const struct registry_system system = {get, now, sleep_for};
     memset(&t, 0, sizeof t);
     t.decoder = (struct decoder){.waits = true, .bytes_max = BYTES_MAX};
     return registry_create(&system, SLICE_LIT("http://registry"), &(struct config_values){0}, "",
@@ -221,13 +228,24 @@ static void failures_are_remembered_for_a_while(void **state)
     t.err = ERR_IO;
     for (uint32_t id = 1; id < 10; id++)
         assert_non_null(strstr(show_avro(id, NULL, SLICE_LIT("\2")), "failed"));
-    assert_int_equal(t.requests, 2);
+    assert_int_equal(t.requests, 3); // the missing one with its subject and without, and one other
     t.err = 0;
     t.now = 11000000;
     assert_string_equal(show_avro(1, "\"int\"", SLICE_LIT("\2")), "schema 1: failed");
     assert_string_equal(show_avro(2, "\"int\"", SLICE_LIT("\2")), "1");
     t.now = 61000000;
     assert_string_equal(show_avro(1, "\"int\"", SLICE_LIT("\2")), "1");
+}
+
+static void pauses_between_retries_double_up_to_a_limit(void **state)
+{
+    registry_set_retries(t.decoder.registry, (struct registry_retries){4, 10000, 30000});
+    t.err = ERR_IO;
+    t.transient = true;
+    assert_string_equal(show_avro(1, NULL, SLICE_LIT("\2")), "schema 1: failed");
+    assert_true(t.decoder.parts[DECODER_VALUE].registry_failed);
+    assert_int_equal(t.requests, 5);
+    assert_int_equal(t.now, (10 + 20 + 30 + 30) * 1000000);
 }
 
 static void the_cache_drops_the_least_recently_used(void **state)
@@ -251,6 +269,7 @@ TEST_GROUP("decode")
                                        TEST(expansion_is_refused_after_little_work),
                                        TEST(depth_is_bounded),
                                        TEST(failures_are_remembered_for_a_while),
+                                       TEST(pauses_between_retries_double_up_to_a_limit),
                                        TEST(the_cache_drops_the_least_recently_used)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
