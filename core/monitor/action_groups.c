@@ -23,6 +23,7 @@ struct move {
     const struct image_topic *topic;
     partition_id index;
     log_offset committed, bounds[BOUNDS], to; // UNKNOWN: none
+    json_int_t committed_epoch, end_epoch;    // leader epochs; UNKNOWN: none
 };
 
 struct reset {
@@ -30,6 +31,8 @@ struct reset {
     json_int_t at;                   // the time, the offset or the shift
     const struct image_topic *topic; // NULL: all that the group has offsets for
     int share;
+    const char **repartitions; // topics that the group writes itself, if it is a streams group
+    size_t repartitions_count;
     broker_id coordinator;
     struct move *moves; // by topic and partition
     size_t count;
@@ -54,13 +57,13 @@ static void send_deletion(struct action *a)
     action_then(a, action_succeed);
 }
 
-static void request_offsets(struct action *a, bool share)
+static void request_offsets(struct action *a, broker_id coordinator, bool share)
 {
     json_t *request = json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", a->subject, "topics");
     if (share)
-        action_send_json(a, coordinator_found(a), KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, request);
+        action_send_json(a, coordinator, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, request);
     else
-        action_send_json(a, coordinator_found(a), KP_API_OFFSET_FETCH, 8, request);
+        action_send_json(a, coordinator, KP_API_OFFSET_FETCH, 8, request);
 }
 
 static void show_deletion(struct action *a)
@@ -75,7 +78,7 @@ static void show_deletion(struct action *a)
 
 static void preview_deletion(struct action *a)
 {
-    request_offsets(a, json_is_true(json_object_get(a->input, "share")));
+    request_offsets(a, coordinator_found(a), json_is_true(json_object_get(a->input, "share")));
     action_then(a, show_deletion);
 }
 
@@ -146,14 +149,25 @@ static log_offset new_offset(const struct reset *r, const struct move *m)
     return wanted[r->target] < start ? start : wanted[r->target] > end ? end : wanted[r->target];
 }
 
+// Consumers find a truncation by the epoch. A shift back may stay behind one that nobody has noticed yet.
+static json_int_t new_epoch(const struct reset *r, const struct move *m)
+{
+    bool follows_old = r->target == TO_SHIFT && m->to <= m->committed && m->committed_epoch >= 0;
+    return follows_old && m->committed_epoch < m->end_epoch ? m->committed_epoch : m->end_epoch;
+}
+
 static void commit(struct action *a)
 {
     struct reset *r = a->state;
     json_t *topics = json_array();
     for (struct move *m = r->moves; m < r->moves + r->count; m++) {
         m->to = new_offset(r, m);
-        add_partition(topics, r->share ? "topicName" : "name", m,
-                      json_pack("{s:I}", r->share ? "startOffset" : "committedOffset", (json_int_t)m->to));
+        if (r->share)
+            add_partition(topics, "topicName", m, json_pack("{s:I}", "startOffset", (json_int_t)m->to));
+        else
+            add_partition(topics, "name", m,
+                          json_pack("{s:I, s:I}", "committedOffset", (json_int_t)m->to,
+                                    "committedLeaderEpoch", new_epoch(r, m)));
     }
     if (!a->dry_run)
         action_send_json(a, r->coordinator,
@@ -175,6 +189,8 @@ static void take_bounds(struct action *a)
                 struct move *m = find_move(r, topic_of(a, topic, "name"), p);
                 if (m)
                     m->bounds[r->asked] = json_number_of(p, "offset");
+                if (m && r->asked == AT_END)
+                    m->end_epoch = json_number_of(p, "leaderEpoch");
             }
     for (const struct move *m = r->moves; r->asked != AT_TIME && m < r->moves + r->count; m++)
         if (m->bounds[r->asked] < 0) {
@@ -222,29 +238,45 @@ static bool check_move(struct action *a, const struct move *m, bool first_of_top
     return false;
 }
 
-static void add_move(struct reset *r, const struct image_topic *t, partition_id index, log_offset committed)
+static void add_move(struct reset *r, const struct image_topic *t, partition_id index)
 {
     if (r->count < PARTITIONS_MAX)
-        r->moves[r->count] = (struct move){t, index, committed, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN};
+        r->moves[r->count] =
+            (struct move){t, index, UNKNOWN, {UNKNOWN, UNKNOWN, UNKNOWN}, UNKNOWN, UNKNOWN, UNKNOWN};
     r->count++;
+}
+
+static void take_commit(const struct reset *r, struct move *m, const json_t *partition)
+{
+    m->committed = json_number_of(partition, r->share ? "startOffset" : "committedOffset");
+    m->committed_epoch = r->share ? UNKNOWN : json_number_of(partition, "committedLeaderEpoch");
+}
+
+static bool is_repartition(const struct reset *r, const struct image_topic *t)
+{
+    for (size_t i = 0; i < r->repartitions_count; i++)
+        if (slice_equal_str(topic_name(t), r->repartitions[i]))
+            return true;
+    return false;
 }
 
 static void list_moves(struct action *a, struct reset *r)
 {
     const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0), *topic, *p;
     for (partition_id i = 0; r->topic && i < topic_partition_count(r->topic); i++)
-        add_move(r, r->topic, i, UNKNOWN);
+        add_move(r, r->topic, i);
     for (size_t i = 0; (topic = json_item(group, "topics", i)); i++) {
         const struct image_topic *t = topic_of(a, topic, r->share ? "topicName" : "name");
+        if (t && is_repartition(r, t))
+            continue;
         for (size_t k = 0; t && r->count <= PARTITIONS_MAX && (p = json_item(topic, "partitions", k)); k++) {
             json_int_t index = json_number_of(p, "partitionIndex");
-            log_offset committed = json_number_of(p, r->share ? "startOffset" : "committedOffset");
-            if (index < 0 || index >= topic_partition_count(t))
+            if (index < 0 || index >= topic_partition_count(t) || (r->topic && t != r->topic))
                 continue;
             if (!r->topic)
-                add_move(r, t, (partition_id)index, committed);
-            else if (t == r->topic)
-                r->moves[index].committed = committed;
+                add_move(r, t, (partition_id)index);
+            if (r->count <= PARTITIONS_MAX)
+                take_commit(r, &r->moves[r->topic ? (size_t)index : r->count - 1], p);
         }
     }
 }
@@ -272,10 +304,46 @@ static void take_offsets(struct action *a)
 
 static void ask_for_offsets(struct action *a)
 {
+    const struct reset *r = a->state;
+    request_offsets(a, r->coordinator, r->share);
+    action_then(a, take_offsets);
+}
+
+// The application fills its repartition topics again from the sources, so a reset of both would process
+// records twice. Groups of other types are answered with an error and without a topology.
+static void take_topology(struct action *a)
+{
+    struct reset *r = a->state;
+    const json_t *group = json_item(json_array_get(a->responses, 0), "groups", 0), *part, *topic;
+    json_int_t error = json_number_of(group, "errorCode");
+    if (a->failure.status != 0 && error != KE_GROUP_ID_NOT_FOUND && error != KE_UNSUPPORTED_VERSION) {
+        action_refuse(a, a->failure.status, a->failure.code, "%s", a->failure.message);
+        return;
+    }
+    a->failure.status = 0;
+    a->ignores_failures = false;
+    r->repartitions = arena_alloc(&a->arena, PARTITIONS_MAX * sizeof *r->repartitions);
+    for (size_t i = 0; (part = json_item(json_object_get(group, "topology"), "subtopologies", i)); i++)
+        for (size_t k = 0; r->repartitions_count < PARTITIONS_MAX &&
+                           (topic = json_item(part, "repartitionSourceTopics", k));
+             k++)
+            r->repartitions[r->repartitions_count++] =
+                arena_printf(&a->arena, "%s", json_string_value(json_object_get(topic, "name")));
+    ask_for_offsets(a);
+}
+
+static void ask_for_topology(struct action *a)
+{
     struct reset *r = a->state;
     r->coordinator = coordinator_found(a);
-    request_offsets(a, r->share);
-    action_then(a, take_offsets);
+    if (r->topic || r->share) {
+        ask_for_offsets(a);
+        return;
+    }
+    a->ignores_failures = true;
+    action_send_json(a, r->coordinator, KP_API_STREAMS_GROUP_DESCRIBE, 0,
+                     json_pack("{s:[s]}", "groupIds", a->subject));
+    action_then(a, take_topology);
 }
 
 void action_reset_group(struct action *a)
@@ -305,5 +373,5 @@ void action_reset_group(struct action *a)
     if (topic && !only)
         return;
     r->topic = only;
-    find_coordinator(a, ask_for_offsets);
+    find_coordinator(a, ask_for_topology);
 }

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Streams groups in real processes: internal topics, rights, the tools, monitoring and the upgrade gate."""
+import functools
+
 import consumers
 import group_wire
 import guarded
@@ -8,6 +10,7 @@ import monitoring
 import pytest
 import quorum
 import replicated
+import viewing
 import wire
 from releases import THIRD_RELEASE, release_tools, restart_as
 from streams_member import MISSING_INTERNAL, MISSING_SOURCE, StreamsMember, word_count
@@ -55,6 +58,29 @@ def test_an_application_from_its_first_heartbeat_to_its_deletion(cluster):
     assert consumers.committed(node.address, 'app') == [0, 0]
     kraft.admin(node.address, 'groups', 'delete', 'app', '--yes')
     assert consumers.describe(node.address, 'app') is None
+
+
+def test_a_reset_of_all_topics_leaves_the_repartition_topics(cluster):
+    node = monitoring.single(cluster, viewing.ACTIONS_ON)
+    group_wire.coordinator([node], 'app')
+    kraft.admin(node.address, 'topics', 'create', 'lines', 'old-counts-repartition', '--partitions', '2')
+    member = StreamsMember(node.port, 'app')
+    member.until('all tasks', lambda: member.names() == TASKS)
+    member.leave()
+    for topic in ('lines', 'app-repartition'):
+        kraft.admin(node.address, 'produce', topic, '--partition', '0', input='a\nb\n')
+    reset = functools.partial(kraft.admin, node.address, 'groups', 'reset-offsets')
+
+    reset('app', '--topic', 'app-repartition', '--to-latest')
+    assert 'no committed offsets in its source topics' in reset('app', '--all-topics', '--to-earliest', check=False).stderr
+    reset('app', '--topic', 'lines', '--to-latest')
+    assert reset('app', '--all-topics', '--shift-by', '-1').stderr.count('app-repartition is left out') == 1
+    assert consumers.committed(node.address, 'app') == [2, 0, 1, 0]
+    assert {row['topic'] for row in viewing.Viewer(node).do('reset_group', group='app', to='earliest')['rows']} == {'lines'}
+    assert consumers.committed(node.address, 'app') == [2, 0, 0, 0]
+
+    reset('old', '--topic', 'old-counts-repartition', '--to-latest')
+    assert 'looks like a repartition topic' in reset('old', '--all-topics', '--to-earliest').stderr
 
 
 def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):

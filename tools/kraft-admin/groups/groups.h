@@ -41,6 +41,8 @@ int share_group_add_windows(struct group_client *g, const json_t *group, json_t 
 int streams_group_describe(struct group_client *g, json_t **response); // NULL if the broker lacks the API
 // Gives each member's "assignment" the "topicPartitions" that its active tasks read.
 int streams_group_add_partitions(struct group_client *g, json_t *described);
+// An object whose keys are the repartition topics of the topology. It is empty for groups of other types.
+int streams_group_repartition_topics(struct group_client *g, json_t **out);
 void streams_member_add_tasks(json_t *member, const json_t *described);
 
 #endif

@@ -181,16 +181,56 @@ static int select_from_file(struct reset *r)
     return ADMIN_OK;
 }
 
+// Kafka Streams names its topics so. With the classic protocol, nothing else tells that it owns the group.
+static bool looks_like_repartition(const char *group, const char *topic)
+{
+    static const char *const endings[] = {"-repartition", "-subscription-registration-topic",
+                                          "-subscription-response-topic"};
+    size_t len = strlen(topic), prefix = strlen(group);
+    if (strncmp(topic, group, prefix) != 0 || topic[prefix] != '-')
+        return false;
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++)
+        if (len >= prefix + strlen(endings[i]) && strcmp(topic + len - strlen(endings[i]), endings[i]) == 0)
+            return true;
+    return false;
+}
+
+static void explain_topic(const struct reset *r, const char *topic, bool is_repartition)
+{
+    if (is_repartition)
+        (void)admin_refused(
+            r->g->a, "%s is left out: the application fills this repartition topic from its sources", topic);
+    else if (r->kind != TO_CURRENT && r->kind != TO_LATEST && looks_like_repartition(r->g->id, topic))
+        (void)admin_refused(r->g->a,
+                            "warning: %s looks like a repartition topic of Kafka Streams, whose records "
+                            "would be processed twice; name the source topics with --topic",
+                            topic);
+}
+
 static int select_committed(struct reset *r)
 {
-    json_t *existing;
-    int status = group_partitions(r->g, r->committed, &existing);
-    for (void *it = json_object_iter(r->committed); it; it = json_object_iter_next(r->committed, it))
-        if (json_object_get(existing, json_object_iter_key(it)))
-            json_object_set(r->plan, json_object_iter_key(it), json_object_iter_value(it));
-    if (status == ADMIN_OK && json_object_size(r->plan) == 0)
-        return admin_refused(r->g->a, "group %s has no committed offsets; name a --topic%s", r->g->id,
-                             names_suggest(r->g->a, NAMES_GROUP, slice_str(r->g->id)));
+    struct group_client *g = r->g;
+    json_t *existing, *repartitions = NULL, *row;
+    int status = group_partitions(g, r->committed, &existing);
+    if (status || (!g->share && (status = streams_group_repartition_topics(g, &repartitions))))
+        return status;
+    const json_t *rows = group_sorted(g, r->committed, "topic");
+    const char *previous = "";
+    for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
+        const char *topic = field_text(row, "topic");
+        bool is_repartition = json_object_get(repartitions, topic) != NULL;
+        if (!group_find_row(existing, topic, field_number(row, "partition")))
+            continue;
+        if (strcmp(topic, previous) != 0)
+            explain_topic(r, topic, is_repartition);
+        previous = topic;
+        if (!is_repartition)
+            group_put_row(r->plan, row);
+    }
+    if (json_object_size(r->plan) == 0)
+        return admin_refused(g->a, "group %s has no committed offsets%s; name a --topic%s", g->id,
+                             *previous ? " in its source topics" : "",
+                             names_suggest(g->a, NAMES_GROUP, slice_str(g->id)));
     return status;
 }
 
@@ -234,6 +274,13 @@ static int plan_row(const struct reset *r, json_t *row)
                             wanted, offset);
     json_object_set_new(row, "committed_offset", committed < 0 ? json_null() : json_integer(committed));
     json_object_set_new(row, "new_offset", json_integer(offset));
+    // Consumers find a truncation by the epoch. An offset that follows from the old one may lie behind a
+    // truncation that nobody has noticed yet; any other belongs to the log as it is now.
+    json_int_t old_epoch = field_number(current, "committed_epoch");
+    if ((r->kind == TO_CURRENT || r->kind == SHIFT_BY) && offset <= committed && old_epoch >= 0 &&
+        old_epoch < field_number(row, "new_epoch"))
+        json_object_set_new(row, "new_epoch", json_integer(old_epoch));
+    json_object_del(row, "committed_epoch");
     json_object_del(row, "lag");
     return ADMIN_OK;
 }
@@ -246,7 +293,7 @@ static int read_committed_offsets(struct reset *r)
     g->share |= args_flag(&g->a->args, "share");
     if (status)
         return status;
-    return g->share ? share_group_offsets(g, &r->committed) : group_committed(g, &r->committed);
+    return g->share ? share_group_offsets(g, &r->committed) : group_committed_epochs(g, &r->committed);
 }
 
 static int plan(struct reset *r)
@@ -259,7 +306,7 @@ static int plan(struct reset *r)
         status = args_flag(&g->a->args, "topic") ? group_select(g, &r->plan) : select_committed(r);
     const struct offsets_query queries[] = {
         {.into = "start_offset", .timestamp = OFFSET_EARLIEST, .required = true},
-        {.into = "end_offset", .timestamp = OFFSET_LATEST, .required = true},
+        {.into = "end_offset", .epoch_into = "new_epoch", .timestamp = OFFSET_LATEST, .required = true},
         {.into = "new_offset", .timestamp = r->number, .required = true}};
     bool by_time = r->kind == TO_DATETIME || r->kind == BY_DURATION;
     for (int i = 0; status == ADMIN_OK && i < 2 + by_time; i++)
@@ -283,6 +330,8 @@ static void print_plan(const struct reset *r, bool dry_run)
                     {"START", "{start_offset}"},
                     {"END", "{end_offset}"}}};
     json_t *rows = group_sorted(r->g, r->plan, "topic");
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        json_object_del(json_array_get(rows, i), "new_epoch");
     if (args_flag(&r->g->a->args, "export"))
         view_print(&csv, rows, stdout);
     else if (json_array_size(rows))

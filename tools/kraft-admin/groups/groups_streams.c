@@ -28,6 +28,21 @@ static json_t *list_inputs(struct group_client *g, const json_t *topology, json_
     return inputs;
 }
 
+int streams_group_repartition_topics(struct group_client *g, json_t **out)
+{
+    json_t *response;
+    *out = group_hold(g, json_object());
+    int status = streams_group_describe(g, &response);
+    int error = group_error(response);
+    if (status || error == KE_GROUP_ID_NOT_FOUND || error == KE_UNSUPPORTED_VERSION)
+        return status;
+    const json_t *topology = json_object_get(field_at(response, "groups", 0), "topology"), *s, *topic;
+    for (size_t i = 0; (s = field_at(topology, "subtopologies", i)); i++)
+        for (size_t k = 0; (topic = field_at(s, "repartitionSourceTopics", k)); k++)
+            json_object_set_new(*out, field_text(topic, "name"), json_true());
+    return group_check(g, response);
+}
+
 // A subtopology has as many tasks as its largest topic has partitions, so a task may lack one of a smaller
 // topic.
 static json_t *partitions_of(const json_t *assignment, const json_t *inputs, json_t *existing)

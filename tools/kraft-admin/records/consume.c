@@ -88,8 +88,9 @@ static int commit(struct consume *c)
     for (int32_t i = 0; i < c->consumer.sources_count; i++) {
         struct source_partition *s = &c->consumer.sources[i];
         if (s->next != s->committed)
-            json_object_set_new(group_row(table, s->topic->name, s->index), "new_offset",
-                                json_integer(s->next));
+            json_object_update_new(
+                group_row(table, s->topic->name, s->index),
+                json_pack("{s:I, s:i}", "new_offset", (json_int_t)s->next, "new_epoch", s->epoch));
         s->committed = s->next;
     }
     // A commit names its topic, which must still be the one that these offsets belong to.
@@ -150,7 +151,8 @@ static int consume_generation(struct consume *c, bool *again)
                                       .leader = -1,
                                       .next = field_number(row, is_new ? "start_offset" : "new_offset"),
                                       .stop = INT64_MAX,
-                                      .committed = -1};
+                                      .committed = -1,
+                                      .epoch = (leader_epoch)field_number(row, "new_epoch")};
     }
     handle_interrupts(note_interrupt);
     consumer->paused = false;

@@ -115,13 +115,12 @@ static int take_records(struct consumer *c, struct source_partition *s,
         int status = rc ? admin_failed(c->a, rc) : take_batch(c, s, it.batch);
         if (status)
             return status;
-        s->epoch = batch_leader_epoch(it.batch);
-        s->has_epoch = true;
+        if (batch_leader_epoch(it.batch) > s->epoch) // Kafka can leave logs whose epochs fall
+            s->epoch = batch_leader_epoch(it.batch);
     }
     if (c->left < before)
         c->last_ms = kclient_now_ms();
     s->at_end = s->next >= (c->committed ? p->last_stable_offset : p->high_watermark);
-    s->caught_up |= s->at_end;
     return ADMIN_OK;
 }
 
@@ -145,9 +144,15 @@ static int refuse_partition(struct consumer *c, const struct source_partition *s
 // An error of one partition: ADMIN_OK where it may pass by asking again.
 static int partition_error(struct consumer *c, struct source_partition *s, int error)
 {
-    s->out_of_range = error == KE_OFFSET_OUT_OF_RANGE;
-    if (s->out_of_range) // the range can be asked for once no fetch is in flight
+    if (error == KE_OFFSET_OUT_OF_RANGE) {
+        // A leader also answers so if it does not know the epoch, as in a restored segment. So the offset is
+        // tried once more without it. The range can be asked for once no fetch is in flight.
+        s->out_of_range = s->epoch < 0;
+        s->epoch = -1;
+        s->revised = true;
+        s->at_end = false;
         return ADMIN_OK;
+    }
     if (kafka_error_is_retriable(error) && error != KE_CORRUPT_MESSAGE) {
         s->leader = -1;
         return ADMIN_OK;
@@ -155,27 +160,35 @@ static int partition_error(struct consumer *c, struct source_partition *s, int e
     return refuse_partition(c, s, error, SLICE_NULL);
 }
 
-// The leader lacks records that were delivered, and has others at their offsets.
-static int rewind_source(struct consumer *c, struct source_partition *s, int64_t end)
+// The newest epoch that the leader shares with the consumer is `epoch`, which ends at `end`. Whatever the
+// leader has from there on was written later.
+static int rewind_source(struct consumer *c, struct source_partition *s, leader_epoch epoch, int64_t end)
 {
-    if (end < s->next)
+    bool truncated = end < s->next;
+    if (truncated) {
         (void)admin_refused(c->a,
-                            "warning: %s-%d has lost the records from offset %lld on, of which %lld were "
-                            "printed; continuing there",
-                            s->topic->name, s->index, (long long)end, (long long)(s->next - end));
-    s->next = end < s->next ? end : s->next;
-    s->has_epoch = s->at_end = false;
+                            "warning: %s-%d has lost the records from offset %lld on; going back there from "
+                            "offset %lld",
+                            s->topic->name, s->index, (long long)end, (long long)s->next);
+        s->next = end;
+    }
+    s->epoch = truncated || epoch < s->epoch ? epoch : -1; // the same question must not be asked for ever
+    s->committed = -1;
+    s->revised = true;
+    s->at_end = false;
     return ADMIN_OK;
 }
 
 static int take_partition(struct consumer *c, struct source_partition *s,
                           const struct kp_fetch_response_partition_data *p)
 {
+    s->revised = false;
     s->unreadable = p->error_code == KE_KAFKA_STORAGE_ERROR;
     if (p->error_code)
         return partition_error(c, s, p->error_code);
-    return p->diverging_epoch.end_offset >= 0 ? rewind_source(c, s, p->diverging_epoch.end_offset)
-                                              : take_records(c, s, p);
+    if (p->diverging_epoch.end_offset >= 0)
+        return rewind_source(c, s, p->diverging_epoch.epoch, p->diverging_epoch.end_offset);
+    return take_records(c, s, p);
 }
 
 static int take_answer(struct consumer *c, const struct kp_fetch_response *r, int version)
@@ -218,8 +231,7 @@ static bool add_topic(struct consumer *c, const struct source_topic *from, int32
         kp_fetch_request_fetch_partition_init(row);
         row->partition = s->index;
         row->fetch_offset = s->next;
-        // A leader need not know the epochs of old segments, such as restored ones.
-        row->last_fetched_epoch = s->has_epoch && s->caught_up ? s->epoch : -1;
+        row->last_fetched_epoch = s->epoch;
         row->partition_max_bytes = PARTITION_BYTES;
         ended &= s->at_end;
     }
@@ -341,7 +353,7 @@ static void add_new_partitions(struct consumer *c, struct source_topic *topic, i
                                              sizeof *c->sources);
     while (topic->partitions < count)
         c->sources[c->sources_count++] = (struct source_partition){
-            .topic = topic, .index = topic->partitions++, .leader = -1, .stop = INT64_MAX};
+            .topic = topic, .index = topic->partitions++, .leader = -1, .stop = INT64_MAX, .epoch = -1};
     c->last_ms = kclient_now_ms();
 }
 
@@ -426,18 +438,19 @@ int consumer_run(struct consumer *c)
         arena_reset(&c->a->arena);
         if (status || (status = admin_flush(c->a)))
             return status;
-        bool lost = false;
+        bool lost = false, revised = false;
         for (const struct source_partition *s = c->sources; s < c->sources + c->sources_count; s++) {
             if (s->out_of_range)
                 return report_range(c, s);
             lost |= s->leader < 0 && !is_finished(s);
+            revised |= s->revised && !is_finished(s);
         }
         if (c->grows && !lost && c->left > 0 && kclient_now_ms() - refreshed_ms >= REFRESH_MS) {
             if ((status = consumer_check_topics(c)))
                 return status;
             refreshed_ms = kclient_now_ms();
         }
-        if ((c->exit_eof && at_end(c)) || (!lost && is_idle(c)))
+        if (!revised && ((c->exit_eof && at_end(c)) || (!lost && is_idle(c))))
             break;
         if (c->after_round && c->left > 0 && (status = c->after_round(c)))
             return status;

@@ -26,14 +26,13 @@ struct source_partition {
     int64_t next;               // offset of the next record to deliver
     int64_t stop;               // first offset not to deliver; INT64_MAX: none
     int64_t committed;          // by this member in this generation; -1: nothing yet
-    leader_epoch epoch;         // of the last batch, if `has_epoch`
-    bool has_epoch;
-    bool caught_up;    // it has been at the end
-    bool at_end;       // the last answer ended at the log's end
-    bool out_of_range; // the leader said so of `next`
-    bool unreadable;   // its last answer was KAFKA_STORAGE_ERROR
-    int64_t *aborted;  // producer ids whose open transaction is aborted; owned
-    int aborted_count; // of them
+    leader_epoch epoch;         // by which the log had reached `next`; -1: not known
+    bool at_end;                // the last answer ended at the log's end
+    bool revised;               // the last answer only corrected `next` or `epoch`
+    bool out_of_range;          // the leader said so of `next`
+    bool unreadable;            // its last answer was KAFKA_STORAGE_ERROR
+    int64_t *aborted;           // producer ids whose open transaction is aborted; owned
+    int aborted_count;          // of them
 };
 
 struct consumer {

@@ -32,7 +32,8 @@ static void add_sources(struct consumer *c, int32_t only, const struct partition
                                                                        .index = rows[i].partition,
                                                                        .leader = rows[i].leader,
                                                                        .next = rows[i].offset,
-                                                                       .stop = INT64_MAX};
+                                                                       .stop = INT64_MAX,
+                                                                       .epoch = rows[i].epoch};
 }
 
 // Retries while a wanted partition is between leaders. `rows` has the topic's partitions.
@@ -97,7 +98,7 @@ static int scan(const struct consumer *c, struct source_partition *s, int64_t fr
                 struct ring *ring)
 {
     struct source_partition window = {
-        .topic = s->topic, .index = s->index, .leader = s->leader, .next = from, .stop = to};
+        .topic = s->topic, .index = s->index, .leader = s->leader, .next = from, .stop = to, .epoch = -1};
     struct consumer reader = {.a = c->a,
                               .topics = c->topics,
                               .topics_count = 1,
@@ -195,12 +196,15 @@ static int seek_topic(struct consumer *c, const struct consumer_range *range)
         status = lower_to(c, only, range->until_ms, true);
     if (status != ADMIN_OK)
         return status;
-    if (range->offset >= 0)
+    if (range->offset >= 0) {
+        if (range->offset > c->sources[0].next) // beyond the end: a mistake, not a truncation
+            c->sources[0].epoch = -1;
         c->sources[0].next = range->offset;
-    else if (range->last > 0)
+    } else if (range->last > 0) {
         status = seek_last(c, range);
-    else if (range->since_ms >= 0 || range->place != first)
+    } else if (range->since_ms >= 0 || range->place != first) {
         status = lower_to(c, only, range->since_ms >= 0 ? range->since_ms : range->place, false);
+    }
     for (int32_t i = 0; !range->stop_at_end && i < c->sources_count; i++)
         c->sources[i].stop = INT64_MAX;
     return status;

@@ -135,28 +135,42 @@ static int join_and_sync(struct group_member *m, json_t **synced)
                 synced);
 }
 
+// A commit with an epoch may lie beyond the end: the first fetch then finds where the log was truncated.
+static void resume(struct group_client *g, json_t *row, const json_t *commit)
+{
+    json_int_t offset = field_number(commit, "committed_offset");
+    json_int_t epoch = field_number(commit, "committed_epoch");
+    if (offset < 0)
+        return;
+    if (epoch > field_number(row, "end_epoch")) // it was copied from another log
+        epoch = -1;
+    if (offset >= field_number(row, "start_offset") &&
+        (epoch >= 0 || offset <= field_number(row, "end_offset")))
+        json_object_update_new(row, json_pack("{s:I, s:I, s:b}", "new_offset", offset, "new_epoch",
+                                              epoch >= 0 ? epoch : field_number(row, "end_epoch"), "resumed",
+                                              true));
+    else
+        (void)admin_refused(g->a, "%s-%lld: committed offset %lld is outside the log, starting at %lld",
+                            field_text(row, "topic"), field_number(row, "partition"), offset,
+                            field_number(row, "new_offset"));
+}
+
 static int find_positions(struct group_client *g, json_t *table, int64_t place, bool read_committed)
 {
     const struct offsets_query queries[] = {
         {.into = "start_offset", .timestamp = OFFSET_EARLIEST, .required = true},
-        {.into = "end_offset", .timestamp = OFFSET_LATEST, .required = true},
-        {.into = "new_offset", .timestamp = place, .committed = read_committed, .required = true}};
+        {.into = "end_offset", .epoch_into = "end_epoch", .timestamp = OFFSET_LATEST, .required = true},
+        {.into = "new_offset",
+         .epoch_into = "new_epoch",
+         .timestamp = place,
+         .committed = read_committed,
+         .required = true}};
     json_t *committed;
-    int status = group_committed(g, &committed);
+    int status = group_committed_epochs(g, &committed);
     for (size_t i = 0; status == ADMIN_OK && i < sizeof queries / sizeof *queries; i++)
         status = group_list_offsets(g, table, &queries[i]);
-    for (void *it = json_object_iter(table); it && status == ADMIN_OK;
-         it = json_object_iter_next(table, it)) {
-        json_t *row = json_object_iter_value(it);
-        json_int_t offset =
-            field_number(json_object_get(committed, json_object_iter_key(it)), "committed_offset");
-        if (offset >= field_number(row, "start_offset") && offset <= field_number(row, "end_offset"))
-            json_object_update_new(row, json_pack("{s:I, s:b}", "new_offset", offset, "resumed", true));
-        else if (offset >= 0)
-            (void)admin_refused(g->a, "%s-%lld: committed offset %lld is outside the log, starting at %lld",
-                                field_text(row, "topic"), field_number(row, "partition"), offset,
-                                field_number(row, "new_offset"));
-    }
+    for (void *it = json_object_iter(table); it && status == ADMIN_OK; it = json_object_iter_next(table, it))
+        resume(g, json_object_iter_value(it), json_object_get(committed, json_object_iter_key(it)));
     return status;
 }
 

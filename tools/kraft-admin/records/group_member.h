@@ -21,11 +21,11 @@ struct group_member {
 
 int member_open(struct group_member *m, struct admin *a, json_t *subscribed); // close it in any case
 void member_close(struct group_member *m);                                    // leaves the group
-// Waits for the rebalance, and gives the table of assigned partitions with the "new_offset" to start at.
-// `place` (OFFSET_EARLIEST or OFFSET_LATEST) applies where no offset inside the log is committed;
-// the other rows have "resumed".
+// Waits for the rebalance, and gives the table of assigned partitions with the "new_offset" to start at and
+// the "new_epoch" to validate it with. `place` (OFFSET_EARLIEST or OFFSET_LATEST) applies where no usable
+// offset is committed; the other rows have "resumed".
 int member_join(struct group_member *m, int64_t place, bool read_committed, json_t **assigned);
-// Commits the "new_offset" of a table. If the group has moved on, it warns and sets `rebalancing`.
+// Commits "new_offset" and "new_epoch". If the group has moved on, it warns and sets `rebalancing`.
 int member_commit(struct group_member *m, json_t *table);
 int member_heartbeat(struct group_member *m); // may set `rebalancing`
 

@@ -65,17 +65,20 @@ int group_partitions(struct group_client *g, json_t *table, json_t **out);
 json_t *group_by_leader(struct group_client *g, json_t *table, const json_t *leaders);
 // The existing partitions that the --topic NAME[:P,P] options select.
 int group_select(struct group_client *g, json_t **out);
-int group_committed(struct group_client *g, json_t **out); // a table with "committed_offset"
-// The `topics` of an OffsetDelete request, or of an OffsetCommit request for the rows' "new_offset".
+int group_committed(struct group_client *g, json_t **out);        // a table with "committed_offset"
+int group_committed_epochs(struct group_client *g, json_t **out); // and with "committed_epoch"
+// The `topics` of an OffsetDelete request, or of an OffsetCommit request for the rows' "new_offset" and
+// "new_epoch".
 json_t *group_topics(struct group_client *g, json_t *table);
 // Reports each partition of the response to one of those that has an error, and removes it from the table.
 int group_check_rows(struct group_client *g, json_t *response, json_t *table);
 
 struct offsets_query {
-    const char *into;  // field that receives the offset
-    int64_t timestamp; // of ListOffsets
-    bool committed;    // isolation level read_committed
-    bool required;     // retry, then fail; otherwise the field is left alone where a leader does not answer
+    const char *into;       // field that receives the offset
+    const char *epoch_into; // if set, the field that receives its leader epoch
+    int64_t timestamp;      // of ListOffsets
+    bool committed;         // isolation level read_committed
+    bool required;    // retry, then fail; otherwise the field is left alone where a leader does not answer
     const char *from; // if set, `into` receives the timestamp of the first record from this field's offset on
 };
 int group_list_offsets(struct group_client *g, json_t *table, const struct offsets_query *query);

@@ -81,8 +81,9 @@ json_t *group_topics(struct group_client *g, json_t *table)
             json_array_append_new(topics, topic);
         }
         json_array_append_new(json_object_get(topic, "partitions"),
-                              json_pack("{s:I, s:I}", "partitionIndex", field_number(row, "partition"),
-                                        "committedOffset", field_number(row, "new_offset")));
+                              json_pack("{s:I, s:I, s:I}", "partitionIndex", field_number(row, "partition"),
+                                        "committedOffset", field_number(row, "new_offset"),
+                                        "committedLeaderEpoch", field_number(row, "new_epoch")));
     }
     return topics;
 }
@@ -118,13 +119,25 @@ int group_check_rows(struct group_client *g, json_t *response, json_t *table)
     return status;
 }
 
-int group_committed(struct group_client *g, json_t **out)
+static int fetch_offsets(struct group_client *g, bool with_epochs, json_t **out)
 {
     json_t *r;
     int status = group_call(g, KP_API_OFFSET_FETCH, OFFSET_FETCH_VERSION,
                             json_pack("{s:s, s:n}", "groupId", g->id, "topics"), &r);
     *out = table_of(g, r, "committedOffset", "committed_offset");
+    if (with_epochs)
+        json_object_update_recursive(*out, table_of(g, r, "committedLeaderEpoch", "committed_epoch"));
     return status ? status : group_check(g, r);
+}
+
+int group_committed(struct group_client *g, json_t **out)
+{
+    return fetch_offsets(g, false, out);
+}
+
+int group_committed_epochs(struct group_client *g, json_t **out)
+{
+    return fetch_offsets(g, true, out);
 }
 
 int group_partitions(struct group_client *g, json_t *table, json_t **out)
@@ -232,6 +245,8 @@ static size_t ask_leader(struct group_client *g, node_id leader, json_t *table,
                 json_object_set_new(row, query->into, json_integer(p->offset));
             else if (p->offset >= field_number(row, query->from)) // else the broker may not know the tag
                 json_object_set_new(row, query->into, json_integer(p->timestamp));
+            if (query->epoch_into && p->error_code == KE_NONE)
+                json_object_set_new(row, query->epoch_into, json_integer(p->leader_epoch));
         }
     }
     return answered;

@@ -41,6 +41,7 @@ static int ask_leader(struct admin *a, const topic_metadata *topic, int32_t lead
             if (rows[k].partition == r.topics[0].partitions[i].partition_index) {
                 rows[k].error = r.topics[0].partitions[i].error_code;
                 rows[k].offset = r.topics[0].partitions[i].offset;
+                rows[k].epoch = r.topics[0].partitions[i].leader_epoch;
             }
     return 0;
 }
@@ -54,7 +55,8 @@ int offsets_try(struct admin *a, const topic_metadata *topic, int64_t timestamp,
         rows[i] = (struct partition_offset){.partition = topic->partitions[i].partition_index,
                                             .leader = topic->partitions[i].leader_id,
                                             .error = KE_LEADER_NOT_AVAILABLE,
-                                            .offset = -1};
+                                            .offset = -1,
+                                            .epoch = -1};
     *out = rows;
     int failure = 0;
     for (int32_t i = 0; i < topic->partitions_count; i++) {

@@ -34,6 +34,7 @@ struct partition_offset {
     int32_t leader;    // broker that was asked; -1: none
     int16_t error;     // KE_NONE, or why there is no offset
     int64_t offset;    // the offset
+    int32_t epoch;     // its leader epoch; -1: not known
 };
 // Asks the leaders for the offset at `timestamp` of every partition of the topic. `out` is in the arena, in
 // the order of the topic's partitions. ADMIN_OK or an exit code.

@@ -84,7 +84,7 @@ static void plan_offsets(struct trim *t)
     for (int32_t i = 0; i < t->topic.partitions_count; i++) {
         node_id leader = t->topic.partitions[i].leader_id;
         t->rows[i] = (struct partition_offset){t->topic.partitions[i].partition_index, leader,
-                                               leader < 0 ? KE_LEADER_NOT_AVAILABLE : KE_NONE, t->offset};
+                                               leader < 0 ? KE_LEADER_NOT_AVAILABLE : KE_NONE, t->offset, -1};
     }
 }
 
