@@ -47,8 +47,9 @@ struct tree_builder {
     size_t bytes_left; // to allocate; a step of work that allocates nothing counts as a byte
     unsigned depth, spare_count;
     struct datum *spare;
-    const char *problem; // a constant or in the arena; NULL: none
-    bool exhausted;      // the problem is `bytes_left`
+    const char *problem;         // a constant or in the arena; NULL: none
+    bool exhausted;              // the problem is `bytes_left`
+    struct slice undefined_type; // a value was read without it, because the schema lacks it; null: none
 };
 
 // These return false once there is a problem.

@@ -102,7 +102,14 @@ static const struct datum *read_with_schema(struct decoded *out, struct tree_bui
     }
     const struct proto_type *type = proto_take_path(b, schema->file, slice_is_null(path) ? &bytes : &path);
     out->type_name = type ? type->name : SLICE_NULL;
-    return proto_read(b, type, bytes);
+    const struct datum *tree = proto_read(b, type, bytes);
+    if (b->undefined_type.len > 0 && tree_spend(b, b->undefined_type.len))
+        out->note =
+            arena_printf(b->arena,
+                         "the type " SLICE_FMT
+                         " is shown without names, because the schema has no reference that defines it",
+                         SLICE_ARG(b->undefined_type));
+    return tree;
 }
 
 // ---- attempts

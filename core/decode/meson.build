@@ -8,6 +8,7 @@ decode_lib = static_library('decode', files(
     'decoder.c',
     'filter.c',
     'internal_topics.c',
+    'protobuf_builtin.c',
     'protobuf_read.c',
     'protobuf_schema.c',
     'protobuf_text.c',

@@ -52,8 +52,9 @@ struct proto_type {
     struct slice name; // with its package
     bool is_enum;
     size_t fields_count, messages_count;
-    struct proto_field *fields;  // sorted by number
-    struct proto_type *messages; // nested ones, in the order of the descriptor
+    struct proto_field *fields;         // sorted by number
+    struct proto_type *messages;        // nested ones, in the order of the descriptor
+    struct proto_type *next_unresolved; // while it is compiled
 };
 
 // One field on the wire.
@@ -68,11 +69,18 @@ bool proto_next(struct tree_builder *b, struct slice *in,
 
 // The FileDescriptorProto of a .proto file, in b's arena. Names of types stay as they are written.
 struct slice proto_translate(struct tree_builder *b, struct slice text);
-// Each file is a FileDescriptorProto. Returns the last one, which may use the types of the others and the
-// well-known ones. The result is in b's arena and does not point into `files`. It is unusable after a
-// problem.
-const struct proto_type *proto_compile(struct tree_builder *b, const struct slice *files, size_t count);
-// Consumes the indexes that a registry's serializer writes before a message.
+// A .proto file that defines the type with this full name, if registries have it built in, and else null.
+// *outermost is the type that the file has at its top: this one, or the one that it is nested in.
+struct slice proto_builtin(struct tree_builder *b, struct slice name, struct slice *outermost);
+
+struct proto_file {
+    struct slice name;       // by which it is imported; may be null
+    struct slice descriptor; // a FileDescriptorProto
+};
+// Returns the last file, which may use the types of the others and the built-in ones. The result is in b's
+// arena and does not point into `files`. It is unusable after a problem.
+const struct proto_type *proto_compile(struct tree_builder *b, const struct proto_file *files, size_t count);
+// Consumes the indexes or the name that a registry's serializer writes before a message.
 const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
                                          struct slice *in);
 const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type,

@@ -152,6 +152,8 @@ static void read_value(struct tree_builder *b, const struct proto_field *f, cons
 {
     uint64_t value = item->value;
     const struct proto_field *symbol = f->kind == PROTO_ENUM ? field_numbered(f->type, (int32_t)value) : NULL;
+    if (!f->type && f->type_name.len > 0)
+        b->undefined_type = f->type_name;
     switch (f->kind) {
     case PROTO_UNRESOLVED:
         read_unknown(b, item, out);
@@ -284,20 +286,67 @@ static void read_message(struct tree_builder *b, const struct proto_type *t, str
     tree_leave(b);
 }
 
-// A count and that many indexes, as zigzag varints. A count of 0 stands for the first message.
-const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
-                                         struct slice *in)
+// ---- what precedes a message
+
+// A count and that many indexes, as zigzag varints. A count of 0 stands for the first message. Old versions
+// of Confluent's Python client wrote plain varints, which show if the count is odd.
+static const struct proto_type *take_indexes(struct tree_builder *b, const struct proto_type *file,
+                                             struct slice *in)
 {
     const struct proto_type *t = file;
-    uint64_t count = (uint64_t)zigzag_decode64(tree_take_varint(b, in));
+    uint64_t count = tree_take_varint(b, in);
+    bool is_zigzag = count % 2 == 0;
+    count = is_zigzag ? count / 2 : count;
     for (uint64_t i = 0; i < (count ? count : 1) && !b->problem; i++) {
-        uint64_t index = count ? (uint64_t)zigzag_decode64(tree_take_varint(b, in)) : 0;
+        uint64_t index = count ? tree_take_varint(b, in) : 0;
+        index = is_zigzag ? (uint64_t)zigzag_decode64(index) : index;
         if (index >= t->messages_count)
             (void)tree_fail(b, "it names a message that the schema does not have");
         else
             t = &t->messages[index];
     }
     return b->problem ? NULL : t;
+}
+
+// By the last components of its name. An outer message wins over those inside its siblings.
+static const struct proto_type *message_named(struct tree_builder *b, const struct proto_type *scope,
+                                              struct slice name)
+{
+    for (size_t i = 0; i < scope->messages_count && tree_spend(b, 1); i++) {
+        struct slice full = scope->messages[i].name;
+        size_t start = full.len - name.len;
+        if (full.len >= name.len && (start == 0 || full.data[start - 1] == '.') &&
+            memcmp(full.data + start, name.data, name.len) == 0)
+            return &scope->messages[i];
+    }
+    const struct proto_type *found = NULL;
+    for (size_t i = 0; i < scope->messages_count && !found && !b->problem; i++)
+        found = message_named(b, &scope->messages[i], name);
+    return found;
+}
+
+// Apicurio's serializer writes a size and a message with the name as its first field. Consumes nothing unless
+// the schema has that name.
+static const struct proto_type *take_name(struct tree_builder *b, const struct proto_type *file,
+                                          struct slice *in)
+{
+    struct tree_builder trial = {0};
+    struct slice rest = *in;
+    struct slice reference = tree_take(&trial, &rest, tree_take_varint(&trial, &rest));
+    if (tree_take_varint(&trial, &reference) != (1 << 3 | WIRE_SIZED))
+        return NULL;
+    struct slice name = tree_take(&trial, &reference, tree_take_varint(&trial, &reference));
+    const struct proto_type *t = name.len > 0 && reference.len == 0 ? message_named(b, file, name) : NULL;
+    *in = t ? rest : *in;
+    return t;
+}
+
+// Indexes may follow a name too. Their count is below every tag, so it cannot be the start of the message.
+const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
+                                         struct slice *in)
+{
+    const struct proto_type *named = take_name(b, file, in);
+    return named && (in->len == 0 || in->data[0] >> 3 > 0) ? named : take_indexes(b, file, in);
 }
 
 const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type, struct slice bytes)

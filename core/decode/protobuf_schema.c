@@ -10,76 +10,10 @@
 
 struct compiler {
     struct tree_builder *b;
-    struct hmap types; // by their full name
-    bool proto3;       // the current file
+    struct hmap types;             // by their full name
+    struct proto_type *unresolved; // the types whose fields are not looked up yet
+    enum field_presence presence;  // of the fields of the current file, unless they have their own
 };
-
-// Registries do not list the files of these types as references. Fields are numbered from 1.
-#define VALUE "google.protobuf.Value"
-static const struct {
-    const char *name;
-    struct {
-        const char *name;
-        enum proto_kind kind;
-        bool repeated;
-        const char *type;
-    } fields[6];
-} well_known[] = {
-#define FIELD(name, kind)                                                                                    \
-    {                                                                                                        \
-        name, PROTO_##kind, false, NULL                                                                      \
-    }
-    {"google.protobuf.Timestamp", {FIELD("seconds", INT64), FIELD("nanos", INT32)}},
-    {"google.protobuf.Duration", {FIELD("seconds", INT64), FIELD("nanos", INT32)}},
-    {"google.protobuf.Any", {FIELD("type_url", STRING), FIELD("value", BYTES)}},
-    {"google.protobuf.Empty", {{0}}},
-    {"google.protobuf.FieldMask", {{"paths", PROTO_STRING, true, NULL}}},
-    {"google.protobuf.DoubleValue", {FIELD("value", DOUBLE)}},
-    {"google.protobuf.FloatValue", {FIELD("value", FLOAT)}},
-    {"google.protobuf.Int64Value", {FIELD("value", INT64)}},
-    {"google.protobuf.UInt64Value", {FIELD("value", UINT64)}},
-    {"google.protobuf.Int32Value", {FIELD("value", INT32)}},
-    {"google.protobuf.UInt32Value", {FIELD("value", UINT32)}},
-    {"google.protobuf.BoolValue", {FIELD("value", BOOL)}},
-    {"google.protobuf.StringValue", {FIELD("value", STRING)}},
-    {"google.protobuf.BytesValue", {FIELD("value", BYTES)}},
-    {"google.protobuf.Struct", {{"fields", PROTO_MESSAGE, true, "FieldsEntry"}}},
-    {"google.protobuf.Struct.FieldsEntry", {FIELD("key", STRING), {"value", PROTO_MESSAGE, false, VALUE}}},
-    {"google.protobuf.ListValue", {{"values", PROTO_MESSAGE, true, VALUE}}},
-    {VALUE,
-     {FIELD("null_value", ENUM),
-      FIELD("number_value", DOUBLE),
-      FIELD("string_value", STRING),
-      FIELD("bool_value", BOOL),
-      {"struct_value", PROTO_MESSAGE, false, "Struct"},
-      {"list_value", PROTO_MESSAGE, false, "ListValue"}}},
-    {"google.type.Date", {FIELD("year", INT32), FIELD("month", INT32), FIELD("day", INT32)}},
-    {"google.type.TimeOfDay",
-     {FIELD("hours", INT32), FIELD("minutes", INT32), FIELD("seconds", INT32), FIELD("nanos", INT32)}},
-    {"google.type.Money", {FIELD("currency_code", STRING), FIELD("units", INT64), FIELD("nanos", INT32)}},
-    {"google.type.LatLng", {FIELD("latitude", DOUBLE), FIELD("longitude", DOUBLE)}},
-    {"google.type.Decimal", {FIELD("value", STRING)}},
-    {"confluent.type.Decimal", {FIELD("value", BYTES), FIELD("precision", UINT32), FIELD("scale", INT32)}},
-};
-
-static void add_well_known(struct compiler *c)
-{
-    for (size_t i = 0; i < sizeof well_known / sizeof *well_known; i++) {
-        struct proto_type *t = arena_zalloc(c->b->arena, sizeof *t);
-        t->name = slice_str(well_known[i].name);
-        while (t->fields_count < 6 && well_known[i].fields[t->fields_count].name)
-            t->fields_count++;
-        t->fields = arena_alloc(c->b->arena, t->fields_count * sizeof *t->fields);
-        for (size_t j = 0; j < t->fields_count; j++)
-            t->fields[j] = (struct proto_field){.name = slice_str(well_known[i].fields[j].name),
-                                                .number = (int32_t)j + 1,
-                                                .oneof = slice_equal_str(t->name, VALUE),
-                                                .kind = well_known[i].fields[j].kind,
-                                                .repeated = well_known[i].fields[j].repeated,
-                                                .type_name = slice_str(well_known[i].fields[j].type)};
-        (void)hmap_put(&c->types, t->name, t);
-    }
-}
 
 // The last field with this number, and how many there are. Without one, the number of `out` is 0.
 static size_t find(struct tree_builder *b, struct slice in, uint32_t number, struct proto_item *out)
@@ -108,6 +42,17 @@ static struct slice text_of(struct tree_builder *b, struct slice in, uint32_t nu
     return tree_copy(b, text);
 }
 
+// `features` is their number in the options of this file or field.
+static enum field_presence presence_of(struct tree_builder *b, struct slice in, uint32_t features,
+                                       enum field_presence inherited)
+{
+    struct slice options = field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes;
+    uint64_t presence = field_of(b, field_of(b, options, features).bytes, FEATURE_PRESENCE).value;
+    if (presence == PRESENCE_NOT_SET)
+        return inherited;
+    return presence == PRESENCE_IMPLICIT ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT;
+}
+
 static void read_field(struct compiler *c, const struct proto_type *t, struct slice in, struct proto_field *f)
 {
     struct tree_builder *b = c->b;
@@ -121,7 +66,8 @@ static void read_field(struct compiler *c, const struct proto_type *t, struct sl
     f->type_name = text_of(b, in, FIELD_TYPE_NAME);
     f->repeated = field_of(b, in, FIELD_LABEL).value == LABEL_REPEATED;
     f->oneof = oneof.number ? (uint32_t)oneof.value + 1 : 0;
-    f->has_presence = !c->proto3 || field_of(b, in, FIELD_OPTIONAL).value;
+    f->has_presence = presence_of(b, in, FIELD_FEATURES, c->presence) == PRESENCE_EXPLICIT ||
+                      field_of(b, in, FIELD_OPTIONAL).value;
 }
 
 static int by_number(const void *a, const void *b)
@@ -145,6 +91,8 @@ static void read_type(struct compiler *c, struct proto_type *t, struct slice sco
     t->name = slice_str(arena_printf(b->arena, SLICE_FMT "%s" SLICE_FMT, SLICE_ARG(scope),
                                      scope.len > 0 ? "." : "", SLICE_ARG(name)));
     (void)hmap_put(&c->types, t->name, t);
+    t->next_unresolved = c->unresolved;
+    c->unresolved = t;
     for (struct slice rest = in; proto_next(b, &rest, &item);) {
         if (item.number == TYPE_FIELD) {
             t->fields[t->fields_count].position = (uint32_t)t->fields_count;
@@ -174,22 +122,42 @@ static void read_nested(struct compiler *c, struct proto_type *t, struct slice i
     }
 }
 
+static void read_file(struct compiler *c, struct proto_type *file, struct slice in)
+{
+    bool is_proto3 = slice_equal_str(field_of(c->b, in, FILE_SYNTAX).bytes, "proto3");
+    file->name = text_of(c->b, in, FILE_PACKAGE);
+    c->presence = presence_of(c->b, in, FILE_FEATURES, is_proto3 ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT);
+    read_nested(c, file, in, FILE_MESSAGE, FILE_ENUM);
+}
+
+// A built-in type is added when it is first used.
+static const struct proto_type *type_named(struct compiler *c, struct slice full_name)
+{
+    const struct proto_type *found = hmap_get(&c->types, full_name);
+    struct slice outermost = SLICE_NULL;
+    struct slice text = found ? SLICE_NULL : proto_builtin(c->b, full_name, &outermost);
+    if (slice_is_null(text) || hmap_get(&c->types, outermost))
+        return found;
+    read_file(c, &(struct proto_type){0}, proto_translate(c->b, text));
+    return hmap_get(&c->types, full_name);
+}
+
 // protoc writes full names with a leading dot. Registries keep the names as typed, which are relative.
 static const struct proto_type *look_up(struct compiler *c, struct slice scope, struct slice name)
 {
     if (name.data[0] == '.')
-        return hmap_get(&c->types, slice_of(name.data + 1, name.len - 1));
+        return type_named(c, slice_of(name.data + 1, name.len - 1));
     const struct proto_type *found = NULL;
     struct strbuf full = {0};
     while (!found && scope.len > 0 && tree_spend(c->b, scope.len + name.len)) {
         strbuf_clear(&full);
         strbuf_printf(&full, SLICE_FMT "." SLICE_FMT, SLICE_ARG(scope), SLICE_ARG(name));
-        found = hmap_get(&c->types, strbuf_slice(&full));
+        found = type_named(c, strbuf_slice(&full));
         const uint8_t *dot = memrchr(scope.data, '.', scope.len);
         scope.len = dot ? (size_t)(dot - scope.data) : 0;
     }
     strbuf_fini(&full);
-    return found ? found : hmap_get(&c->types, name);
+    return found ? found : type_named(c, name);
 }
 
 // Karapace loses the option map_entry, so a map is known by its shape: by_name has entries ByNameEntry.
@@ -221,20 +189,45 @@ static void resolve(struct compiler *c, struct proto_type *t)
     }
 }
 
-const struct proto_type *proto_compile(struct tree_builder *b, const struct slice *files, size_t count)
+// The name of the one file that this one imports publicly. Null if there are none or several.
+static struct slice only_public_import(struct tree_builder *b, struct slice in)
+{
+    struct proto_item public_import;
+    if (find(b, in, FILE_PUBLIC_IMPORT, &public_import) != 1)
+        return SLICE_NULL;
+    uint64_t index = 0;
+    for (struct proto_item item; proto_next(b, &in, &item);)
+        if (item.number == FILE_IMPORT && index++ == public_import.value)
+            return item.bytes;
+    return SLICE_NULL;
+}
+
+// The indexes in a record pass through a file without messages to the one that it imports publicly.
+static const struct proto_type *file_with_messages(struct tree_builder *b, const struct proto_file *files,
+                                                   const struct proto_type *compiled, size_t count)
+{
+    size_t chosen = count - 1;
+    for (size_t i = chosen; i-- > 0 && compiled[chosen].messages_count == 0;)
+        if (files[i].name.len > 0 &&
+            slice_equal(files[i].name, only_public_import(b, files[chosen].descriptor)))
+            chosen = i;
+    return &compiled[chosen];
+}
+
+const struct proto_type *proto_compile(struct tree_builder *b, const struct proto_file *files, size_t count)
 {
     struct compiler c = {.b = b};
-    struct proto_type *file = NULL;
+    struct proto_type *compiled = tree_array(b, count, sizeof *compiled);
+    if (!compiled)
+        return NULL;
     hmap_init_for_peers(&c.types, HMAP_SLICE);
-    add_well_known(&c);
-    for (size_t i = 0; i < count && (file = tree_array(b, 1, sizeof *file)); i++) {
-        file->name = text_of(b, files[i], FILE_PACKAGE);
-        c.proto3 = slice_equal_str(field_of(b, files[i], FILE_SYNTAX).bytes, "proto3");
-        read_nested(&c, file, files[i], FILE_MESSAGE, FILE_ENUM);
+    for (size_t i = 0; i < count && !b->problem; i++)
+        read_file(&c, &compiled[i], files[i].descriptor);
+    while (c.unresolved && !b->problem) {
+        struct proto_type *t = c.unresolved;
+        c.unresolved = t->next_unresolved;
+        resolve(&c, t);
     }
-    size_t at = 0;
-    for (const struct hmap_slot *slot; !b->problem && (slot = hmap_next(&c.types, &at));)
-        resolve(&c, slot->value);
     hmap_fini(&c.types);
-    return file;
+    return file_with_messages(b, files, compiled, count);
 }

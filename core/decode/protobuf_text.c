@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Translates a .proto file into the parts of its descriptor that decoding needs.
 //
-// The registry has checked the file, so options, imports, services and extensions are only skipped.
+// The registry has checked the file, so services and the options that do not affect decoding are only
+// skipped.
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -11,6 +12,7 @@
 #include "core/decode/protobuf.h"
 
 #define STATEMENT_BYTES 64 // what one costs beyond its text
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 
 struct parser {
     struct tree_builder *b;
@@ -23,7 +25,7 @@ struct scope {
     bool is_file;
     struct strbuf out;
     struct strbuf map_entries; // come last, because the indexes in a record count only the written messages
-    uint32_t oneofs;
+    uint32_t oneofs, imports;
 };
 
 // ---- tokens
@@ -67,6 +69,11 @@ static bool is_next(const struct parser *p, const char *token)
     return slice_equal_str(p->token, token);
 }
 
+static bool is_string_next(const struct parser *p)
+{
+    return p->token.len >= 2 && (p->token.data[0] == '"' || p->token.data[0] == '\'');
+}
+
 static bool take(struct parser *p, const char *token)
 {
     return is_next(p, token) && advance(p).len > 0;
@@ -96,10 +103,38 @@ static struct slice take_word(struct parser *p)
     return advance(p);
 }
 
+// Space and comments may stand around the dots of a name.
+static struct slice take_name(struct parser *p)
+{
+    struct strbuf name = {0};
+    do
+        strbuf_add_slice(&name, take_word(p));
+    while (p->token.len > 0 && (p->token.data[0] == '.' || name.data[name.len - 1] == '.'));
+    struct slice whole = tree_copy(p->b, strbuf_slice(&name));
+    strbuf_fini(&name);
+    return whole;
+}
+
+// Without the quotes. Strings that follow each other are joined, and escapes stay as they are.
+static struct slice take_string(struct parser *p)
+{
+    struct strbuf text = {0};
+    do {
+        if (is_string_next(p))
+            strbuf_add(&text, p->token.data + 1, p->token.len - 2);
+        else
+            fail(p);
+        (void)advance(p);
+    } while (is_string_next(p));
+    struct slice whole = tree_copy(p->b, strbuf_slice(&text));
+    strbuf_fini(&text);
+    return whole;
+}
+
 // "= NUMBER", in decimal, octal or hex.
 static int64_t take_number(struct parser *p)
 {
-    char text[16] = "", *end;
+    char text[32] = "", *end;
     expect(p, "=");
     bool negative = take(p, "-");
     memcpy(text, p->token.data, p->token.len < sizeof text ? p->token.len : 0);
@@ -123,16 +158,29 @@ static void skip_to(struct parser *p, const char *end)
     fail(p);
 }
 
+// One that any block may have.
 static bool skip_statement(struct parser *p)
 {
-    static const char *const openers[] = {";", "option", "reserved", "extensions", "extend"};
-    for (size_t i = 0; i < sizeof openers / sizeof *openers; i++) {
-        if (is_next(p, openers[i])) {
-            skip_to(p, ";");
-            return true;
-        }
+    bool skipped = is_next(p, ";") || is_next(p, "option") || is_next(p, "reserved");
+    if (skipped)
+        skip_to(p, ";");
+    return skipped;
+}
+
+// Reads "NAME = VALUE", and changes *presence if that sets the feature field_presence.
+static void read_option(struct parser *p, enum field_presence *presence)
+{
+    bool of_features = is_next(p, "features"), names_it = is_next(p, "features.field_presence");
+    for (int depth = 0; p->token.len > 0; (void)advance(p)) {
+        if (depth == 0 && (is_next(p, ";") || is_next(p, ",") || is_next(p, "]")))
+            return;
+        depth += is_next(p, "{") + is_next(p, "[") - is_next(p, "}") - is_next(p, "]");
+        names_it |= of_features && (is_next(p, "field_presence") || is_next(p, ".field_presence"));
+        if (names_it && is_next(p, "IMPLICIT"))
+            *presence = PRESENCE_IMPLICIT;
+        else if (names_it && (is_next(p, "EXPLICIT") || is_next(p, "LEGACY_REQUIRED")))
+            *presence = PRESENCE_EXPLICIT;
     }
-    return false;
 }
 
 // False after the closing brace of a block, or after a problem.
@@ -169,6 +217,17 @@ static void put_part(struct strbuf *out, uint32_t field, struct strbuf *part)
 {
     put_bytes(out, field, strbuf_slice(part));
     strbuf_fini(part);
+}
+
+// `features` is their number in the options of the file or field.
+static void put_presence(struct strbuf *out, uint32_t features, enum field_presence presence)
+{
+    if (presence == PRESENCE_NOT_SET)
+        return;
+    struct strbuf feature_set = {0}, options = {0};
+    put_number(&feature_set, FEATURE_PRESENCE, presence);
+    put_part(&options, features, &feature_set);
+    put_part(out, FILE_OR_FIELD_OPTIONS, &options);
 }
 
 // Adds to what `field` holds already, and frees it.
@@ -219,7 +278,7 @@ static struct slice read_map(struct parser *p, struct scope *s, struct slice *na
     struct strbuf entry = {0}, field = {0};
     put_field(&entry, &field, take_word(p), SLICE_LIT("key"), 1);
     expect(p, ",");
-    put_field(&entry, &field, take_word(p), SLICE_LIT("value"), 2);
+    put_field(&entry, &field, take_name(p), SLICE_LIT("value"), 2);
     expect(p, ">");
     *name = take_word(p);
     (void)tree_spend(p->b, name->len);
@@ -229,13 +288,25 @@ static struct slice read_map(struct parser *p, struct scope *s, struct slice *na
     return type;
 }
 
-// `oneof` is its index plus 1, or 0.
-static void read_field(struct parser *p, struct scope *s, uint32_t oneof)
+static void read_field_options(struct parser *p, struct strbuf *field)
+{
+    enum field_presence presence = PRESENCE_NOT_SET;
+    if (!take(p, "["))
+        return;
+    do
+        read_option(p, &presence);
+    while (take(p, ","));
+    expect(p, "]");
+    put_presence(field, FIELD_FEATURES, presence);
+}
+
+// Adds the field to `out`, and the type of a map or a group to `s`. `oneof` is its index plus 1, or 0.
+static void read_field(struct parser *p, struct scope *s, uint32_t oneof, struct strbuf *out)
 {
     struct strbuf field = {0};
     bool repeated = take(p, "repeated");
     put_number(&field, FIELD_OPTIONAL, !repeated && (take(p, "optional") || take(p, "required")));
-    struct slice type = take_word(p), name;
+    struct slice type = take_name(p), name;
     if (slice_equal_str(type, "map") && take(p, "<")) {
         type = read_map(p, s, &name);
         repeated = true;
@@ -243,8 +314,7 @@ static void read_field(struct parser *p, struct scope *s, uint32_t oneof)
         name = take_word(p);
     }
     int64_t number = take_number(p);
-    if (is_next(p, "["))
-        skip_to(p, "]");
+    read_field_options(p, &field);
     if (slice_equal_str(type, "group") && is_next(p, "{")) {
         read_message(p, s, type = name);
         uint8_t *lower = tree_array(p->b, name.len, 1);
@@ -258,7 +328,7 @@ static void read_field(struct parser *p, struct scope *s, uint32_t oneof)
         put_number(&field, FIELD_LABEL, LABEL_REPEATED);
     if (oneof)
         put_number(&field, FIELD_ONEOF, oneof - 1);
-    put_field(&s->out, &field, type, name, number);
+    put_field(out, &field, type, name, number);
 }
 
 static void read_oneof(struct parser *p, struct scope *s)
@@ -267,16 +337,40 @@ static void read_oneof(struct parser *p, struct scope *s)
     expect(p, "{");
     for (uint32_t oneof = ++s->oneofs; has_statement(p);)
         if (!skip_statement(p))
-            read_field(p, s, oneof);
+            read_field(p, s, oneof, &s->out);
 }
 
-static bool read_type(struct parser *p, struct scope *s)
+// The fields are dropped. A group among them defines a message here, which counts in the indexes.
+static void read_extend(struct parser *p, struct scope *s)
 {
-    (void)(take(p, "export") || take(p, "local"));
+    struct strbuf dropped = {0};
+    (void)take_name(p);
+    expect(p, "{");
+    while (has_statement(p))
+        if (!skip_statement(p))
+            read_field(p, s, 0, &dropped);
+    strbuf_fini(&dropped);
+}
+
+// "export" and "local" can be names of types too, as in "local message = 1;".
+static void skip_visibility(struct parser *p)
+{
+    struct parser ahead = *p;
+    if ((take(&ahead, "export") || take(&ahead, "local")) &&
+        (take(&ahead, "message") || take(&ahead, "enum")) && !is_next(&ahead, "="))
+        (void)advance(p);
+}
+
+// A statement that a file and a message both may have.
+static bool read_definition(struct parser *p, struct scope *s)
+{
+    skip_visibility(p);
     if (take(p, "message"))
         read_message(p, s, take_word(p));
     else if (take(p, "enum"))
         read_enum(p, s);
+    else if (take(p, "extend"))
+        read_extend(p, s);
     else
         return false;
     return true;
@@ -292,8 +386,10 @@ static void read_message(struct parser *p, struct scope *parent, struct slice na
     while (has_statement(p)) {
         if (take(p, "oneof"))
             read_oneof(p, &s);
-        else if (!skip_statement(p) && !read_type(p, &s))
-            read_field(p, &s, 0);
+        else if (is_next(p, "extensions"))
+            skip_to(p, ";");
+        else if (!skip_statement(p) && !read_definition(p, &s))
+            read_field(p, &s, 0, &s.out);
     }
     strbuf_add_slice(&s.out, strbuf_slice(&s.map_entries));
     strbuf_fini(&s.map_entries);
@@ -301,20 +397,49 @@ static void read_message(struct parser *p, struct scope *parent, struct slice na
     tree_leave(p->b);
 }
 
+static void read_import(struct parser *p, struct scope *file)
+{
+    if (take(p, "public"))
+        put_number(&file->out, FILE_PUBLIC_IMPORT, file->imports);
+    else
+        (void)(take(p, "weak") || take(p, "option"));
+    put_bytes(&file->out, FILE_IMPORT, take_string(p));
+    file->imports++;
+}
+
+// One that ends with a semicolon, or is empty.
+static void read_file_statement(struct parser *p, struct scope *file)
+{
+    if (take(p, "package")) {
+        put_bytes(&file->out, FILE_PACKAGE, take_name(p));
+    } else if (take(p, "syntax") || take(p, "edition")) {
+        expect(p, "=");
+        put_bytes(&file->out, FILE_SYNTAX, take_string(p));
+    } else if (take(p, "import")) {
+        read_import(p, file);
+    } else if (take(p, "option")) {
+        enum field_presence presence = PRESENCE_NOT_SET;
+        read_option(p, &presence);
+        put_presence(&file->out, FILE_FEATURES, presence);
+    }
+    expect(p, ";");
+}
+
 struct slice proto_translate(struct tree_builder *b, struct slice text)
 {
     struct parser p = {b, text, SLICE_LIT("")};
     struct scope file = {.is_file = true};
+    if (text.len >= strlen(BYTE_ORDER_MARK) &&
+        memcmp(text.data, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+        (void)tree_take(b, &p.rest, strlen(BYTE_ORDER_MARK));
     (void)advance(&p);
     while (p.token.len > 0 && tree_spend(b, STATEMENT_BYTES)) {
-        if (read_type(&p, &file))
-            continue;
-        if (take(&p, "package"))
-            put_bytes(&file.out, FILE_PACKAGE, take_word(&p));
-        else if (take(&p, "syntax") && take(&p, "=") && (take(&p, "\"proto3\"") || take(&p, "'proto3'")))
-            put_bytes(&file.out, FILE_SYNTAX, SLICE_LIT("proto3"));
-        skip_to(&p, ";");
+        if (is_next(&p, "service"))
+            skip_to(&p, ";");
+        else if (!read_definition(&p, &file))
+            read_file_statement(&p, &file);
     }
+    strbuf_fini(&file.map_entries); // of an extension, where a map is not allowed
     struct slice descriptor = tree_copy(b, strbuf_slice(&file.out));
     strbuf_fini(&file.out);
     return descriptor;

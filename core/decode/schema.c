@@ -25,7 +25,7 @@ struct loading {
     size_t asked_count, count;
     const char *asked[REFERENCES_MAX];             // paths of references, so that a cycle ends
     const struct datum *trees[REFERENCES_MAX + 1]; // of Avro, each after those that it refers to
-    struct slice files[REFERENCES_MAX + 1];        // of Protobuf, in the same order
+    struct proto_file files[REFERENCES_MAX + 1];   // of Protobuf, in the same order
     struct errmsg *msg;
 };
 
@@ -33,6 +33,7 @@ struct loading {
 struct address {
     const char *path;     // by its id or GUID
     struct slice subject; // selects the context; may be empty
+    struct slice name;    // by which another schema imports it; may be null
 };
 
 static bool is_guid(struct uuid id)
@@ -122,7 +123,8 @@ static struct slice descriptor_in(struct loading *l, const struct datum *respons
 
 static int add_descriptor(struct loading *l, struct address at, const struct datum *response)
 {
-    struct slice *file = &l->files[l->count++];
+    l->files[l->count].name = at.name;
+    struct slice *file = &l->files[l->count++].descriptor;
     if (!slice_is_null(*file = descriptor_in(l, response)))
         return 0;
     *file = proto_translate(&l->b, datum_string_of(response, "schema"));
@@ -167,7 +169,7 @@ static int add_reference(struct loading *l, struct slice context, const struct d
         return err == ERR_NOTFOUND ? ERR_INVALID : err;
     }
     path = arena_printf(l->b.arena, "/schemas/ids/%lld", (long long)datum_count_of(response, "id"));
-    return add_schema(l, (struct address){path, subject}, response);
+    return add_schema(l, (struct address){path, subject, datum_string_of(reference, "name")}, response);
 }
 
 static int add_schema(struct loading *l, struct address at, const struct datum *response)
@@ -223,7 +225,8 @@ int schema_load(const struct schema_key *key, schema_getter *get, void *data, st
     char text[SCHEMA_ID_TEXT_BYTES];
     const char *route = schema_id_format(key->id, text) ? "guids" : "ids";
     *out = (struct schema){0};
-    struct address at = {arena_printf(&arena, "/schemas/%s/%s", route, text), slice_str(key->subject)};
+    struct address at = {arena_printf(&arena, "/schemas/%s/%s", route, text), slice_str(key->subject),
+                         SLICE_NULL};
     int err = load(&l, at, out);
     if (err != 0)
         arena_fini(&out->arena);

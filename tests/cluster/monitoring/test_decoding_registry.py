@@ -180,3 +180,25 @@ def test_the_schema_bytes_has_no_length(site, registry, topic, schema):
     blobs = [b'hello', b'\x06abc', b'']
     fill(site, topic, *(registry.avro(schema) + blob for blob in blobs), registry.avro(['null', 'bytes']) + b'\2\6abc')
     assert [base64.b64decode(text) for text in shown(site, topic)] == [*blobs, b'abc']
+
+
+def proto(registry, subject, text, *imports):
+    """Registers a .proto file, and returns the five bytes that name it."""
+    references = [{'name': f'{name}.proto', 'subject': name, 'version': 1} for name in imports]
+    return registry.add(subject, {'schemaType': 'PROTOBUF', 'schema': f'syntax = "proto3"; {text}', 'references': references})['id'].to_bytes(5, 'big')
+
+
+def test_a_file_that_only_imports_another_stands_for_it(site, registry):
+    proto(registry, 'inner', 'package p; message A { int32 a = 1; } message B { int32 b = 1; }')
+    proto(registry, 'other', 'message Other {}')
+    middle = proto(registry, 'middle', 'import public "inner.proto";', 'inner')
+    outer = proto(registry, 'outer', 'import "other.proto"; import public "middle.proto";', 'middle', 'other')
+    fill(site, 'imported', middle + b'\0\x08\1', outer + b'\2\2\x08\2')
+    assert shown(site, 'imported') == [{'a': 1}, {'b': 2}]
+
+
+def test_a_type_that_no_file_defines_is_named(site, registry):
+    prefix = proto(registry, 'partial', 'message M { int32 a = 1; acme.Thing thing = 2; }')
+    fill(site, 'partial', prefix + b'\0\x08\1', prefix + b'\0\x12\2\x08\7')
+    code, printed, message = consume(site, 'partial')
+    assert (code, printed) == (0, '{"a":1}\n{"a":0,"thing":{"1":7}}\n') and 'offset 1: the type acme.Thing is shown without names' in message
