@@ -223,6 +223,10 @@ def decode(v):
                      map<int32, M> c = 3; optional group G = 7 { required bool h = 1; } enum E { A = -1; reserved 2; } option z = 1; }
                      service S { rpc F(M) returns (M) {} }""",
               named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x3b\x08\1\x3c"),
+             (4, b"""edition = "2023"; option features.field_presence = IMPLICIT; import public "a" 'b'; extend M { group G = 9 {} }
+                     export message M { google.type\n.Interval a = 1; int32 b = 2 [features = { field_presence: EXPLICIT }]; x.Y c = 3; }""",
+              b"\1" * 17 + b"\3\x0a\1M\x0a\4\x0a\2\x08\1\x1a\0"),
+             (2, b'{"subject":":.c:s","schema":"\\"bytes\\"","references":[{"subject":"r","version":1}]}', named + b"raw"),
              (3, b"", b"\0\3\0\0\0\0\1\0\1g\0\1t\0\0\0\0")]
     filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b')
     for kind, schema, value in cases:

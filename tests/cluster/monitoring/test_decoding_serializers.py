@@ -6,6 +6,7 @@ The registry is a stand-in, unless SCHEMA_REGISTRY_URL names a real one, in whic
 import base64
 import datetime
 import decimal
+import importlib
 import io
 import json
 import math
@@ -231,6 +232,48 @@ def test_proto2_has_groups_and_shows_no_defaults(site, tmp_path):
     value = ProtobufSerializer(old, site.client)(old(id=0, part=[{'done': False}, {}]), context('descriptor'))
     site.client.register_schema('proto2-value', Schema(PROTO_FILES['old.proto'], 'PROTOBUF'))
     assert_same(decode(site, 'proto2', [value, named_by(site, 'proto2', value)]), [read_by_protoc(tmp_path, old, value[6:])] * 2)
+
+
+BUILT_IN_MODULES = {
+    'google.protobuf': 'any api duration empty field_mask source_context struct timestamp type wrappers',
+    'google.type': 'calendar_period color date datetime dayofweek decimal expr fraction interval latlng localized_text money month phone_number '
+                   'postal_address quaternion timeofday',
+    'confluent_kafka.schema_registry.confluent.types': 'decimal'}
+
+
+def samples_of(descriptor):
+    """Messages that each have one field set: to every value of an enum, and otherwise to one that tells its type from the others."""
+    for field in descriptor.fields:
+        by_type = {field.TYPE_STRING: 'text', field.TYPE_BYTES: b'\xff', field.TYPE_BOOL: True, field.TYPE_FLOAT: 0.5, field.TYPE_DOUBLE: 0.1,
+                   field.TYPE_INT32: -2 ** 31, field.TYPE_UINT32: 2 ** 32 - 1, field.TYPE_INT64: -2 ** 63, field.TYPE_UINT64: 2 ** 64 - 1}
+        for value in field.enum_type.values_by_number if field.enum_type else [by_type.get(field.type)]:
+            message = message_factory.GetMessageClass(descriptor)()
+            member = getattr(message, field.name)
+            if field.message_type and field.message_type.GetOptions().map_entry:
+                member['key'].SetInParent()
+            elif field.is_repeated:
+                member.append(message_factory.GetMessageClass(field.message_type)() if field.message_type else value)
+            elif field.message_type:
+                member.SetInParent()
+            else:
+                setattr(message, field.name, value)
+            yield message
+
+
+def test_built_in_types_agree_with_their_descriptors(site):
+    files = [importlib.import_module(f'{package}.{name}_pb2').DESCRIPTOR for package, names in BUILT_IN_MODULES.items() for name in names.split()]
+    types_of_files = [kind for file in files for kind in (*file.message_types_by_name.values(), *file.enum_types_by_name.values())]
+    holder = descriptor_pb2.FileDescriptorProto(name='built_in.proto', syntax='proto3', dependency=[file.name for file in files])
+    fields, values = holder.message_type.add(name='BuiltIn').field, {}
+    for number, kind in enumerate(types_of_files, 1):
+        fields.add(name=f'field_{number}', number=number, label='LABEL_REPEATED', type_name=f'.{kind.full_name}')
+        values[f'field_{number}'] = list(kind.values_by_number if hasattr(kind, 'values') else samples_of(kind))
+    holder = descriptor_pool.Default().AddSerializedFile(holder.SerializeToString())
+    message = message_factory.GetMessageClass(holder.message_types_by_name['BuiltIn'])(**values)
+    imports = ''.join(f'import "{file.name}";' for file in files)
+    text = ''.join(f'repeated {field.type_name} {field.name} = {field.number};' for field in fields)
+    number = site.client.register_schema('built-in-value', Schema(f'syntax = "proto3"; {imports} message BuiltIn {{ {text} }}', 'PROTOBUF'))
+    assert_same(decode(site, 'built-in', [number.to_bytes(5, 'big') + b'\0' + message.SerializeToString()]), [plain(message)])
 
 
 # ---- JSON Schema
