@@ -4,7 +4,7 @@ subdir('lint')
 
 cli_lib = static_library('cli',
   files('cli/args.c', 'cli/client_properties.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c',
-        'cli/load_config.c', 'cli/man_page.c', 'cli/named_file.c', 'cli/operands.c', 'cli/quantity.c', 'cli/suggestion.c',
+        'cli/load_config.c', 'cli/man_page.c', 'cli/named_file.c', 'cli/operands.c', 'cli/suggestion.c',
         'cli/terminal.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
@@ -44,7 +44,7 @@ migration_dep = declare_dependency(link_with: migration_lib, dependencies: [secu
 admin_sources = files(
   'kraft-admin/completion.c', 'kraft-admin/main.c',
   'kraft-admin/text/json_stream.c', 'kraft-admin/text/lines.c', 'kraft-admin/text/progress.c',
-  'kraft-admin/text/table.c', 'kraft-admin/text/time_text.c', 'kraft-admin/text/units.c', 'kraft-admin/text/view.c',
+  'kraft-admin/text/table.c', 'kraft-admin/text/units.c', 'kraft-admin/text/view.c',
   'kraft-admin/session/admin.c', 'kraft-admin/session/denial.c', 'kraft-admin/session/group_client.c',
   'kraft-admin/session/group_rows.c', 'kraft-admin/session/inventory.c', 'kraft-admin/session/names.c',
   'kraft-admin/session/no_quorum.c', 'kraft-admin/session/profile.c', 'kraft-admin/session/profile_options.c',

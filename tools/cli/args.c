@@ -11,13 +11,13 @@
 
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "core/base/quantity.h"
 #include "core/base/spelling.h"
 #include "core/base/strbuf.h"
 #include "core/base/version.h"
 #include "tools/cli/completion.h"
 #include "tools/cli/help.h"
 #include "tools/cli/operands.h"
-#include "tools/cli/quantity.h"
 #include "tools/cli/suggestion.h"
 
 #define KNOWN_MAX 64  // options that one command accepts

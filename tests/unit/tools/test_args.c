@@ -8,8 +8,8 @@
 #include <string.h>
 #include <cmocka.h>
 
+#include "core/base/quantity.h"
 #include "tools/cli/args.h"
-#include "tools/cli/quantity.h"
 #include "tests/unit/test_group.h"
 
 static const struct args_option options[] = {

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "core/base/base64.h"
+#include "core/base/quantity.h"
 #include "core/protocol/gen/create_delegation_token_request.h"
 #include "core/protocol/gen/create_delegation_token_response.h"
 #include "core/protocol/gen/describe_delegation_token_request.h"
@@ -12,7 +13,6 @@
 #include "core/protocol/gen/renew_delegation_token_request.h"
 #include "core/protocol/gen/renew_delegation_token_response.h"
 #include "core/security/scan.h"
-#include "tools/cli/quantity.h"
 #include "tools/kraft-admin/session/admin.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;

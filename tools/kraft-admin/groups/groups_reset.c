@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "core/base/quantity.h"
+#include "core/base/time_text.h"
 #include "tools/cli/named_file.h"
-#include "tools/cli/quantity.h"
 #include "tools/kraft-admin/groups/groups.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/names.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define EPOCH_DIGITS_MIN 10 // a shorter number was probably meant as an offset

@@ -3,7 +3,7 @@
 //
 // Leaders name the open transactions, and coordinators say which of them they will end. The leader is asked
 // again about the rest, because a transaction may simply have ended in between.
-#include "tools/cli/quantity.h"
+#include "core/base/quantity.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/groups/txn.h"
 

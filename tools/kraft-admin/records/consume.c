@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "core/base/time_text.h"
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/records/group_member.h"
 #include "tools/kraft-admin/session/names.h"
@@ -14,7 +15,6 @@
 #include "tools/kraft-admin/records/record_text.h"
 #include "tools/kraft-admin/records/registry_properties.h"
 #include "tools/kraft-admin/records/share_consumer.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define COMMIT_EVERY_MS 1000 // and a heartbeat

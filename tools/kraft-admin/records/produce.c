@@ -3,13 +3,13 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "core/base/time_text.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/json_stream.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/profile.h"
 #include "tools/kraft-admin/records/record_text.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define IDLE_MS 20       // a pause in the input after which collected records are sent

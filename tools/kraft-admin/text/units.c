@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "tools/cli/quantity.h"
+#include "core/base/quantity.h"
 
 struct units_text units_duration(int64_t ms)
 {

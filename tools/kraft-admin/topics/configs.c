@@ -4,13 +4,13 @@
 
 #include <ctype.h>
 
+#include "core/base/quantity.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
-#include "tools/cli/quantity.h"
 #include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"

@@ -2,9 +2,9 @@
 // kraft-admin topics offsets, and the offsets that other verbs need.
 #include <time.h>
 
+#include "core/base/time_text.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 typedef struct kp_metadata_response_metadata_response_topic topic_metadata;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics elect and log-dirs: what is done with single partitions and replicas.
+#include "core/base/time_text.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_log_dirs_response.h"
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/storage/log_dirs_aside.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
 #define ELECT_PREFERRED 0

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin topics trim: deletes the records before an offset or a time, in one partition or in all.
+#include "core/base/time_text.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/delete_records_request.h"
 #include "core/protocol/gen/delete_records_response.h"
 #include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/session/group_client.h"
-#include "tools/kraft-admin/text/time_text.h"
 #include "tools/kraft-admin/topics/topics.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parses durations and sizes that are written with units.
-#ifndef KRAFT_TOOLS_CLI_QUANTITY_H
-#define KRAFT_TOOLS_CLI_QUANTITY_H
+#ifndef KRAFT_BASE_QUANTITY_H
+#define KRAFT_BASE_QUANTITY_H
 
 #include <stdbool.h>
 #include <stdint.h>

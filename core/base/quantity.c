@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Parses durations and sizes that are written with units.
-#include "tools/cli/quantity.h"
+#include "core/base/quantity.h"
 
 #include <ctype.h>
 #include <stdlib.h>
