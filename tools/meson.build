@@ -56,6 +56,7 @@ admin_sources = files(
   'kraft-admin/topics/partitions.c', 'kraft-admin/topics/topics.c', 'kraft-admin/topics/topics_delete.c',
   'kraft-admin/topics/topics_describe.c', 'kraft-admin/topics/topics_list.c', 'kraft-admin/topics/topics_trim.c',
   'kraft-admin/records/consume.c', 'kraft-admin/records/consumer.c', 'kraft-admin/records/consumer_seek.c',
+  'kraft-admin/records/filter_warnings.c',
   'kraft-admin/records/group_member.c', 'kraft-admin/records/produce.c', 'kraft-admin/records/producer.c',
   'kraft-admin/records/record_decoding.c', 'kraft-admin/records/record_text.c',
     'kraft-admin/records/registry_properties.c', 'kraft-admin/records/share_consumer.c',

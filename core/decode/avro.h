@@ -2,13 +2,11 @@
 // Avro schemas and the binary encoding, as in the Avro 1.12 specification.
 //
 // A union becomes the value of its branch, and bytes become base64. Decimals, UUIDs, dates and times become
-// their usual text.
+// their usual text. The times of Kafka Connect and Debezium that have no logical type stay numbers.
 #ifndef KRAFT_DECODE_AVRO_H
 #define KRAFT_DECODE_AVRO_H
 
 #include "core/decode/datum.h"
-
-#define AVRO_SCALE_MAX 200
 
 enum avro_kind {
     AVRO_NULL,
@@ -38,9 +36,10 @@ struct avro_member {
 struct avro_type {
     enum avro_kind kind;
     enum avro_logical logical;
-    int scale;         // digits after the point, of a decimal or of seconds
-    struct slice name; // with its namespace; null unless the type is a named one
-    size_t count;      // of `members`, or the bytes of a fixed
+    enum datum_meaning meaning; // of an int or a long
+    int scale;                  // digits after the point, of a decimal or of seconds
+    struct slice name;          // with its namespace; null unless the type is a named one
+    size_t count;               // of `members`, or the bytes of a fixed
     struct avro_member *members;
     const struct avro_type *items; // of an array or a map
 };

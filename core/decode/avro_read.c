@@ -2,8 +2,8 @@
 // Reads Avro's binary encoding. Every value costs the builder a node, which ends arrays of empty items.
 #include "core/base/bytes.h"
 #include "core/decode/avro.h"
+#include "core/decode/decimal.h"
 
-#define DECIMAL_BYTES_MAX 64 // 154 digits
 #define DAY_SECONDS 86400
 #define FIRST_DAY (-719162) // 0001-01-01, in days since 1970
 #define LAST_DAY 2932896    // 9999-12-31
@@ -12,36 +12,6 @@ static void read_value(struct tree_builder *b, const struct avro_type *t, struct
                        struct datum *out);
 
 // ---- logical types
-
-// `bytes` is a big-endian integer in two's complement.
-static void set_decimal(struct tree_builder *b, struct datum *out, struct slice bytes, int scale)
-{
-    uint8_t magnitude[DECIMAL_BYTES_MAX];
-    char text[AVRO_SCALE_MAX + 3 * DECIMAL_BYTES_MAX], *end = text + sizeof text, *at = end;
-    bool negative = bytes.data[0] & 0x80;
-    unsigned carry = negative;
-    for (size_t i = bytes.len; i-- > 0; carry >>= 8) {
-        carry += (uint8_t)(negative ? ~bytes.data[i] : bytes.data[i]);
-        magnitude[i] = (uint8_t)carry;
-    }
-    bool more = true;
-    for (int digits = 0; more || digits <= scale; digits++) {
-        unsigned rest = 0;
-        more = false;
-        for (size_t i = 0; i < bytes.len; i++) {
-            rest = rest << 8 | magnitude[i];
-            magnitude[i] = (uint8_t)(rest / 10);
-            more |= magnitude[i] != 0;
-            rest %= 10;
-        }
-        if (digits == scale && scale > 0)
-            *--at = '.';
-        *--at = (char)('0' + rest);
-    }
-    if (negative)
-        *--at = '-';
-    datum_set_text(out, DATUM_DECIMAL, tree_copy(b, slice_of(at, (size_t)(end - at))));
-}
 
 static char *put_digits(char *at, int64_t value, int count, char after)
 {
@@ -101,6 +71,8 @@ static void read_number(struct tree_builder *b, const struct avro_type *t, struc
 {
     int64_t value = take_long(b, in);
     datum_set_integer(out, DATUM_INTEGER, value);
+    out->meaning = t->meaning;
+    out->scale = (uint8_t)t->scale;
     if (t->kind == AVRO_INT && value != (int32_t)value)
         (void)tree_fail(b, "an int has more than 32 bits");
     else if (t->logical != AVRO_PLAIN)
@@ -110,8 +82,9 @@ static void read_number(struct tree_builder *b, const struct avro_type *t, struc
 static void set_bytes(struct tree_builder *b, const struct avro_type *t, struct slice bytes,
                       struct datum *out)
 {
+    struct decimal_room room;
     if (t->logical == AVRO_DECIMAL && bytes.len > 0 && bytes.len <= DECIMAL_BYTES_MAX)
-        set_decimal(b, out, bytes, t->scale);
+        datum_set_text(out, DATUM_DECIMAL, tree_copy(b, decimal_text(bytes, t->scale, &room)));
     else if (t->logical == AVRO_UUID && bytes.len > 0)
         datum_set_uuid(b, out, bytes.data);
     else

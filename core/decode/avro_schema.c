@@ -2,6 +2,7 @@
 // Turns the JSON of Avro schemas into types.
 #include "core/base/hmap.h"
 #include "core/decode/avro.h"
+#include "core/decode/decimal.h"
 
 struct compiler {
     struct tree_builder *b;
@@ -76,8 +77,40 @@ static void read_logical_type(struct avro_type *t, const struct datum *json)
     }
     if (t->logical == AVRO_DECIMAL && datum_member(json, SLICE_LIT("scale")))
         t->scale = (int)datum_count_of(json, "scale");
-    if (t->scale < 0 || t->scale > AVRO_SCALE_MAX || (t->logical == AVRO_UUID && t->count != 16))
+    if (t->scale < 0 || t->scale > DECIMAL_SCALE_MAX || (t->logical == AVRO_UUID && t->count != 16))
         t->logical = AVRO_PLAIN;
+}
+
+static void read_meaning(struct avro_type *t, const struct datum *json)
+{
+    static const enum datum_meaning of_logical[] = {[AVRO_DATE] = MEANS_DATE,
+                                                    [AVRO_TIME] = MEANS_TIME_OF_DAY,
+                                                    [AVRO_LOCAL] = MEANS_INSTANT,
+                                                    [AVRO_TIMESTAMP] = MEANS_INSTANT};
+    static const struct {
+        const char *name;
+        enum datum_meaning meaning;
+        int scale;
+    } of_connect[] = {{"org.apache.kafka.connect.data.Date", MEANS_DATE, 0},
+                      {"org.apache.kafka.connect.data.Time", MEANS_TIME_OF_DAY, 3},
+                      {"org.apache.kafka.connect.data.Timestamp", MEANS_INSTANT, 3},
+                      {"io.debezium.time.Date", MEANS_DATE, 0},
+                      {"io.debezium.time.Time", MEANS_TIME_OF_DAY, 3},
+                      {"io.debezium.time.MicroTime", MEANS_TIME_OF_DAY, 6},
+                      {"io.debezium.time.NanoTime", MEANS_TIME_OF_DAY, 9},
+                      {"io.debezium.time.Timestamp", MEANS_INSTANT, 3},
+                      {"io.debezium.time.MicroTimestamp", MEANS_INSTANT, 6},
+                      {"io.debezium.time.NanoTimestamp", MEANS_INSTANT, 9},
+                      {"io.debezium.time.MicroDuration", MEANS_DURATION, 6},
+                      {"io.debezium.time.NanoDuration", MEANS_DURATION, 9}};
+    struct slice name = datum_string_of(json, "connect.name");
+    t->meaning = of_logical[t->logical];
+    for (size_t i = 0; i < sizeof of_connect / sizeof *of_connect; i++) {
+        if (t->logical == AVRO_PLAIN && slice_equal_str(name, of_connect[i].name)) {
+            t->meaning = of_connect[i].meaning;
+            t->scale = of_connect[i].scale;
+        }
+    }
 }
 
 static void read_members(struct compiler *c, struct avro_type *t, const struct datum *list,
@@ -144,6 +177,8 @@ static const struct avro_type *compile(struct compiler *c, const struct datum *j
     else if (kind >= AVRO_ARRAY)
         t->items = compile(c, datum_member(json, slice_str(kind == AVRO_MAP ? "values" : "items")), space);
     read_logical_type(t, json);
+    if (kind == AVRO_INT || kind == AVRO_LONG)
+        read_meaning(t, json);
     return t;
 }
 

@@ -11,7 +11,7 @@
 #define DATUM_DEPTH_MAX 128
 #define DATUM_SPARES 16 // nodes that are allocated together
 
-enum datum_kind {
+enum __attribute__((packed)) datum_kind {
     DATUM_ABSENT, // a Protobuf field that is not set; readers skip it
     DATUM_NULL,
     DATUM_BOOL,     // in `integer`
@@ -25,8 +25,21 @@ enum datum_kind {
     DATUM_OBJECT,
 };
 
+// What the schema says that a node stands for; see meaning.h. It has no effect on the node's JSON.
+enum __attribute__((packed)) datum_meaning {
+    MEANS_ITSELF,
+    MEANS_MEMBER, // an object stands for its only member that is set
+    MEANS_MONEY,
+    MEANS_INSTANT, // the first of the times. Each is an integer, text or an object
+    MEANS_DATE,
+    MEANS_TIME_OF_DAY,
+    MEANS_DURATION,
+};
+
 struct datum {
     enum datum_kind kind;
+    enum datum_meaning meaning;
+    uint8_t scale;          // of a time: 3 if the record counts milliseconds, and so on
     uint32_t unknown_field; // the number of a Protobuf field that no schema describes
     struct slice name;      // in an object
     struct datum *next;     // in its array or object

@@ -122,6 +122,25 @@ static void take_number(struct tree_builder *b, struct slice *in, struct datum *
     }
 }
 
+const char *json_name_of_infinite(double value)
+{
+    return isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity";
+}
+
+static bool take_infinite(struct slice *in, struct datum *out)
+{
+    if (json_take(in, "NaN"))
+        out->real = NAN;
+    else if (json_take(in, "Infinity"))
+        out->real = INFINITY;
+    else if (json_take(in, "-Infinity"))
+        out->real = -INFINITY;
+    else
+        return false;
+    out->kind = DATUM_DOUBLE;
+    return true;
+}
+
 // After the opening quote.
 static struct slice take_string(struct tree_builder *b, struct slice *in)
 {
@@ -181,7 +200,7 @@ void datum_take_json(struct tree_builder *b, struct slice *in, struct datum *out
         datum_set_integer(out, DATUM_BOOL, 0);
     else if (json_take(in, "null"))
         out->kind = DATUM_NULL;
-    else
+    else if (!take_infinite(in, out))
         take_number(b, in, out);
 }
 
@@ -226,7 +245,7 @@ static void print_real(double value, bool single, struct strbuf *out)
 {
     char text[32];
     if (!isfinite(value)) {
-        strbuf_add_str(out, isnan(value) ? "\"NaN\"" : value < 0 ? "\"-Infinity\"" : "\"Infinity\"");
+        strbuf_printf(out, "\"%s\"", json_name_of_infinite(value));
         return;
     }
     for (int digits = single ? 6 : 15; digits <= 17; digits++) {

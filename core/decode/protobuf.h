@@ -51,6 +51,7 @@ struct proto_field {
 struct proto_type {
     struct slice name; // with its package
     bool is_enum;
+    enum datum_meaning meaning; // of a well-known message
     size_t fields_count, messages_count;
     struct proto_field *fields;         // sorted by number
     struct proto_type *messages;        // nested ones, in the order of the descriptor

@@ -248,6 +248,7 @@ static void begin_message(struct tree_builder *b, const struct proto_type *t, st
 {
     struct datum *nodes = t && t->fields_count > 0 ? tree_array(b, t->fields_count, sizeof *nodes) : NULL;
     datum_set_container(out, DATUM_OBJECT);
+    out->meaning = t ? t->meaning : MEANS_ITSELF;
     for (size_t i = 0; nodes && i < t->fields_count; i++) {
         const struct proto_field *f = &t->fields[i];
         nodes[i].name = f->name;

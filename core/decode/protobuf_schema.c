@@ -6,6 +6,7 @@
 #include "core/base/hmap.h"
 #include "core/base/strbuf.h"
 #include "core/decode/descriptor.h"
+#include "core/decode/meaning.h"
 #include "core/decode/protobuf.h"
 
 struct compiler {
@@ -180,6 +181,7 @@ static bool is_map(const struct proto_field *f)
 
 static void resolve(struct compiler *c, struct proto_type *t)
 {
+    t->meaning = meaning_of_message(t->name);
     for (struct proto_field *f = t->fields; f < t->fields + t->fields_count; f++) {
         f->type = f->type_name.len > 0 ? look_up(c, t->name, f->type_name) : NULL;
         if (f->type) {

@@ -97,6 +97,23 @@ static void ask_offset(struct browsing *b, time_ms time)
 
 // ---- making the page
 
+static json_t *sentence_json(const struct errmsg *sentence)
+{
+    return sentence->text[0] ? reply_string(slice_str(sentence->text)) : json_null();
+}
+
+static json_t *conditions_json(const struct field_filter *filter)
+{
+    json_t *list = json_array();
+    struct condition_report r;
+    for (size_t i = 0; filter && field_filter_report(filter, i, &r); i++)
+        json_array_append_new(list, json_pack("{s:o, s:I, s:o, s:b, s:o}", "text", reply_string(r.text),
+                                              "uncompared", (json_int_t)r.uncompared, "uncompared_note",
+                                              sentence_json(&r.obstacle), "found", r.found, "missing_note",
+                                              sentence_json(&r.missing)));
+    return list;
+}
+
 static json_t *page_json(const struct browsing *b)
 {
     const struct record_page *p = &b->page;
@@ -114,11 +131,13 @@ static json_t *page_json(const struct browsing *b)
                    {"last_timestamp", p->last_time},
                    {"aborted_left_out", p->aborted},
                    {"markers_left_out", p->markers},
-                   {"undecoded_left_out", p->undecoded}};
+                   {"undecoded_left_out", p->undecoded},
+                   {"uncompared", p->uncompared}};
     json_t *out = json_object();
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         json_object_set_new(out, numbers[i].name, reply_number(numbers[i].value));
     json_object_set(out, "undecoded_note", p->undecoded_note ? p->undecoded_note : json_null());
+    json_object_set_new(out, "conditions", conditions_json(b->query.filter));
     json_object_set_new(out, "schemas_pending", json_boolean(p->schemas_pending));
     json_object_set(out, "records", p->records);
     return out;
@@ -274,13 +293,14 @@ static void submit_with_decoding(struct browsing *b, struct http_call *call)
     struct record_query *q = &b->query;
     struct slice filter = config_trim(slice_str(http_parameter(call, "filter", "")));
     struct errmsg msg;
+    time_ms now = node_wall(b->base.monitor->opts.node);
     q->topic = topic_name(b->base.topic);
     q->partition = b->base.partition;
     q->registry = schemas_registry(b->base.monitor->schemas);
     if (!data_format_parse(http_parameter(call, "key_format", "auto"), &q->formats[DECODER_KEY]) ||
         !data_format_parse(http_parameter(call, "value_format", "auto"), &q->formats[DECODER_VALUE])) {
         reply_text(call, 400, "key_format and value_format take " FORMAT_CHOICES ".\n");
-    } else if (filter.len > 0 && !(q->filter = field_filter_parse(filter, &b->base.arena, &msg))) {
+    } else if (filter.len > 0 && !(q->filter = field_filter_parse(filter, now, &b->base.arena, &msg))) {
         reply_error(call, 400, "bad_filter", "The filter is wrong %s.", msg.text);
         arena_fini(&b->base.arena);
     } else {

@@ -272,15 +272,15 @@ static void note_time(struct record_page *page, time_ms time)
 
 static bool passes_filter(struct scan *s)
 {
-    const struct decoded *undecoded = NULL;
     if (!s->query->filter)
         return true;
-    if (!batch_is_control(s->batch) &&
-        field_filter_matches(s->query->filter, &s->decoder, s->query->partition, &undecoded))
-        return true;
-    if (undecoded && s->page->undecoded++ == 0)
-        s->page->undecoded_note = describe_note(undecoded->note);
-    return false;
+    if (batch_is_control(s->batch))
+        return false;
+    struct filter_result result = field_filter_test(s->query->filter, &s->decoder, s->query->partition);
+    if (result.undecoded && s->page->undecoded++ == 0)
+        s->page->undecoded_note = describe_note(result.undecoded->note);
+    s->page->uncompared += result.uncompared;
+    return result.matches;
 }
 
 static void take_record(struct scan *s, const struct record *r)

@@ -32,11 +32,11 @@ static inline bool memory_claim_add(struct memory_claim *c, int64_t bytes)
 enum record_part { PART_NONE, PART_KEY, PART_VALUE };
 
 struct record_query {
-    log_offset offset, end;            // the range to read; `end` is not in it
-    int64_t limit;                     // records
-    int64_t preview;                   // bytes to show of a key, of a value, and of all headers together
-    struct slice search;               // empty: every record. ASCII letters match in either case
-    const struct field_filter *filter; // NULL: every record
+    log_offset offset, end;      // the range to read; `end` is not in it
+    int64_t limit;               // records
+    int64_t preview;             // bytes to show of a key, of a value, and of all headers together
+    struct slice search;         // empty: every record. ASCII letters match in either case
+    struct field_filter *filter; // NULL: every record. It counts what it meets
     struct slice topic;
     partition_id partition;
     struct registry *registry; // may be NULL
@@ -55,6 +55,7 @@ struct record_page {
     int64_t aborted, markers;       // left out
     int64_t undecoded;              // left out because the filter needs a part that stays hex
     json_t *undecoded_note;         // of the first; the caller's reference
+    int64_t uncompared;             // records that a condition of the filter did not fit
     bool schemas_pending;           // the same request will soon give a better answer
     time_ms first_time, last_time;  // of what was looked at; -1: nothing
 };

@@ -9,6 +9,8 @@
 #include "core/decode/filter.h"
 #include "tests/fuzz/fuzz.h"
 
+#define NOW_MS INT64_C(1767268800000)
+
 enum { AVRO_SCHEMA, DESCRIPTOR, WHOLE_RESPONSE, INTERNAL_TOPIC, PROTO_FILE, KINDS };
 
 static struct strbuf response; // to every request
@@ -50,6 +52,22 @@ static void check(const struct decoded *d, struct arena *arena)
     MUST(!b.problem || (d->format == FORMAT_PROTOBUF && strstr(b.problem, "too deeply")));
 }
 
+static void check_filter(struct field_filter *filter, struct decoder *d)
+{
+    struct filter_result result = field_filter_test(filter, d, 0);
+    MUST(!result.matches || !result.undecoded);
+    MUST(!result.undecoded || result.undecoded->note);
+    MUST(!result.matches || !field_filter_is_blind(filter));
+    bool uncompared = false;
+    struct condition_report r;
+    for (size_t i = 0; field_filter_report(filter, i, &r); i++) {
+        MUST(slice_is_utf8(slice_str(r.obstacle.text)));
+        MUST(slice_is_utf8(slice_str(r.missing.text)));
+        uncompared |= r.uncompared > 0;
+    }
+    MUST(uncompared == result.uncompared);
+}
+
 static struct slice take(struct slice *in, size_t len)
 {
     struct slice taken = slice_of(in->data, len < in->len ? len : in->len);
@@ -69,18 +87,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     make_response(&(struct tree_builder){&arena, .bytes_left = SIZE_MAX / 2}, kind,
                   take(&in, bytes_load_be16(data + 1)));
     struct slice length = take(&in, 1);
-    const struct field_filter *filter =
-        field_filter_parse(take(&in, length.len ? *length.data : 0), &arena, &msg);
+    struct field_filter *filter =
+        field_filter_parse(take(&in, length.len ? *length.data : 0), NOW_MS, &arena, &msg);
     struct record record = {.value = in, .key = in};
     (void)take(&record.key, 5);
     struct decoder d = {.waits = true, .bytes_max = 256 << 10};
     MUST(registry_create(&system, SLICE_LIT("http://registry"), &(struct config_values){0}, "", &d.registry,
                          &msg) == 0);
     decoder_begin(&d, slice_str(kind == INTERNAL_TOPIC ? "__consumer_offsets" : "topic"), &record);
-    const struct decoded *undecoded = NULL;
-    if (filter && field_filter_matches(filter, &d, 0, &undecoded))
-        MUST(!undecoded);
-    MUST(!undecoded || undecoded->note);
+    if (filter)
+        check_filter(filter, &d);
     check(decoder_show(&d, DECODER_KEY), &arena);
     check(decoder_show(&d, DECODER_VALUE), &arena);
     decoder_fini(&d);

@@ -217,6 +217,7 @@ def decode(v):
     cases = [(0, avro.encode(), named + b"\2" + b"1" * 8 + b"\0\2\2k\2\2v\0\0\0\4\xff\1\2z"),
              (1, sized(2, b"p") + message + sized(12, b"proto3"), named + b"\0\x0a\2\1\2\x12\1x\x1a\4\x08\1\x12\0\x20\0\x2a\2\x20\1\x35abcd\x3b\x08\1\x3c"),
              (2, b'{"schemaType":"JSON","schema":"{}"}', named + b'{"a":[1.5e3,-2,true,null],"d":{"k":["\\ud83d\\ude00\\n"]}}'),
+             (2, b'{"schemaType":"JSON","schema":"{}"}', named + b'{"e":NaN,"f":{"scale":2,"value":"/wE="},"g":"2025-03-31 12:00Z"}'),
              (2, b'{"id":1,"schema":"\\"int\\"","references":[{"subject":"a/b","version":1}]}', named + b"\2"),
              (4, b"""syntax = "proto3"; package p; import 'x'; // a\nmessage M { repeated sint64 a = 1 [x = {y: "}"}]; oneof o { string b = 2; E d = 0x4; }
                      /* b */
@@ -228,7 +229,8 @@ def decode(v):
               b"\1" * 17 + b"\3\x0a\1M\x0a\4\x0a\2\x08\1\x1a\0"),
              (2, b'{"subject":":.c:s","schema":"\\"bytes\\"","references":[{"subject":"r","version":1}]}', named + b"raw"),
              (3, b"", b"\0\3\0\0\0\0\1\0\1g\0\1t\0\0\0\0")]
-    filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b')
+    filters = (b'value.a > 1 && (value.d[*][0] contains "v" || !key.1) && offset != null', b'value["a"][*] <= -1.5e3 || headers.x == true || value.b',
+               b'value.g > "2025-03-31T14:00:00.5+02:00" || value.g == 1.7e9 || value.f == -2.55 || value.e || value.e.k == "1.5s" || timestamp > "2h"')
     for kind, schema, value in cases:
         for text in filters:
             yield struct.pack(">BH", kind, len(schema)) + schema + bytes([len(text)]) + text + value

@@ -324,6 +324,11 @@ class RecordsPanel {
     if (run.missing) notices.push(notice('warning', `There is no record at offset ${count(this.state.at)} any more. These come after it.`));
     const undecoded = (run.scan?.sum('undecoded') ?? 0) + (run.tail?.undecoded ?? 0), why = run.source.undecodedNote;
     if (undecoded) notices.push(notice('warning', `The filter left out ${plural(undecoded, 'record')} that cannot be decoded. ${why ? sentence(why) : ''}`));
+    const uncompared = (run.scan?.sum('uncompared') ?? 0) + (run.tail?.uncompared ?? 0), {conditions} = run.source;
+    const obstacles = conditions.filter(c => c.uncompared_note).slice(0, NOTICES_MAX).map(c => sentence(`for ${c.text}: ${c.uncompared_note}`));
+    if (uncompared) notices.push(notice('warning', `The filter could not be tested on ${plural(uncompared, 'record')}. ${obstacles.join(' ')}`));
+    const missing = run.busy ? [] : conditions.filter(c => c.missing_note && !c.found).slice(0, NOTICES_MAX);
+    for (const {missing_note: note} of missing) notices.push(notice('warning', sentence(`in what was read, ${note}`)));
     if (run.source.slow) notices.push(notice('warning', 'The schema registry is slow, so some records are not decoded. Press Search to read them again.'));
     if (run.error && run.scan && !run.badFilter) notices.push(notice('critical', run.error));
     return notices;

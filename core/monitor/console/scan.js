@@ -10,6 +10,7 @@ const SCHEMA_RETRY_MS = 100, SCHEMA_PATIENCE_MS = 3000;
 class Source {
   constructor(query) {
     Object.assign(this, {query, selective: Boolean(query.search || query.filter), requests: 0, scanned: 0, bytes: 0, patience: SCHEMA_PATIENCE_MS});
+    this.conditions = []; // of the filter, with what all pages have said of each
   }
 
   // Each partition also gets `bound`, where this view of it ends.
@@ -40,6 +41,12 @@ class Source {
   async page(partition, offset, end, limit) {
     const page = await this.decoded({...this.query, partition, offset, end, limit});
     this.undecodedNote ??= page.undecoded_note;
+    page.conditions.forEach((condition, i) => {
+      const known = this.conditions[i] ??= condition;
+      known.found ||= condition.found;
+      known.uncompared_note ??= condition.uncompared_note;
+      known.missing_note ??= condition.missing_note;
+    });
     if (page.next_offset <= offset) throw new Refusal('unavailable', `The leader has nothing readable at offset ${count(offset)}.`);
     this.requests++;
     this.scanned += page.scanned;
@@ -51,7 +58,7 @@ class Source {
 // The unread offsets [low, high) of one partition. `frontier` is the time of the last record that was looked at.
 class Cursor {
   constructor(source, partition, low, high, limit) {
-    Object.assign(this, {source, partition, low, high, limit, total: Math.max(0, high - low), ready: [], frontier: null, aborted: 0, undecoded: 0, error: null});
+    Object.assign(this, {source, partition, low, high, limit, total: Math.max(0, high - low), ready: [], frontier: null, aborted: 0, undecoded: 0, uncompared: 0, error: null});
     this.span = source.selective ? SEARCH_SPAN : limit;
     this.window = null;
   }
@@ -69,18 +76,20 @@ class Cursor {
     Object.assign(this, {ready: page.records, low: page.next_offset, frontier: page.last_timestamp ?? this.frontier, limit: RECORDS_AT_ONCE});
     this.aborted += page.aborted_left_out;
     this.undecoded += page.undecoded_left_out;
+    this.uncompared += page.uncompared;
   }
 
   // Reads a window below `high`. Its span adapts to about one page, whatever the records' size and the gaps between them.
   async backward() {
     const start = Math.max(this.low, this.high - this.span), first = !this.window;
-    const window = this.window ??= {at: start, records: [], time: null, aborted: 0, undecoded: 0};
+    const window = this.window ??= {at: start, records: [], time: null, aborted: 0, undecoded: 0, uncompared: 0};
     const page = await this.source.page(this.partition, window.at, this.high, RECORDS_AT_ONCE), covered = page.next_offset - window.at;
     window.records.push(...page.records);
     window.at = page.next_offset;
     window.time ??= page.first_timestamp;
     window.aborted += page.aborted_left_out;
     window.undecoded += page.undecoded_left_out;
+    window.uncompared += page.uncompared;
     if (this.high - window.at > covered) {
       Object.assign(this, {span: covered, window: null});
     } else if (window.at >= this.high) {
@@ -88,6 +97,7 @@ class Cursor {
       Object.assign(this, {ready: window.records.reverse(), high: start, frontier: window.time ?? this.frontier, window: null});
       this.aborted += window.aborted;
       this.undecoded += window.undecoded;
+      this.uncompared += window.uncompared;
     }
   }
 }
@@ -149,7 +159,7 @@ class Scan {
 // Reads what arrives after `positions`. It skips what it cannot keep up with, and counts that.
 class Tail {
   constructor(source, positions) {
-    Object.assign(this, {source, skipped: 0, undecoded: 0, errors: []});
+    Object.assign(this, {source, skipped: 0, undecoded: 0, uncompared: 0, errors: []});
     this.next = new Map(positions.map(p => [p.partition, p.bound]));
   }
 
@@ -164,6 +174,7 @@ class Tail {
       records.push(...page.records);
       at = page.next_offset;
       this.undecoded += page.undecoded_left_out;
+      this.uncompared += page.uncompared;
     }
     this.skipped += skipped + Math.max(0, bound - at);
     this.next.set(partition, bound);

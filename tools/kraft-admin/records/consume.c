@@ -2,12 +2,14 @@
 // kraft-admin consume: records of topics to standard output.
 //
 // With --group, offsets are committed between two rounds of fetches, once the records are written out.
+// While the filter is blind, nothing is committed, so that a corrected one gets the same records.
 #include <poll.h>
 #include <unistd.h>
 
 #include "core/base/mem.h"
 #include "core/base/time_text.h"
 #include "tools/kraft-admin/records/consumer.h"
+#include "tools/kraft-admin/records/filter_warnings.h"
 #include "tools/kraft-admin/records/group_member.h"
 #include "tools/kraft-admin/session/names.h"
 #include "tools/kraft-admin/session/profile.h"
@@ -26,6 +28,7 @@ struct consume {
     struct consumer_range range;     // which of them
     struct record_format format;     // of a record
     struct record_decoding decoding; // and filtering
+    struct filter_warnings warnings; // that were printed before the end
     struct group_member member;      // with --group
     json_t *names;                   // of the topics
     int64_t heartbeat_ms;            // when the last one was sent
@@ -63,7 +66,21 @@ static void announce(const struct consume *c)
                             only_new && !group ? " (--from-beginning prints the earlier ones)" : "");
 }
 
+// With --exit-eof the end is near, and has the final counts.
+static int warn_of_filter(struct consumer *consumer)
+{
+    struct consume *c = consumer->data;
+    if (!consumer->exit_eof)
+        filter_warnings_so_far(&c->warnings, consumer->a, c->decoding.filter);
+    return ADMIN_OK;
+}
+
 // ---- in a group
+
+static bool filter_is_blind(const struct consume *c)
+{
+    return c->decoding.filter && field_filter_is_blind(c->decoding.filter);
+}
 
 static bool names_partitions(const struct consume *c)
 {
@@ -84,6 +101,8 @@ static int begin_in_group(struct consume *c)
 
 static int commit(struct consume *c)
 {
+    if (filter_is_blind(c))
+        return ADMIN_OK;
     json_t *table = group_hold(&c->member.client, json_object());
     for (int32_t i = 0; i < c->consumer.sources_count; i++) {
         struct source_partition *s = &c->consumer.sources[i];
@@ -104,6 +123,7 @@ static int commit(struct consume *c)
 static int keep_membership(struct consumer *consumer)
 {
     struct consume *c = consumer->data;
+    (void)warn_of_filter(consumer);
     if (consumer->sources_count == 0) // no fetch has waited
         (void)poll(NULL, 0, CONSUMER_FETCH_WAIT_MS);
     if (kclient_now_ms() - c->heartbeat_ms < COMMIT_EVERY_MS)
@@ -156,7 +176,10 @@ static int consume_generation(struct consume *c, bool *again)
     }
     handle_interrupts(note_interrupt);
     consumer->paused = false;
-    status = consumer_run(consumer);
+    if (c->decoding.filter) // a new group keeps its start, even if nothing more is committed
+        status = commit(c);
+    if (status == ADMIN_OK)
+        status = consumer_run(consumer);
     *again = c->member.rebalancing;
     if (status == ADMIN_OK)
         status = commit(c);
@@ -366,6 +389,7 @@ static int consume_alone(struct consume *c)
     if (status)
         return status;
     announce(c);
+    c->consumer.after_round = warn_of_filter;
     return consumer_run(&c->consumer);
 }
 
@@ -395,6 +419,11 @@ static int consume(struct admin *a)
     fflush(stdout);
     setvbuf(stdout, NULL, _IONBF, 0);
     mem_free(buffer);
+    filter_warnings_at_end(a, c.decoding.filter);
+    if (args_flag(&a->args, "group") && filter_is_blind(&c))
+        (void)admin_refused(
+            a, "warning: the group stays before the records that the filter could not test; "
+               "correct the filter, or put 'FIELD != null &&' before a condition on a rare field");
     record_decoding_close(&c.decoding);
     codec_cache_destroy(c.consumer.cache);
     consumer_drop_sources(&c.consumer);
@@ -453,7 +482,9 @@ const struct admin_verb consume_verbs[] = {
           "A filter compares key, value, headers.NAME, partition, offset or timestamp with a JSON literal, "
           "by "
           "==, !=, <, <=, >, >= or contains, and joins that with &&, || and !. Fields are written as "
-          "value.items[0].name, and [*] is any element. --last counts records before the filter, and "
+          "value.items[0].name, and [*] is any element. Times compare with a time as for --since, in double "
+          "quotes. Conditions that could not be tested are named at the end. --last counts records before "
+          "the filter, and "
           "--max-messages after it.",
       .example =
           "kraft-admin consume orders --last 10\n"

@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/records/record_decoding.h"
 
 #include "tools/kraft-admin/records/registry_properties.h"
+#include "tools/kraft-admin/session/group_client.h"
 
 #define WARNINGS_MAX 20
 #define TREE_BYTES_MAX (128 << 20)
@@ -22,7 +23,7 @@ int record_decoding_open(struct record_decoding *d, struct admin *a)
             return admin_usage(a, "--%s takes " FORMAT_CHOICES, format_options[part]);
         d->shows |= name != NULL;
     }
-    if (filter && !(d->filter = field_filter_parse(slice_str(filter), &d->arena, &a->err)))
+    if (filter && !(d->filter = field_filter_parse(slice_str(filter), group_wall_ms(), &d->arena, &a->err)))
         return admin_usage(a, "--filter is wrong %s", a->err.text);
     int status = registry_properties_open(a, &d->decoder.registry);
     d->shows |= d->decoder.registry != NULL;
@@ -56,9 +57,12 @@ static void warn(struct record_decoding *d, int32_t partition, const struct deco
 int record_decoding_select(struct record_decoding *d, const char *topic, int32_t partition,
                            const struct record *r)
 {
-    const struct decoded *undecoded = NULL;
     decoder_begin(&d->decoder, slice_str(topic), r);
-    if (d->filter && !field_filter_matches(d->filter, &d->decoder, partition, &undecoded)) {
+    struct filter_result result = {.matches = true};
+    if (d->filter)
+        result = field_filter_test(d->filter, &d->decoder, partition);
+    if (!result.matches) {
+        const struct decoded *undecoded = result.undecoded;
         if (undecoded && undecoded->registry_failed)
             return err_set(&d->a->err, ERR_STATE, "the filter needs %s", undecoded->note);
         if (undecoded)

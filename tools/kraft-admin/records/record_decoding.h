@@ -9,12 +9,12 @@
 struct record_decoding {
     struct admin *a;
     struct decoder decoder;
-    bool shows;                        // records are printed decoded
-    bool prints[DECODER_PARTS];        // the format has that part; set by the owner
-    const struct field_filter *filter; // NULL: none
-    struct arena arena;                // holds it
-    json_t *warnings;                  // that were printed, as keys
-    int64_t undecoded;                 // records that the filter could not judge
+    bool shows;                  // records are printed decoded
+    bool prints[DECODER_PARTS];  // the format has that part; set by the owner
+    struct field_filter *filter; // NULL: none
+    struct arena arena;          // holds it
+    json_t *warnings;            // that were printed, as keys
+    int64_t undecoded;           // records that the filter could not judge
 };
 
 int record_decoding_open(struct record_decoding *d,

@@ -92,10 +92,12 @@ static const char *show_avro(uint32_t id, const char *schema, struct slice data)
 static bool matches(const char *text, const struct decoded **undecoded)
 {
     struct errmsg msg;
-    const struct field_filter *f = field_filter_parse(slice_str(text), &t.arena, &msg);
+    struct field_filter *f = field_filter_parse(slice_str(text), 0, &t.arena, &msg);
     if (!f)
         fail_msg("%s: %s", text, msg.text);
-    return field_filter_matches(f, &t.decoder, 2, undecoded);
+    struct filter_result result = field_filter_test(f, &t.decoder, 2);
+    *undecoded = result.undecoded;
+    return result.matches;
 }
 
 static void filters_compare_fields(void **state)
@@ -154,10 +156,10 @@ static void wrong_filters_say_where(void **state)
                                            {"", "at the end"}};
     struct errmsg msg;
     for (size_t i = 0; i < COUNT_OF(cases); i++)
-        if (field_filter_parse(slice_str(cases[i][0]), &t.arena, &msg) || !strstr(msg.text, cases[i][1]))
+        if (field_filter_parse(slice_str(cases[i][0]), 0, &t.arena, &msg) || !strstr(msg.text, cases[i][1]))
             fail_msg("%s: %s", cases[i][0], msg.text);
     char deep[FILTER_BYTES_MAX];
-    assert_null(field_filter_parse(slice_of(memset(deep, '(', sizeof deep), sizeof deep), &t.arena, &msg));
+    assert_null(field_filter_parse(slice_of(memset(deep, '(', sizeof deep), sizeof deep), 0, &t.arena, &msg));
     assert_non_null(strstr(msg.text, "nested too deeply"));
 }
 
