@@ -127,12 +127,11 @@ static bool holds_without_field(struct trial *t, enum reach reached)
 
 static bool holds_at(struct trial *t, const struct datum *step, const struct datum *d);
 
-// Text that begins like JSON has been tried as JSON.
 static const char *why_no_step(const struct datum *d)
 {
     struct slice start = d->kind == DATUM_STRING ? d->text : SLICE_LIT("");
     if (json_take(&start, "{") || json_take(&start, "["))
-        return "is text: JSON that is invalid, or quoted as a string";
+        return "is text: its JSON is invalid, inside a string, or read with the format text";
     return literal_obstacle(d);
 }
 

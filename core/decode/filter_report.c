@@ -52,19 +52,30 @@ bool field_filter_report(const struct field_filter *f, size_t index, struct cond
     return true;
 }
 
-static bool is_blind(const struct condition *c)
+// One record that stays hex says nothing about a filter that has looked into others.
+static bool has_decoded(const struct field_filter *f, enum root root)
+{
+    for (const struct condition *c = f->conditions; c; c = c->next)
+        for (int reached = REACH_MISSING; c->root == root && reached < REACHES; reached++)
+            if (c->records[reached] > 0)
+                return true;
+    return false;
+}
+
+static bool is_blind(const struct field_filter *f, const struct condition *c)
 {
     const int64_t *records = c->records;
     if (records[REACH_COMPARED] > 0 || (condition_tests_presence(c) && records[REACH_MISSING] > 0))
         return false;
-    return records[REACH_UNLIKE] > 0 || records[REACH_UNDECODED] > 0 ||
-           (records[REACH_MISSING] > 0 && !is_found(c));
+    if (records[REACH_UNDECODED] > 0 && !has_decoded(f, c->root))
+        return true;
+    return records[REACH_UNLIKE] > 0 || (records[REACH_MISSING] > 0 && !is_found(c));
 }
 
 bool field_filter_is_blind(const struct field_filter *f)
 {
     for (const struct condition *c = f->conditions; c && !f->has_matched; c = c->next)
-        if (is_blind(c))
+        if (is_blind(f, c))
             return true;
     return false;
 }

@@ -33,6 +33,7 @@ enum datum_meaning meaning_of_message(struct slice full_name)
                  {"google.protobuf.Value", MEANS_MEMBER},
                  {"google.type.Decimal", MEANS_MEMBER},
                  {"google.type.Date", MEANS_DATE},
+                 {"google.type.DateTime", MEANS_INSTANT},
                  {"google.type.TimeOfDay", MEANS_TIME_OF_DAY},
                  {"google.type.Money", MEANS_MONEY}};
     for (size_t i = 0; i < sizeof types / sizeof *types; i++)
@@ -114,14 +115,17 @@ struct slice meaning_exact_number(const struct datum *d, struct decimal_room *ro
 
 // ---- times
 
+// Each of Google's types has some of these members.
 static bool time_of_message(const struct datum *d, time_ns *out)
 {
-    if (d->meaning == MEANS_DATE)
-        return time_of_date(integer_of(d, "year"), integer_of(d, "month"), integer_of(d, "day"), out);
-    *out = billionths_of(d, "seconds");
-    if (d->meaning == MEANS_TIME_OF_DAY)
-        *out += 3600 * SECOND_NS * integer_of(d, "hours") + 60 * SECOND_NS * integer_of(d, "minutes");
-    return true;
+    time_ns date = 0;
+    bool has_date = d->meaning == MEANS_DATE || datum_member(d, SLICE_LIT("year"));
+    if (has_date && !time_of_date(integer_of(d, "year"), integer_of(d, "month"), integer_of(d, "day"), &date))
+        return false;
+    time_ns clock = 3600 * SECOND_NS * integer_of(d, "hours") + 60 * SECOND_NS * integer_of(d, "minutes");
+    time_ns zone = billionths_of(datum_member(d, SLICE_LIT("utc_offset")), "seconds");
+    *out = date + clock + billionths_of(d, "seconds") - zone;
+    return !datum_member(d, SLICE_LIT("time_zone")); // zones are not known by name
 }
 
 bool meaning_time(const struct datum *d, struct time_value *out)

@@ -45,6 +45,10 @@ def test_records_are_decoded_and_filtered_and_markup_stays_text(cluster, backgro
         picture(page, 'decoded')
         assert not page.texts('img')
 
+        enter(page, 'filter', f'value.stauts == "failed" || value.total == "{MARKUP}"')
+        assert listed(page) == [] and not page.texts('img')
+        assert page.texts('#records .notice')[1].startswith(f'The filter could not be tested on 9 records. For value.total == "{MARKUP}": at offset')
+        assert page.texts('#records .notice')[2] == 'In what was read, no record has value.stauts; a similar name is status.'
         enter(page, 'filter', 'value.status == "failed" && value.total > 100')
         assert listed(page, 3) == ['7', '5'] and 'left out 1 record' in page.texts('#records .notice')[0]
         enter(page, 'search', '"total":150')

@@ -289,6 +289,12 @@ static void protobuf_times_compare_as_times(void **state)
     expect_remark("value.f == '2026-02-03'", false, "value.f is an object");
     given_message("google.type.TimeOfDay", SLICE_LIT("\x08\x0e\x10\2\x18\3"));
     HOLD("value.f == '14:02:03'");
+    given_with_schema(
+        "PROTOBUF",
+        "syntax = 'proto3'; package google.type; message DateTime { int32 year = 1; int32 month = 2;"
+        "int32 day = 3; int32 hours = 4; google.protobuf.Duration utc_offset = 8; }",
+        SLICE_LIT("\0"), SLICE_LIT("\x08\xea\x0f\x10\1\x18\1\x20\x0d\x42\3\x08\x90\x1c"));
+    HOLD("value == '2026-01-01T12:00Z'");
 }
 
 static void wrappers_stand_for_their_values(void **state)
@@ -334,7 +340,7 @@ static void what_does_not_fit_is_unequal_and_named(void **state)
     expect_remark("headers.source == 'a'", false, "no record has headers.source");
     FAIL("value.none > 1", "value.none.deeper == 1", "value.tags contains 'b'", "value[*] == 6");
     given_text("{'total': 450,}");
-    expect_remark("value.total > 400", false, "JSON that is invalid");
+    expect_remark("value.total > 400", false, "its JSON is invalid");
     given_text("total=450");
     expect_remark("value.total > 400", false, "value is text");
 }
