@@ -101,8 +101,6 @@ static int begin_in_group(struct consume *c)
 
 static int commit(struct consume *c)
 {
-    if (filter_is_blind(c))
-        return ADMIN_OK;
     json_t *table = group_hold(&c->member.client, json_object());
     for (int32_t i = 0; i < c->consumer.sources_count; i++) {
         struct source_partition *s = &c->consumer.sources[i];
@@ -129,7 +127,7 @@ static int keep_membership(struct consumer *consumer)
     if (kclient_now_ms() - c->heartbeat_ms < COMMIT_EVERY_MS)
         return ADMIN_OK;
     c->heartbeat_ms = kclient_now_ms();
-    int status = commit(c);
+    int status = filter_is_blind(c) ? ADMIN_OK : commit(c);
     if (status == ADMIN_OK && !c->member.rebalancing)
         status = member_heartbeat(&c->member);
     consumer->paused = c->member.rebalancing;
@@ -181,7 +179,7 @@ static int consume_generation(struct consume *c, bool *again)
     if (status == ADMIN_OK)
         status = consumer_run(consumer);
     *again = c->member.rebalancing;
-    if (status == ADMIN_OK)
+    if (status == ADMIN_OK && !filter_is_blind(c))
         status = commit(c);
     handle_interrupts(SIG_DFL);
     consumer_drop_sources(consumer);
