@@ -30,7 +30,7 @@ static const struct action_type {
     {"send_record", "topic", action_send_record, "Write on this topic", false},
     {"reset_group", "group", action_reset_group, "Read on this group and its topics", true},
     {"delete_group", "group", action_delete_group, "Delete on this group", true},
-    {"add_acl", "principal", action_add_acl, "Alter on the cluster", false},
+    {"add_acl", "principal", action_add_acl, "Alter on the cluster", true},
     {"remove_acl", "principal", action_remove_acl, "Alter on the cluster", true},
 };
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The actions that add and remove one ACL, whose fields are those of /api/v1/acls.
+#include "core/metadata/acl_index.h"
 #include "core/monitor/action.h"
 #include "core/protocol/gen/delete_acls_request.h"
 #include "core/protocol/gen/try_access_changes_request.h"
 #include "core/security/acl.h"
+#include "core/security/void_rules.h"
 
 #define DELETE_ACLS_VERSION 3
 #define PATTERN_LITERAL 3 // the codes below it match several patterns
@@ -36,6 +38,15 @@ static bool read_acl(struct action *a, struct acl_input *acl)
     return !wrong;
 }
 
+static void finish_with_warnings(struct action *a)
+{
+    const struct void_findings *found = a->state;
+    json_t *warnings = json_array();
+    for (int i = 0; i < found->count; i++)
+        json_array_append_new(warnings, json_string(found->sentences[i]));
+    action_finish(a, json_pack("{s:o}", "warnings", warnings));
+}
+
 void action_add_acl(struct action *a)
 {
     struct acl_input acl;
@@ -46,12 +57,26 @@ void action_add_acl(struct action *a)
                       "The host must be an IP address, a CIDR block or *. A name never matches.");
         return;
     }
+    const struct image_acl added = {.resource_type = (int8_t)acl.type,
+                                    .resource = slice_str(acl.resource),
+                                    .pattern_type = (int8_t)acl.pattern,
+                                    .principal = slice_str(a->subject),
+                                    .host = slice_str(acl.host),
+                                    .operation = (int8_t)acl.operation,
+                                    .permission = (int8_t)acl.permission};
+    a->state = arena_zalloc(&a->arena, sizeof(struct void_findings));
+    void_rules_check_acls(&added, 1, a->state);
+    if (a->dry_run) {
+        if (action_check_right(a, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+            finish_with_warnings(a);
+        return;
+    }
     action_send_json(a, ANY_BROKER, KP_API_CREATE_ACLS, 3,
                      json_pack("{s:[{s:i, s:s, s:i, s:s, s:s, s:i, s:i}]}", "creations", "resourceType",
                                acl.type, "resourceName", acl.resource, "resourcePatternType", acl.pattern,
                                "principal", a->subject, "host", acl.host, "operation", acl.operation,
                                "permissionType", acl.permission));
-    action_then(a, action_succeed);
+    action_then(a, finish_with_warnings);
 }
 
 static void check_removed(struct action *a)

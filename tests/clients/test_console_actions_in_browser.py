@@ -234,6 +234,8 @@ def test_logins_and_acls(cluster, background):
         page.open('Add an ACL')
         principal = "User:<img src=x> o'brien"
         page.type(principal[5:])
+        page.enter('[name=resource]', 'orders*')
+        until('the warning', lambda: "'orders*' is taken literally" in ''.join(page.texts('dialog .notice.warning')))
         page.enter('[name=resource]', '*')
         add = page.submit('Add', 'add-acl')
         assert acls() == [(principal, 'READ')]

@@ -256,6 +256,7 @@ async function editAcl(old) {
   type.oninput = () => operation.replaceChildren(...operationsOf(type.value).map(value => el('option', {value}, word(value))));
   const dialog = new ActionDialog({
     title: old ? 'Edit the ACL' : 'Add an ACL', verb: old ? 'Replace' : 'Add',
+    preview: ({warnings}) => warnings.map(warning => notice('warning', visible(warning))),
     body: [fieldRow(labelled('Principal', textInput('principal', {value: start.principal})), labelled('From the address', textInput('host', {value: start.host}))),
       fieldRow(labelled('Permission', words('permission', ['ALLOW', 'DENY'])), labelled('Operation', operation), labelled('On', type)), place],
     plan(fields) {

@@ -138,9 +138,9 @@ class ActionDialog {
   async tryOut(planned) {
     const [result, error] = await act({...planned.actions[0], dry_run: true}).then(answer => [answer], failure => [null, failure]);
     if (planned !== this.planned) return;
-    this.outlook.replaceChildren(...error ? [] : this.preview(result));
+    this.outlook.replaceChildren(...error ? [] : this.preview(result), ...planned.warning ? [notice('warning', planned.warning)] : []);
     if (error) this.fail(error);
-    else if (result.destroys?.length) this.submit.classList.add('danger');
+    else if (result.destroys?.length || result.warnings?.length) this.submit.classList.add('danger');
     this.ready = !error;
     this.drawButtons();
   }

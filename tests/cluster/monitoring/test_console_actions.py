@@ -171,6 +171,16 @@ def test_removing_an_acl_leaves_the_similar_ones(site):
     kraft.wait_for('three ACLs', lambda: len(acls_on(site.nodes[0], AWKWARD)) == 3)
 
 
+def test_an_acl_that_can_match_nothing_is_named_before_and_after_it_is_added(site):
+    acl = {'principal': 'User:void', 'resource_type': 'TOPIC', 'resource': 'orders*', 'operation': 'READ', 'permission': 'deny'}
+    preview = site.root.do('add_acl', dry_run=True, **acl)
+    assert len(preview['warnings']) == 1 and "'orders*' is taken literally" in preview['warnings'][0]
+    assert site.root.act('remove_acl', **acl)['error'] == 'not_found'
+    assert site.carol.act('add_acl', dry_run=True, **acl)['error'] == 'denied'
+    assert site.root.do('add_acl', **acl) == preview
+    assert site.root.do('add_acl', dry_run=True, **{**acl, 'resource': 'orders'}) == {'warnings': []}
+
+
 CHANGES = [('create_topic', {'topic': 'new'}), ('alter_topic', {'topic': 'kept', 'configs': {'retention.ms': '1'}}),
            ('add_partitions', {'topic': 'kept', 'partitions': 9}), ('empty_topic', {'topic': 'kept'}), ('delete_topic', {'topic': 'kept'}),
            *(('send_record', {'topic': 'kept', 'partition': n, 'value': 'v'}) for n in range(3)),
