@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=bash
 # KAFKA_CREATE_TOPICS of wurstmeister's image: NAME:PARTITIONS:REPLICAS[:CLEANUP-POLICY], separated by commas.
-# Also KRAFT_APPLY, which names a file for kraft-admin apply.
+# Also KRAFT_APPLY, which names a file or folder for kraft-admin apply.
 apply_file='' topics=() most_replicas=0
 
 read_topics() {
@@ -20,7 +20,7 @@ read_topics() {
 
 read_apply_file() {
     apply_file=${KRAFT_APPLY:-}
-    [[ -z $apply_file || (-f $apply_file && -r $apply_file) ]] || die "KRAFT_APPLY: cannot read the file $apply_file"
+    [[ -z $apply_file || -r $apply_file ]] || die "KRAFT_APPLY: cannot read the file $apply_file"
     unset KRAFT_APPLY
 }
 

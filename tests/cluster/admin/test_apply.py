@@ -159,7 +159,7 @@ def test_a_mistake_is_named_with_its_line_and_changes_nothing(apply):
             (2, '- {name: x, configs: {retention.m: 1}}', 'did you mean retention.ms'), (2, '- {name: x, configs: {retention.ms: }}', 'needs a value'),
             (2, '- {name: x, configs: {retention.ms: soon}}', 'soon'), (2, '- name: __consumer_offsets', 'internal'), (2, '- name: a b', 'invalid topic name'),
             (2, '- name: !env X', 'not supported'), (2, '- name: "a\\0"', 'zero byte'), (2, '- name: \udcff', 'invalid YAML'), (2, '- *x', 'no anchor'),
-            (2, '- ' + '[' * 100000, 'deeply nested'), (2, '--- {users: []}', 'second document'),
+            (2, '- ' + '[' * 100000, 'deeply nested'), (2, '--- {topics: [{name: a.b}]}', 'already on line 2'),
             (2, 'users: [{name: a, password: x}]', 'passwordFile'), (2, 'users: [{name: a, passwordEnv: NONE}]', 'NONE is not set'),
             (2, 'users: [{name: a, passwordFile: none}]', 'No such file'), (2, acl + ', host: example}]', 'IP address'),
             (2, acl + ', permission: any}]', 'allow or deny'), (2, acl + 'y}]', 'unknown operation'), (2, 'acls: [{topic: t}]', 'needs a principal'),
@@ -173,11 +173,51 @@ def test_a_mistake_is_named_with_its_line_and_changes_nothing(apply):
     assert apply.export() == before
 
 
-def test_an_acl_whose_topic_is_written_as_a_pattern_is_named(apply):
-    rule = 'acls: [{principal: User:a, topic: "%s", operations: read, permission: deny}]'
-    assert "cluster.yaml:1: warning: no topic can be named 'pay*'" in apply.run(rule % 'pay*').stderr
-    assert not apply.run(rule % '*').stderr
-    assert 'has no effect' in kraft.admin(apply.node.address, 'acls', 'add', '--principal', 'User:a', '--operation', 'read', '--topic', 'a,b').stderr
+def test_rules_that_can_match_nothing_are_named_on_every_run(apply):
+    deny = 'acls: [{permission: deny, operations: [read, describe], %s}]'
+    for text, warning in [
+            (deny % 'principal: User:a, topic: "pay*"', "The topic 'pay*' is taken literally"),
+            (deny % 'principal: User:a, topic: "*", pattern: prefixed', "The topic '*' is taken literally"),
+            (deny % 'principal: User:a, group: "app-*"', "The group 'app-*' is taken literally"),
+            (deny % 'principal: "User: app", topic: t', "The principal 'User: app' has a space"),
+            (deny % 'principal: "User:a, User:b", topic: t', "The principal 'User:a, User:b' is one name"),
+            (deny % 'principal: User:a, topic: "${STAGE}.orders"', "The topic '${STAGE}.orders' has a placeholder"),
+            (deny % 'principal: User:a, transactionalId: t', 'No request needs the operation READ on a transactional id'),
+            ('quotas: [{user: "User:app", limits: {producer_byte_rate: 1M}}]', "The user 'User:app' has a 'User:'")]:
+        for done in (apply.run(text), apply.run(text)):
+            assert done.returncode == 0 and done.stderr.count('\n') == 1 and f'cluster.yaml:1: warning: {warning}' in done.stderr, done.stderr
+    assert not apply.run(FILE).stderr
+
+
+def test_the_commands_name_rules_that_can_match_nothing(apply):
+    def warnings(line):
+        return kraft.admin(apply.node.address, *line.split()).stderr
+
+    assert "warning: The topic 'a,b' is one name" in warnings('acls add --principal User:a --operation read --topic a,b')
+    assert "warning: The client id 'app-*' is taken literally" in warnings('quotas set --client app-* --quota producer_byte_rate=1M')
+    assert not warnings('acls add --principal User:a --operation read --operation write --topic t --group g')
+    assert not warnings('quotas set --default-user --client app --quota producer_byte_rate=1M')
+
+
+def test_several_entries_may_give_the_same_acl(apply):
+    text = 'acls: [{principal: User:a, topic: t, group: g, operations: read}, {principal: User:a, topic: u, group: g, operations: [read, read]}]'
+    assert apply.changes(text) == [('create', 'acl', 'User:a')] * 3
+    assert apply.changes(text, '--prune', 'acls') == []
+
+
+def test_anchors_join_lists_and_fill_in_entries(apply):
+    text = '''\
+x-small: &small {partitions: 0x3, x-owner: shop}
+x-teams: {shop: &shop [User:a, User:b], nobody: &nobody []}
+topics: [{<<: *small, name: t}]
+---
+acls: [{principal: [*shop, *nobody, User:c], cluster: yes, operations: describe}]
+quotas: [{user: a, limits: {producer_byte_rate: 1_000_000}}]
+'''
+    apply.changes(text)
+    state = json.loads(apply.export('-o', 'json'))
+    assert state['topics'][0]['partitions'] == 3 and state['quotas'][0]['limits'] == {'producer_byte_rate': 10**6}
+    assert [acl['principal'] for acl in state['acls']] == ['User:a', 'User:b', 'User:c']
 
 
 def test_an_export_works_without_an_authorizer(shared_node):

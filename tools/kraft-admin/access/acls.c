@@ -10,6 +10,7 @@
 #include "core/protocol/gen/delete_acls_response.h"
 #include "core/protocol/gen/describe_acls_request.h"
 #include "core/protocol/gen/describe_acls_response.h"
+#include "core/security/void_rules.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/access/trial.h"
@@ -45,7 +46,7 @@ static int compare(const void *a, const void *b)
     return acl_compare(a, b);
 }
 
-static void sort_unique(struct acl_list *list)
+void acls_sort_unique(struct acl_list *list)
 {
     if (list->count == 0)
         return;
@@ -73,7 +74,7 @@ static int print(struct admin *a, struct acl_list *list, int status)
     static const struct view view = {.empty = "no matching ACLs", .columns = {ACL_COLUMNS}};
     if (status != ADMIN_OK && list->count == 0)
         return status;
-    sort_unique(list);
+    acls_sort_unique(list);
     json_t *rows = json_array();
     for (int32_t i = 0; i < list->count; i++)
         json_array_append_new(rows, acls_row(&list->items[i]));
@@ -105,7 +106,7 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
             for (int32_t k = 0; k < r.resources[i].acls_count; k++)
                 acls_append(a, out, &ACL_OF(&r.resources[i], &r.resources[i].acls[k]));
     }
-    sort_unique(out);
+    acls_sort_unique(out);
     return ADMIN_OK;
 }
 
@@ -123,14 +124,12 @@ static int acls_list(struct admin *a)
     return status ? status : print_matches(a, &filters);
 }
 
-void acls_warn_if_void(struct admin *a, const struct image_acl *acl)
+void acls_warn_if_void(struct admin *a, const struct acl_list *list)
 {
-    const char *name = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(acl->resource));
-    if (acl->resource_type == ACL_TOPIC && strcmp(name, "*") != 0 && strpbrk(name, "*?[, "))
-        (void)admin_refused(a,
-                            "warning: no topic can be named '%s', so this ACL has no effect. Name each "
-                            "topic, or give the start of their names with the pattern type prefixed",
-                            name);
+    struct void_findings found = {0};
+    void_rules_check_acls(list->items, (size_t)list->count, &found);
+    for (int i = 0; i < found.count; i++)
+        (void)admin_refused(a, "warning: %s", found.sentences[i]);
 }
 
 // Turns a filter into an ACL by filling in the defaults.
@@ -146,7 +145,6 @@ static int complete(struct admin *a, struct image_acl *acl)
         acl->pattern_type = ACL_LITERAL;
     if (acl->permission == ACL_PERMISSION_ANY)
         acl->permission = ACL_ALLOW;
-    acls_warn_if_void(a, acl);
     return ADMIN_OK;
 }
 
@@ -198,7 +196,10 @@ static int acls_add(struct admin *a)
     int status = acls_from_options(a, &wanted);
     for (int32_t i = 0; status == ADMIN_OK && i < wanted.count; i++)
         status = complete(a, &wanted.items[i]);
-    return status ? status : print(a, &added, acls_create(a, &wanted, &added));
+    if (status != ADMIN_OK)
+        return status;
+    acls_warn_if_void(a, &wanted);
+    return print(a, &added, acls_create(a, &wanted, &added));
 }
 
 static struct kp_delete_acls_request deletion_of(struct admin *a, const struct acl_list *filters)

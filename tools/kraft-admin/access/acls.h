@@ -33,8 +33,9 @@ void acls_try_create(struct admin *a, const struct acl_list *wanted);
 void acls_try_delete(struct admin *a, const struct acl_list *filters);
 void acls_append(struct admin *a, struct acl_list *list, const struct image_acl *acl); // starts as {0}
 json_t *acls_row(const struct image_acl *acl);
-// Warns if the name of the topic is written as a pattern or a list, which an ACL takes literally.
-void acls_warn_if_void(struct admin *a, const struct image_acl *acl);
+void acls_sort_unique(struct acl_list *list);
+// Warns of each field of a rule that can match nothing. `list` has the rule's combinations.
+void acls_warn_if_void(struct admin *a, const struct acl_list *list);
 
 int acls_explain(struct admin *a);
 

@@ -8,6 +8,7 @@
 #include "core/protocol/gen/alter_client_quotas_response.h"
 #include "core/protocol/gen/describe_client_quotas_request.h"
 #include "core/security/quota.h"
+#include "core/security/void_rules.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
 
@@ -188,6 +189,15 @@ bool quotas_parse_setting(const char *text, struct kp_alter_client_quotas_reques
     return true;
 }
 
+void quotas_warn_if_void(struct admin *a, const quota_alteration *change)
+{
+    struct void_findings found = {0};
+    for (int32_t i = 0; i < change->entity_count; i++)
+        void_rules_check_quota(change->entity[i].entity_type, change->entity[i].entity_name, &found);
+    for (int i = 0; i < found.count; i++)
+        (void)admin_refused(a, "warning: %s", found.sentences[i]);
+}
+
 static int quotas_set(struct admin *a)
 {
     static const struct view view = {.line = "{dry_run?would set:set} {quota}={value/exact}"};
@@ -198,6 +208,7 @@ static int quotas_set(struct admin *a)
     for (const char *text; (text = args_each(&a->args, "quota", &next)) != NULL;)
         if (!quotas_parse_setting(text, &change.ops[change.ops_count++]))
             return admin_usage(a, "--quota takes KEY=NUMBER, such as producer_byte_rate=10M, not %s", text);
+    quotas_warn_if_void(a, &change);
     return change.ops_count > 0 ? alter(a, &change, &view) : admin_usage(a, "--quota KEY=VALUE is needed");
 }
 

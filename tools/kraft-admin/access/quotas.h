@@ -14,6 +14,8 @@ typedef struct kp_alter_client_quotas_request_entry_data quota_alteration;
 // Both give ADMIN_OK or an exit code. The entities come in their order of precedence.
 int quotas_describe_all(struct admin *a, struct kp_describe_client_quotas_response *r);
 int quotas_send(struct admin *a, quota_alteration *change, bool validate_only);
+// Warns of each part of the entity that can match nothing.
+void quotas_warn_if_void(struct admin *a, const quota_alteration *change);
 
 // Null if the entity has no part of this type.
 struct slice quotas_name_of(const struct kp_describe_client_quotas_response_entry_data *e, const char *type);

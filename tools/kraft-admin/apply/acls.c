@@ -5,14 +5,14 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-#include "core/config/check.h"
 #include "core/controller/controller.h"
 #include "core/controller/controller_acls.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/apply/scalars.h"
 #include "tools/kraft-admin/controllers/features.h"
 #include "tools/kraft-admin/session/impact_report.h"
 
-#define ACLS_MAX 200000 // in one file
+#define ACLS_MAX 200000 // in all files
 
 static const char *const resource_keys[] = {[ACL_TOPIC] = "topic",
                                             [ACL_GROUP] = "group",
@@ -22,7 +22,7 @@ static const char *const resource_keys[] = {[ACL_TOPIC] = "topic",
                                             [ACL_USER] = "user"};
 
 struct rule {
-    int line;
+    struct place place;
     struct acl_list acls;
 };
 
@@ -66,7 +66,7 @@ static int8_t read_choice(struct apply *p, const struct node *map, const char *k
     if (!text || acl_code_parse(field, text) == usual)
         return usual;
     if (acl_code_parse(field, text) != other)
-        apply_error(p, document_get(map, key)->line, "%s is %s or %s, not '%s'", key,
+        apply_error(p, document_get(map, key)->place, "%s is %s or %s, not '%s'", key,
                     code_text(p->a, field, usual), code_text(p->a, field, other), text);
     return other;
 }
@@ -75,7 +75,7 @@ static void set_principal(struct apply *p, const struct node *value, struct imag
 {
     acl->principal = slice_str(value->text);
     if (slice_is_null(acl_principal_parse(acl->principal).name))
-        apply_error(p, value->line, "a principal needs a type: write User:%s", value->text);
+        apply_error(p, value->place, "a principal needs a type: write User:%s", value->text);
 }
 
 static void set_host(struct apply *p, const struct node *value, struct image_acl *acl)
@@ -88,7 +88,20 @@ static void set_operation(struct apply *p, const struct node *value, struct imag
 {
     acl->operation = acl_code_parse(ACL_FIELD_OPERATION, value->text);
     if (acl->operation <= ACL_OPERATION_ANY)
-        apply_error(p, value->line, "unknown operation '%s'; see 'kraft-admin acls add --help'", value->text);
+        apply_error(p, value->place, "unknown operation '%s'; see 'kraft-admin acls add --help'",
+                    value->text);
+}
+
+// Entries multiply, so their ACLs have limits of their own.
+static bool has_room(struct apply *p, struct place place, const struct acl_list *list)
+{
+    for (int32_t i = 0; i < list->count; i++)
+        p->acl_bytes += list->items[i].principal.len + list->items[i].resource.len + list->items[i].host.len;
+    p->acls += (size_t)list->count;
+    if (p->acls <= ACLS_MAX && p->acl_bytes <= (size_t)DOCUMENT_MIB_MAX << 20)
+        return true;
+    apply_error(p, place, "the entries combine to more than %d ACLs or %d MiB", ACLS_MAX, DOCUMENT_MIB_MAX);
+    return false;
 }
 
 // Replaces each ACL by a copy for each of the values. Stops at the first mistake.
@@ -100,13 +113,14 @@ static void multiply(struct apply *p, struct acl_list *list, const struct node *
     if (!values)
         return;
     for (const struct node *n = NULL; p->failures == failures && (n = apply_next(p, values, n)) != NULL;) {
-        for (int32_t i = 0; i < list->count && p->failures == failures; i++) {
+        for (int32_t i = 0;
+             i < list->count && p->failures == failures && product.count <= CONTROLLER_RECORDS_MAX; i++) {
             struct image_acl acl = list->items[i];
             set(p, n, &acl);
             acls_append(p->a, &product, &acl);
         }
         if (product.count > CONTROLLER_RECORDS_MAX)
-            apply_error(p, values->line, "the entry combines to more than %d ACLs", CONTROLLER_RECORDS_MAX);
+            apply_error(p, values->place, "the entry combines to more than %d ACLs", CONTROLLER_RECORDS_MAX);
     }
     *list = p->failures == failures ? product : (struct acl_list){0};
 }
@@ -119,10 +133,10 @@ static void read_resources(struct apply *p, const struct node *map, struct image
         for (const struct node *n = NULL; (n = apply_next(p, values, n)) != NULL;) {
             bool is_cluster = acl.resource_type == ACL_CLUSTER, wanted = true;
             acl.resource = is_cluster ? ACL_CLUSTER_NAME : slice_str(n->text);
-            if (is_cluster && !config_read_bool(slice_str(n->text), &wanted))
-                apply_error(p, n->line, "write 'cluster: true'");
+            if (is_cluster && !scalar_boolean(n->text, &wanted))
+                apply_error(p, n->place, "write 'cluster: true'");
             else if (acl.resource.len == 0 || acl.resource.len > INT16_MAX)
-                apply_error(p, n->line, "a name must have 1 to %d bytes", INT16_MAX);
+                apply_error(p, n->place, "a name must have 1 to %d bytes", INT16_MAX);
             else if (wanted)
                 acls_append(p->a, out, &acl);
         }
@@ -133,26 +147,25 @@ static void read_rule(struct apply *p, const struct node *map, void *entry)
 {
     struct rule *r = entry;
     int failures = p->failures;
-    if (json_object_size(p->seen) > ACLS_MAX) {
-        apply_error(p, map->line, "the file declares more than %d things", ACLS_MAX);
-        return;
-    }
     const struct image_acl base = {
         .host = SLICE_LIT("*"),
         .pattern_type = read_choice(p, map, "pattern", ACL_FIELD_PATTERN, ACL_LITERAL, ACL_PREFIXED),
         .permission = read_choice(p, map, "permission", ACL_FIELD_PERMISSION, ACL_ALLOW, ACL_DENY)};
     const struct node *principals = document_get(map, "principal"),
                       *operations = document_get(map, "operations");
-    r->line = map->line;
+    r->place = map->place;
     read_resources(p, map, base, &r->acls);
     multiply(p, &r->acls, principals, set_principal);
     multiply(p, &r->acls, document_get(map, "host"), set_host);
     multiply(p, &r->acls, operations, set_operation);
     if (p->failures == failures && (!principals || !operations || r->acls.count == 0))
-        apply_error(p, map->line,
+        apply_error(p, map->place,
                     "an ACL needs a principal, operations and a resource such as 'topic: NAME'");
-    for (int32_t i = 0; i < r->acls.count && p->failures == failures; i++)
-        apply_declare(p, map->line, "ACL", name_of(p->a, &r->acls.items[i]));
+    if (p->failures != failures || !has_room(p, map->place, &r->acls))
+        return;
+    apply_locate(p, map->place);
+    acls_warn_if_void(p->a, &r->acls);
+    apply_locate(p, NOWHERE);
 }
 
 // ---- comparing
@@ -203,13 +216,13 @@ static int compare(const void *a, const void *b)
     return acl_compare(a, b);
 }
 
-static void check_host(struct apply *p, int line, struct slice host)
+static void check_host(struct apply *p, struct place place, struct slice host)
 {
     if (!slice_equal_str(host, "*") && !acl_host_is_address_or_block(host)) {
-        apply_error(p, line, "host must be an IP address, a CIDR block or *; host names never match");
+        apply_error(p, place, "host must be an IP address, a CIDR block or *; host names never match");
     } else if (memchr(host.data, '/', host.len)) {
         int level;
-        apply_locate(p, line);
+        apply_locate(p, place);
         int status = features_level(p->a, "metadata.version", &level);
         if (status == ADMIN_OK && level < ACL_CIDR_METADATA_VERSION)
             status = admin_refused(
@@ -218,27 +231,37 @@ static void check_host(struct apply *p, int line, struct slice host)
     }
 }
 
+// In a sorted list. NULL if it is not there.
+static const struct image_acl *find(const struct acl_list *list, const struct image_acl *acl)
+{
+    return list->count > 0 ? bsearch(acl, list->items, (size_t)list->count, sizeof *acl, compare) : NULL;
+}
+
+// ACLs are a set, so several entries may give the same one.
 static void plan_acls(struct apply *p, void *entries, size_t count)
 {
-    struct acl_list now, missing = {0}, extra = {0};
+    struct acl_list now, declared = {0}, missing = {0}, extra = {0};
     const struct rule *rules = entries;
-    apply_locate(p, count > 0 ? rules->line : 0);
+    apply_locate(p, count > 0 ? rules->place : NOWHERE);
     if (!apply_check(p, fetch_all(p->a, &now)))
         return;
-    for (const struct rule *r = rules; r < rules + count; r++) {
+    for (size_t k = 0; k < count; k++)
+        for (int32_t i = 0; i < rules[k].acls.count; i++)
+            acls_append(p->a, &declared, &rules[k].acls.items[i]);
+    acls_sort_unique(&declared);
+    bool *planned = arena_zalloc(&p->a->arena, (size_t)declared.count + 1);
+    for (const struct rule *r = rules; count-- > 0; r++) {
         for (int32_t i = 0, failures = p->failures; i < r->acls.count && p->failures == failures; i++) {
-            const struct image_acl *acl = &r->acls.items[i];
-            if (now.count > 0 && bsearch(acl, now.items, (size_t)now.count, sizeof *acl, compare))
+            const struct image_acl *acl = find(&declared, &r->acls.items[i]);
+            if (planned[acl - declared.items] || find(&now, acl))
                 continue;
-            check_host(p, r->line, acl->host);
-            apply_locate(p, r->line);
-            acls_warn_if_void(p->a, acl);
+            planned[acl - declared.items] = true;
+            check_host(p, r->place, acl->host);
             acls_append(p->a, &missing, acl);
         }
     }
-    apply_locate(p, 0);
     for (int32_t i = 0; p->prune[APPLY_ACLS] && i < now.count; i++)
-        if (!apply_is_declared(p, "ACL", name_of(p->a, &now.items[i])))
+        if (!find(&declared, &now.items[i]))
             acls_append(p->a, &extra, &now.items[i]);
     add_steps(p, &missing, true);
     add_steps(p, &extra, false);

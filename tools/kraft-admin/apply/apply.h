@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the sections of kraft-admin apply share: reading entries of the file, and the plan of changes.
 //
-// The whole file is read first. Then each section is compared with the cluster, which validates the changes
+// All files are read first. Then each section is compared with the cluster, which validates the changes
 // where its API can. Nothing is changed unless all of that succeeds.
 #ifndef KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
 #define KRAFT_TOOLS_ADMIN_APPLY_APPLY_H
@@ -31,22 +31,31 @@ struct apply_step {
     bool validates;    // else validate_only adds it to the trial
     bool unverifiable; // a new comparison may ask for this step again
     enum apply_phase phase;
-    int line;       // of the entry that asks for it; 0: none
-    size_t changes; // how many of the plan's changes it completes, with the steps before it
+    struct place place; // of the entry that asks for it, or NOWHERE
+    size_t changes;     // how many of the plan's changes it completes, with the steps before it
 };
 
 struct apply {
     struct admin *a;
-    const char *file;        // for messages
-    const char *directory;   // of the file, with a final slash, or empty
+    struct strbuf verb;      // what the admin's messages start with
     bool prune[APPLY_KINDS]; // --prune
     int status;              // of the last failure; the work goes on to find further ones
     int failures;
-    bool assesses;       // the comparison also reports what its changes destroy
-    bool pauses_writes;  // it has warned that partitions will reject acks=all
-    json_t *seen;        // "KIND NAME" -> line, of each thing that the file declares
-    json_t *changes;     // the differences, as they are printed
-    struct strbuf steps; // an array of struct apply_step
+    bool assesses;          // the comparison also reports what its changes destroy
+    bool pauses_writes;     // it has warned that partitions will reject acks=all
+    json_t *seen;           // "KIND NAME" -> position in `places`, of each thing that the files declare
+    struct strbuf places;   // an array of struct place
+    json_t *password_files; // a set of apply_file_id
+    size_t acls, acl_bytes; // what the entries of ACLs combine to
+    json_t *changes;        // the differences, as they are printed
+    struct strbuf steps;    // an array of struct apply_step
+};
+
+// The entries of one section, from all documents.
+struct apply_entries {
+    struct strbuf items; // an array of the section's entries
+    size_t count;
+    bool present; // some document has the section, perhaps empty
 };
 
 struct apply_section {
@@ -60,13 +69,24 @@ struct apply_section {
     int (*export)(struct admin *a, json_t *entries);
 };
 extern const struct apply_section apply_topics, apply_quotas, apply_users, apply_acls;
+extern const struct apply_section *const apply_sections[APPLY_SECTIONS];
 
 // Reports a mistake in the file.
-void apply_error(struct apply *p, int line, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-// Makes the admin's messages start with this line of the file (0: with none), until apply_check.
-void apply_locate(struct apply *p, int line);
+void apply_error(struct apply *p, struct place place, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+void apply_warn(struct apply *p, struct place place, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+// False once there are more mistakes than are shown.
+bool apply_reads_on(const struct apply *p);
+// Makes the admin's messages start with this place, until apply_check.
+void apply_locate(struct apply *p, struct place place);
 // Records a failure, which was printed. True for ADMIN_OK.
 bool apply_check(struct apply *p, int status);
+
+// Reports a node that is no map, and each key that is neither in `keys`, which end with NULL, nor starts with
+// x-. Also each blank, so that what a template has left out does not turn into a default such as every host.
+bool apply_check_keys(struct apply *p, const struct node *map, const char *const *keys);
+bool apply_check_values(struct apply *p, const struct node *map);
 
 // These report a value of the wrong form, and then return what they do for an absent key: NULL or 0.
 const char *apply_scalar(struct apply *p, const struct node *value);
@@ -75,11 +95,11 @@ int64_t apply_number(struct apply *p, const struct node *map, const char *key, i
 const struct node *apply_pairs(struct apply *p, const struct node *map, const char *key); // the first one
 // Iterates over a value that is one scalar or a list of them. `previous` starts as NULL.
 const struct node *apply_next(struct apply *p, const struct node *value, const struct node *previous);
-// Turns 6.048e+08, as Helm prints a large integer, back into 604800000. Other text stays as it is.
-const char *apply_integer_text(struct apply *p, const char *text);
+// Spells one of YAML's numbers as Kafka does (scalars.h). Other text stays as it is.
+const char *apply_number_text(struct apply *p, struct place place, const char *text);
 
 // Notes that the file declares a thing, and reports a second declaration.
-void apply_declare(struct apply *p, int line, const char *kind, const char *name);
+void apply_declare(struct apply *p, struct place place, const char *kind, const char *name);
 bool apply_is_declared(struct apply *p, const char *kind, const char *name);
 
 // Adds a difference to the plan. The next step that is added carries it out. `detail` may be NULL.
@@ -89,6 +109,8 @@ void apply_add_step(struct apply *p, struct apply_step step);
 // Sorts the steps, with their changes, by phase.
 void apply_order_steps(struct apply *p);
 
+// The same text for all paths of one file or folder. NULL, with errno, if there is none.
+const char *apply_file_id(struct admin *a, const char *path);
 // A terminated copy in the admin's arena.
 const char *apply_string(struct admin *a, struct slice text);
 

@@ -1,32 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-// kraft-admin apply and export: topics, quotas, users and ACLs from and to a YAML file.
-#include <errno.h>
-
+// kraft-admin apply and export: topics, quotas, users and ACLs from and to YAML files.
 #include "core/base/backoff.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/describe_cluster_request.h"
 #include "core/protocol/gen/describe_cluster_response.h"
 #include "core/security/acl.h"
-#include "tools/cli/named_file.h"
 #include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/access/trial.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/apply/sources.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/topics/min_isr_order.h"
 
-#define FILE_BYTES_MAX ((size_t)16 << 20)
+#define EXIT_DIFFERS 4 // of --check
 #define SETTLE_MS 5000 // how long the broker may take to show the changes
 #define SETTLE_PAUSE_MS 50
 
-static const struct apply_section *const sections[APPLY_SECTIONS] = {&apply_topics, &apply_quotas,
-                                                                     &apply_users, &apply_acls};
 static const char *const kinds[APPLY_KINDS + 1] = {"topics", "quotas", "users", "acls", "configs", NULL};
-
-struct entries {
-    void *items;
-    size_t count;
-};
 
 static bool read_kinds(struct admin *a, const char *option, int count, bool *out)
 {
@@ -49,92 +40,24 @@ static bool read_kinds(struct admin *a, const char *option, int count, bool *out
     return true;
 }
 
-// ---- reading
-
-static int load(struct apply *p, const char *path, struct node **root)
+// A section that is left out is never pruned, so that an empty or cut file deletes nothing. Nor is any while
+// something was skipped, which may declare what would be deleted.
+static void choose_pruning(struct apply *p, const bool *asked, const struct sources *read)
 {
-    struct admin *a = p->a;
-    bool is_stdin = strcmp(path, "-") == 0;
-    const char *slash = strrchr(path, '/');
-    p->file = is_stdin ? "standard input" : path;
-    p->directory = arena_printf(&a->arena, "%.*s", slash ? (int)(slash + 1 - path) : 0, path);
-    FILE *f = named_file_stream(path);
-    if (!f)
-        return admin_usage(a, "%s: %s", path, strerror(errno));
-    struct strbuf text = {0};
-    char piece[4096];
-    while (!feof(f) && !ferror(f) && text.len <= FILE_BYTES_MAX)
-        strbuf_add(&text, piece, fread(piece, 1, sizeof piece, f));
-    int error = ferror(f) ? errno : feof(f) ? 0 : EFBIG;
-    (void)fclose(f);
-    int err = error ? err_set(&a->err, ERR_IO, " %s", strerror(error))
-                    : document_read(strbuf_slice(&text), &a->arena, root, &a->err);
-    strbuf_fini(&text);
-    if (err)
-        (void)admin_refused(a, "%s:%s", p->file, a->err.text);
-    return err ? ADMIN_USAGE : ADMIN_OK;
-}
-
-static bool check_keys(struct apply *p, const struct node *map, const char *const *keys)
-{
-    struct strbuf known = {0};
-    int failures = p->failures;
-    for (const char *const *k = keys; *k; k++)
-        strbuf_printf(&known, "%s%s", k == keys ? "" : ", ", *k);
-    if (map->type != NODE_MAP)
-        apply_error(p, map->line, "expected KEY: VALUE, with keys such as %s", known.data);
-    for (const struct node *n = map->type == NODE_MAP ? map->first : NULL; n; n = n->next) {
-        const char *const *k = keys;
-        while (*k && strcmp(*k, n->key) != 0)
-            k++;
-        if (!*k)
-            apply_error(p, n->line, "unknown key '%s'; the keys here are %s", n->key, known.data);
-    }
-    strbuf_fini(&known);
-    return p->failures == failures;
-}
-
-// A blank that a template has left must not turn into the default, which for `host` is every host.
-static bool check_values(struct apply *p, const struct node *map)
-{
-    int failures = p->failures;
-    for (const struct node *n = map->first; n; n = n->next)
-        if (n->type == NODE_NULL && strcmp(n->key, "configs") != 0)
-            apply_error(p, n->line, "%s needs a value; leave the key out for the default", n->key);
-    return p->failures == failures;
-}
-
-static struct entries read_section(struct apply *p, const struct apply_section *s, const struct node *list)
-{
-    struct entries e = {0};
-    if (list->type != NODE_LIST) {
-        apply_error(p, list->line, "%s takes a list: start each entry with '- '", s->name);
-        return e;
-    }
-    for (const struct node *n = list->first; n; n = n->next)
-        e.count++;
-    char *entry = e.items = arena_zalloc(&p->a->arena, e.count * s->entry_size + 1);
-    for (const struct node *n = list->first; n; n = n->next, entry += s->entry_size)
-        if (check_keys(p, n, s->keys) && check_values(p, n))
-            s->read(p, n, entry);
-    return e;
-}
-
-// A section that is left out is never pruned, so that an empty or cut file deletes nothing.
-static void read_file(struct apply *p, const struct node *root, const bool *prune, struct entries *out)
-{
-    if (root->type != NODE_NULL)
-        (void)check_keys(p, root, (const char *[]){"topics", "users", "acls", "quotas", NULL});
+    bool deletes = false;
     for (int k = 0; k < APPLY_KINDS; k++) {
-        const char *name = kinds[k == APPLY_CONFIGS ? APPLY_TOPICS : k];
-        const struct node *list = document_get(root, name);
-        p->prune[k] = list && (prune[k] || prune[APPLY_KINDS]);
-        if (!list && prune[k])
-            apply_error(p, 0, "--prune %s needs the section %s in the file; '%s: []' stands for none",
-                        kinds[k], name, name);
-        if (list && k < APPLY_SECTIONS)
-            out[k] = read_section(p, sections[k], list);
+        int section = k == APPLY_CONFIGS ? APPLY_TOPICS : k;
+        bool present = read->entries[section].present;
+        p->prune[k] = present && (asked[k] || asked[APPLY_KINDS]);
+        deletes |= p->prune[k] && k != APPLY_CONFIGS;
+        if (!present && asked[k])
+            apply_error(p, NOWHERE, "--prune %s needs the section %s in the file; '%s: []' stands for none",
+                        kinds[k], kinds[section], kinds[section]);
     }
+    if (deletes && read->skipped.file)
+        apply_error(p, read->skipped,
+                    "--prune could delete what is declared here, because it was skipped; remove it, or name "
+                    "only the files to apply");
 }
 
 // ---- changing
@@ -162,11 +85,11 @@ static int check_right_to_alter(struct admin *a)
 }
 
 // Returns the number of steps that a comparison can verify.
-static size_t compare(struct apply *p, const struct entries *entries)
+static size_t compare(struct apply *p, const struct apply_entries *entries)
 {
     for (int k = 0; k < APPLY_SECTIONS && p->status != ADMIN_UNREACHABLE; k++)
         if (entries[k].count > 0 || p->prune[k])
-            sections[k]->plan(p, entries[k].items, entries[k].count);
+            apply_sections[k]->plan(p, entries[k].items.data, entries[k].count);
     size_t count, verifiable = 0;
     const struct apply_step *steps = steps_of(p, &count);
     for (size_t i = 0; i < count; i++)
@@ -180,7 +103,7 @@ static void validate(struct apply *p)
     const struct apply_step *steps = steps_of(p, &count);
     bool checked_right = false;
     for (size_t i = 0; i < count && p->status != ADMIN_UNREACHABLE; i++) {
-        apply_locate(p, steps[i].line);
+        apply_locate(p, steps[i].place);
         int status = steps[i].validates || checked_right ? ADMIN_OK : check_right_to_alter(p->a);
         (void)apply_check(p, status ? status : steps[i].send(p->a, steps[i].request, true));
         checked_right |= !steps[i].validates;
@@ -195,7 +118,7 @@ static size_t execute(struct apply *p)
     size_t count, done = 0;
     const struct apply_step *steps = steps_of(p, &count);
     for (size_t i = 0; i < count; i++) {
-        apply_locate(p, steps[i].line);
+        apply_locate(p, steps[i].place);
         if (!apply_check(p, steps[i].send(p->a, steps[i].request, false)))
             break;
         while (done < steps[i].changes)
@@ -205,7 +128,7 @@ static size_t execute(struct apply *p)
 }
 
 // A broker learns of a change a moment after the controller has confirmed it. The next command must see it.
-static void settle(const struct apply *applied, const struct entries *entries)
+static void settle(const struct apply *applied, const struct apply_entries *entries)
 {
     struct admin *a = applied->a;
     a->muted = true;
@@ -217,16 +140,19 @@ static void settle(const struct apply *applied, const struct entries *entries)
         p.assesses = false;
         p.changes = json_array();
         strbuf_init(&p.steps);
+        strbuf_init(&p.verb);
         settled = compare(&p, entries) == 0 || kclient_now_ms() + pause > end;
         json_decref(p.changes);
         strbuf_fini(&p.steps);
+        apply_locate(&p, NOWHERE);
+        strbuf_fini(&p.verb);
         if (!settled)
             sleep_ms((int)pause);
     }
     a->muted = false;
 }
 
-static int carry_out(struct apply *p, const struct entries *entries)
+static int carry_out(struct apply *p, const struct apply_entries *entries)
 {
     static const struct view view = {
         .columns = {{"ACTION", "{action}"}, {"KIND", "{kind}"}, {"NAME", "{name}"}, {"DETAIL", "{detail}"}}};
@@ -252,33 +178,39 @@ static int carry_out(struct apply *p, const struct entries *entries)
         printf("%s %zu change%s\n", dry_run ? "would apply" : "applied", total, total == 1 ? "" : "s");
     if (p->status != ADMIN_OK)
         (void)admin_refused(a, "stopped after %zu of %zu changes; another run makes the rest", done, total);
-    return p->status;
+    return p->status == ADMIN_OK && total > 0 && args_flag(&a->args, "check") ? EXIT_DIFFERS : p->status;
 }
 
 static int run_apply(struct admin *a)
 {
     struct apply p = {.a = a, .assesses = true};
-    struct entries entries[APPLY_SECTIONS] = {0};
-    struct node *root = NULL;
+    struct sources read = {0};
     bool prune[APPLY_KINDS + 1] = {0};
     if (!read_kinds(a, "prune", APPLY_KINDS, prune))
         return ADMIN_USAGE;
     if (!args_value(&a->args, "file"))
-        return admin_usage(a, "name the file, or - for standard input");
-    int status = load(&p, args_value(&a->args, "file"), &root);
-    if (status != ADMIN_OK)
-        return status;
+        return admin_usage(a, "name a file or a folder, or - for standard input");
+    if (args_flag(&a->args, "check") && !args_add(&a->args, "dry-run", NULL))
+        return admin_usage(a, "too many files; name their folder");
     p.seen = json_object();
+    p.password_files = json_object();
     p.changes = json_array();
-    read_file(&p, root, prune, entries);
+    sources_read(&p, &read);
+    if (p.status == ADMIN_OK)
+        choose_pruning(&p, prune, &read);
     if (p.status == ADMIN_OK && apply_check(&p, admin_connect(a))) {
-        (void)compare(&p, entries);
+        (void)compare(&p, read.entries);
         apply_order_steps(&p);
         validate(&p);
     }
     if (p.status != ADMIN_OK)
         (void)admin_refused(a, "nothing was changed");
-    status = p.status != ADMIN_OK ? p.status : carry_out(&p, entries);
+    int status = p.status != ADMIN_OK ? p.status : carry_out(&p, read.entries);
+    apply_locate(&p, NOWHERE);
+    sources_fini(&read);
+    strbuf_fini(&p.verb);
+    strbuf_fini(&p.places);
+    json_decref(p.password_files);
     json_decref(p.seen);
     json_decref(p.changes);
     strbuf_fini(&p.steps);
@@ -296,9 +228,9 @@ static int run_export(struct admin *a)
     for (int k = 0; k < APPLY_SECTIONS && status == ADMIN_OK; k++) {
         json_t *entries = json_array();
         if (only[k] || only[APPLY_SECTIONS])
-            status = sections[k]->export(a, entries);
+            status = apply_sections[k]->export(a, entries);
         if (json_array_size(entries) > 0)
-            json_object_set(document, sections[k]->name, entries);
+            json_object_set(document, apply_sections[k]->name, entries);
         json_decref(entries);
     }
     if (status == ADMIN_OK && a->json)
@@ -310,8 +242,9 @@ static int run_export(struct admin *a)
 }
 
 static const struct args_option apply_options[] = {
-    {"file,f", "FILE", "a YAML or JSON file; - for standard input"},
+    {"file,f", "FILE", "a YAML or JSON file, a folder of them, or - for standard input; repeatable"},
     {"dry-run", NULL, "show and validate the changes without making them"},
+    {"check", NULL, "a dry run that exits with 4 if the cluster differs"},
     FORCE_OPTION,
     {"prune", "KINDS",
      "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas"},
@@ -325,18 +258,20 @@ static const struct args_option export_options[] = {
 
 const struct admin_verb apply_verbs[] = {
     {{.name = "apply",
-      .positional = "FILE",
+      .positional = "FILE...",
       .refuses_repeats = true,
       .flags = ADMIN_OFFLINE,
       .purpose = "make topics, users, ACLs and quotas match a file",
       .options = apply_options,
-      .details = "The file has up to four lists. Entries of topics have the keys name, partitions, "
+      .details = "A document has up to four lists. Entries of topics have the keys name, partitions, "
                  "replicationFactor and configs. Those of users have name, passwordFile or passwordEnv, "
                  "mechanisms and iterations. Those of acls have principal, operations, pattern, permission, "
                  "host, and topic, group, transactionalId or cluster. Those of quotas have limits, and user, "
-                 "client or ip. --prune skips lists that the file lacks, and topics that start with __.",
+                 "client or ip. A document can also be a KafkaTopic of Strimzi. --prune skips lists that all "
+                 "files lack, and topics that start with __.",
       .example = "kraft-admin apply cluster.yaml --dry-run\n"
-                 "kraft-admin apply cluster.yaml --prune configs,acls"},
+                 "kraft-admin apply cluster.yaml --prune configs,acls\n"
+                 "kraft-admin apply kafka/ --check"},
      run_apply},
     {{.name = "export",
       .purpose = "print topics, users, ACLs and quotas as a file for apply",

@@ -8,18 +8,25 @@
 
 #include "core/base/strbuf.h"
 
-#define DEPTH_MAX 16
-#define KEYS_MAX 256      // in one map
-#define NODES_MAX 2000000 // including the copies that merge keys make
+#define NO_BREAK_SPACE "\u00a0"
+#define DEPTH_MAX 64       // Kubernetes resources that are skipped nest deeply
+#define KEYS_MAX 256       // in one map
+#define ANCHORS_MAX 100000 // in one file; each takes several times the memory of a value
+
+struct anchor {
+    struct node node;
+    struct document_size size;
+};
 
 struct reader {
     yaml_parser_t parser;
     yaml_event_t event; // the current one
+    const char *file;
     struct slice text;
     struct arena *arena;
     json_t *anchors;        // name -> position in `anchored`
-    struct strbuf anchored; // an array of struct node
-    int nodes;
+    struct strbuf anchored; // an array of struct anchor
+    struct document_size *total;
     struct errmsg *msg;
 };
 
@@ -28,6 +35,21 @@ static bool is_one_of(const char *text, const char *const *words)
     while (*words && strcasecmp(text, *words) != 0)
         words++;
     return *words != NULL;
+}
+
+// For the mistakes whose cause libyaml's message does not show.
+static const char *advice(const struct reader *r)
+{
+    const char *context = r->parser.context ? r->parser.context : "";
+    if (r->parser.error == YAML_READER_ERROR)
+        return "; save the file as UTF-8";
+    if (strstr(context, "an alias"))
+        return "; put a name that starts with * in quotes";
+    if (r->text.len > 0 && memmem(r->text.data, r->text.len, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE)))
+        return "; replace the file's no-break spaces, which YAML does not take for spaces";
+    return strstr(context, "next token") ? "; indent with spaces, and put a value that starts with @, % or ` "
+                                           "in quotes"
+                                         : "";
 }
 
 static int advance(struct reader *r)
@@ -39,9 +61,20 @@ static int advance(struct reader *r)
     if (r->parser.error == YAML_READER_ERROR) // it has only an offset
         for (size_t i = 0; i < r->parser.problem_offset && i < r->text.len; i++)
             line += r->text.data[i] == '\n';
-    return err_set(r->msg, ERR_INVALID, "%zu: invalid YAML: %s %s", line,
-                   r->parser.problem ? r->parser.problem : "out of memory",
-                   r->parser.context ? r->parser.context : "");
+    return err_set(r->msg, ERR_INVALID, "%zu: invalid YAML: %s%s%s%s", line,
+                   r->parser.problem ? r->parser.problem : "out of memory", r->parser.context ? " " : "",
+                   r->parser.context ? r->parser.context : "", advice(r));
+}
+
+static int count(struct reader *r, int line, struct document_size size)
+{
+    r->total->bytes += size.bytes;
+    r->total->nodes += size.nodes;
+    if (r->total->bytes <= (size_t)DOCUMENT_MIB_MAX << 20 && r->total->nodes <= DOCUMENT_NODES_MAX)
+        return 0;
+    return err_set(r->msg, ERR_INVALID,
+                   "%d: with each alias written out, the files have more than %d MiB or %d keys and values",
+                   line, DOCUMENT_MIB_MAX, DOCUMENT_NODES_MAX);
 }
 
 static struct node *find(const struct node *map, const char *key, int *keys)
@@ -65,10 +98,10 @@ static int put(struct reader *r, struct node *map, const struct node *value, boo
     int keys;
     const struct node *earlier = find(map, value->key, &keys);
     if (earlier && !merged)
-        return err_set(r->msg, ERR_INVALID, "%d: the key %s is already on line %d", value->line, value->key,
-                       earlier->line);
-    if (keys >= KEYS_MAX || ++r->nodes > NODES_MAX)
-        return err_set(r->msg, ERR_INVALID, "%d: too many keys", value->line);
+        return err_set(r->msg, ERR_INVALID, "%d: the key %s is already on line %d", value->place.line,
+                       value->key, earlier->place.line);
+    if (keys >= KEYS_MAX)
+        return err_set(r->msg, ERR_INVALID, "%d: a map has more than %d keys", value->place.line, KEYS_MAX);
     if (earlier)
         return 0;
     struct node **end = &map->first;
@@ -85,7 +118,7 @@ static int merge(struct reader *r, struct node *map, const struct node *sources)
     for (const struct node *s = sources->type == NODE_LIST ? sources->first : sources; s && !err;
          s = s->next) {
         if (s->type != NODE_MAP)
-            return err_set(r->msg, ERR_INVALID, "%d: << takes a map or a list of maps", s->line);
+            return err_set(r->msg, ERR_INVALID, "%d: << takes a map or a list of maps", s->place.line);
         for (const struct node *n = s->first; n && !err; n = n->next)
             err = put(r, map, n, true);
     }
@@ -102,14 +135,14 @@ static int read_map(struct reader *r, int depth, struct node *map)
         if ((err = read_node(r, depth, &key)) || (err = advance(r)) || (err = read_node(r, depth, &value)))
             return err;
         if (key.type != NODE_SCALAR)
-            return err_set(r->msg, ERR_INVALID, "%d: a key must be text", key.line);
+            return err_set(r->msg, ERR_INVALID, "%d: a key must be text", key.place.line);
         value.key = key.text;
-        value.line = key.line;
+        value.place = key.place;
         if (strcmp(key.text, "<<") != 0)
             err = put(r, map, &value, false);
         else if (sources.key)
-            err =
-                err_set(r->msg, ERR_INVALID, "%d: the key << is already on line %d", key.line, sources.line);
+            err = err_set(r->msg, ERR_INVALID, "%d: the key << is already on line %d", key.place.line,
+                          sources.place.line);
         else
             sources = value;
         if (err)
@@ -118,15 +151,22 @@ static int read_map(struct reader *r, int depth, struct node *map)
     return err ? err : merge(r, map, &sources);
 }
 
+// An alias of a list adds that list's items, which is the only way to join lists in YAML.
 static int read_list(struct reader *r, int depth, struct node *list)
 {
+    struct node **end = &list->first;
     int err;
-    for (struct node **end = &list->first;
-         (err = advance(r)) == 0 && r->event.type != YAML_SEQUENCE_END_EVENT; end = &(*end)->next) {
-        *end = arena_alloc(r->arena, sizeof **end);
-        if ((err = read_node(r, depth, *end)) != 0)
+    while ((err = advance(r)) == 0 && r->event.type != YAML_SEQUENCE_END_EVENT) {
+        bool is_alias = r->event.type == YAML_ALIAS_EVENT;
+        struct node item;
+        if ((err = read_node(r, depth, &item)) != 0)
             break;
+        for (const struct node *n = is_alias && item.type == NODE_LIST ? item.first : &item; n; n = n->next) {
+            *end = arena_dup(r->arena, n, sizeof *n);
+            end = &(*end)->next;
+        }
     }
+    *end = NULL;
     return err;
 }
 
@@ -134,24 +174,26 @@ static int read_scalar(struct reader *r, struct node *out)
 {
     const char *text = (const char *)r->event.data.scalar.value;
     if (strlen(text) != r->event.data.scalar.length)
-        return err_set(r->msg, ERR_INVALID, "%d: the value contains a zero byte", out->line);
+        return err_set(r->msg, ERR_INVALID, "%d: the value contains a zero byte", out->place.line);
     if (r->event.data.scalar.plain_implicit && is_one_of(text, (const char *[]){"", "~", "null", NULL}))
         return 0;
     out->type = NODE_SCALAR;
     out->text = arena_printf(r->arena, "%s", text);
-    return 0;
+    return count(r, out->place.line, (struct document_size){.bytes = r->event.data.scalar.length});
 }
 
 static int read_alias(struct reader *r, struct node *out)
 {
     const char *name = (const char *)r->event.data.alias.anchor;
     const json_t *position = json_object_get(r->anchors, name);
-    int line = out->line;
+    int line = out->place.line;
     if (!position)
         return err_set(r->msg, ERR_INVALID, "%d: there is no anchor &%s above this line", line, name);
-    memcpy(out, r->anchored.data + json_integer_value(position), sizeof *out);
-    out->line = line;
-    return 0;
+    struct anchor anchor;
+    memcpy(&anchor, r->anchored.data + json_integer_value(position), sizeof anchor);
+    *out = anchor.node;
+    out->place.line = line;
+    return count(r, line, anchor.size);
 }
 
 // Starts at the node's first event and stops at its last.
@@ -160,15 +202,21 @@ static int read_node(struct reader *r, int depth, struct node *out)
     static const char *const tags[] = {
         YAML_STR_TAG, YAML_INT_TAG, YAML_FLOAT_TAG, YAML_BOOL_TAG, YAML_SEQ_TAG, YAML_MAP_TAG, NULL};
     const yaml_event_t *e = &r->event;
-    *out = (struct node){.line = (int)e->start_mark.line + 1};
-    if (depth > DEPTH_MAX || ++r->nodes > NODES_MAX)
-        return err_set(r->msg, ERR_INVALID, "%d: the document is too large or too deeply nested", out->line);
+    const struct document_size before = *r->total;
+    *out = (struct node){.place = {r->file, (int)e->start_mark.line + 1}};
+    if (depth > DEPTH_MAX)
+        return err_set(r->msg, ERR_INVALID, "%d: the document is too deeply nested", out->place.line);
     if (e->type == YAML_ALIAS_EVENT)
         return read_alias(r, out);
+    if (count(r, out->place.line, (struct document_size){.nodes = 1}) != 0)
+        return ERR_INVALID;
     // The events that start a scalar, a list and a map all begin with these two fields.
     const char *tag = (const char *)e->data.scalar.tag, *anchor = (const char *)e->data.scalar.anchor;
     if (tag && !is_one_of(tag, tags))
-        return err_set(r->msg, ERR_INVALID, "%d: the tag %s is not supported", out->line, tag);
+        return err_set(r->msg, ERR_INVALID, "%d: the tag %s is not supported", out->place.line, tag);
+    if (anchor && r->anchored.len / sizeof(struct anchor) >= ANCHORS_MAX)
+        return err_set(r->msg, ERR_INVALID, "%d: the file has more than %d anchors", out->place.line,
+                       ANCHORS_MAX);
     anchor = anchor ? arena_printf(r->arena, "%s", anchor) : NULL;
     if (e->type != YAML_SCALAR_EVENT)
         out->type = e->type == YAML_MAPPING_START_EVENT ? NODE_MAP : NODE_LIST;
@@ -177,13 +225,14 @@ static int read_node(struct reader *r, int depth, struct node *out)
                                        : read_scalar(r, out);
     if (anchor) {
         json_object_set_new(r->anchors, anchor, json_integer((json_int_t)r->anchored.len));
-        strbuf_add(&r->anchored, out, sizeof *out);
+        const struct anchor named = {*out, {r->total->bytes - before.bytes, r->total->nodes - before.nodes}};
+        strbuf_add(&r->anchored, &named, sizeof named);
     }
     return err;
 }
 
 // Empty documents, as templates leave them, are skipped.
-static int read_stream(struct reader *r, struct node *root)
+static int read_stream(struct reader *r, struct node **end)
 {
     int err;
     while ((err = advance(r)) == 0 && r->event.type != YAML_STREAM_END_EVENT) {
@@ -192,24 +241,24 @@ static int read_stream(struct reader *r, struct node *root)
             continue;
         if ((err = advance(r)) || (err = read_node(r, 0, &document)))
             return err;
-        if (document.type != NODE_NULL && root->type != NODE_NULL)
-            return err_set(r->msg, ERR_INVALID, "%d: a second document starts here; join the two",
-                           document.line);
-        if (document.type != NODE_NULL)
-            *root = document;
+        if (document.type == NODE_NULL)
+            continue;
+        *end = arena_dup(r->arena, &document, sizeof document);
+        end = &(*end)->next;
     }
     return err;
 }
 
-int document_read(struct slice text, struct arena *arena, struct node **out, struct errmsg *msg)
+int document_read(const char *file, struct slice text, struct arena *arena, struct document_size *total,
+                  struct node **out, struct errmsg *msg)
 {
-    struct reader r = {.text = text, .arena = arena, .msg = msg};
+    struct reader r = {.file = file, .text = text, .arena = arena, .total = total, .msg = msg};
+    *out = NULL;
     if (!yaml_parser_initialize(&r.parser))
         return err_set(msg, ERR_INVALID, "1: out of memory");
     yaml_parser_set_input_string(&r.parser, text.data, text.len);
     r.anchors = json_object();
-    *out = arena_dup(arena, &(struct node){.line = 1}, sizeof **out);
-    int err = read_stream(&r, *out);
+    int err = read_stream(&r, out);
     json_decref(r.anchors);
     strbuf_fini(&r.anchored);
     yaml_event_delete(&r.event);

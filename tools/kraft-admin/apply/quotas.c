@@ -13,7 +13,7 @@ static const struct {
 } parts[PARTS] = {{"user", QUOTA_ENTITY_USER}, {"client", QUOTA_ENTITY_CLIENT}, {"ip", QUOTA_ENTITY_IP}};
 
 struct entity {
-    int line;
+    struct place place;
     struct slice names[PARTS]; // null: no such part
     double limits[QUOTA_KINDS];
     struct slice keys[QUOTA_KINDS]; // null: no such limit
@@ -29,25 +29,45 @@ static const char *name_of(struct admin *a, const struct entity *e)
     return name;
 }
 
+// Without any limits yet.
+static quota_alteration alteration_of(struct admin *a, const struct entity *e)
+{
+    quota_alteration change = {.entity = arena_zalloc(&a->arena, PARTS * sizeof *change.entity)};
+    for (int i = 0; i < PARTS; i++) {
+        if (slice_is_null(e->names[i]))
+            continue;
+        change.entity[change.entity_count].entity_type = slice_str(parts[i].type);
+        change.entity[change.entity_count++].entity_name =
+            slice_equal_str(e->names[i], QUOTAS_DEFAULT_NAME) ? SLICE_NULL : e->names[i];
+    }
+    return change;
+}
+
 static void read_entity(struct apply *p, const struct node *map, void *entry)
 {
     struct entity *e = entry;
-    e->line = map->line;
+    e->place = map->place;
     for (int i = 0; i < PARTS; i++)
         e->names[i] = slice_str(apply_text(p, map, parts[i].key));
     if (!*name_of(p->a, e) || !document_get(map, "limits"))
-        apply_error(p, map->line, "a quota needs limits, and a user, client or ip");
+        apply_error(p, map->place, "a quota needs limits, and a user, client or ip");
     else
-        apply_declare(p, map->line, "quota", name_of(p->a, e));
+        apply_declare(p, map->place, "quota", name_of(p->a, e));
+    const quota_alteration named = alteration_of(p->a, e);
+    apply_locate(p, e->place);
+    quotas_warn_if_void(p->a, &named);
+    apply_locate(p, NOWHERE);
     for (const struct node *n = apply_pairs(p, map, "limits"); n; n = n->next) {
         enum quota_kind kind = quota_kind_of(slice_str(n->key));
         struct kp_alter_client_quotas_request_op_data op;
         if (kind == QUOTA_KINDS) {
-            apply_error(p, n->line, "unknown quota '%s'; see 'kraft-admin quotas set --help'", n->key);
+            apply_error(p, n->place, "unknown quota '%s'; see 'kraft-admin quotas set --help'", n->key);
         } else if (!apply_scalar(p, n)) {
             continue;
-        } else if (!quotas_parse_setting(arena_printf(&p->a->arena, "%s=%s", n->key, n->text), &op)) {
-            apply_error(p, n->line, "%s takes a number, not '%s'", n->key, n->text);
+        } else if (!quotas_parse_setting(
+                       arena_printf(&p->a->arena, "%s=%s", n->key, apply_number_text(p, n->place, n->text)),
+                       &op)) {
+            apply_error(p, n->place, "%s takes a number, not '%s'", n->key, n->text);
         } else {
             e->keys[kind] = op.key;
             e->limits[kind] = op.value;
@@ -90,15 +110,8 @@ static const char *limit_text(struct admin *a, const struct entity *e, int kind)
 static void compare_entity(struct apply *p, const struct entity *wanted, const struct entity *now)
 {
     struct admin *a = p->a;
-    quota_alteration change = {.entity = arena_zalloc(&a->arena, PARTS * sizeof *change.entity),
-                               .ops = arena_zalloc(&a->arena, QUOTA_KINDS * sizeof *change.ops)};
-    for (int i = 0; i < PARTS; i++) {
-        if (slice_is_null(wanted->names[i]))
-            continue;
-        change.entity[change.entity_count].entity_type = slice_str(parts[i].type);
-        change.entity[change.entity_count++].entity_name =
-            slice_equal_str(wanted->names[i], QUOTAS_DEFAULT_NAME) ? SLICE_NULL : wanted->names[i];
-    }
+    quota_alteration change = alteration_of(a, wanted);
+    change.ops = arena_zalloc(&a->arena, QUOTA_KINDS * sizeof *change.ops);
     int removed = 0;
     for (int k = 0; k < QUOTA_KINDS; k++) {
         bool is_wanted = !slice_is_null(wanted->keys[k]), exists = !slice_is_null(now->keys[k]);
@@ -121,7 +134,7 @@ static void compare_entity(struct apply *p, const struct entity *wanted, const s
         apply_add_step(p, (struct apply_step){.send = send_limits,
                                               .request = arena_dup(&a->arena, &change, sizeof change),
                                               .validates = true,
-                                              .line = wanted->line});
+                                              .place = wanted->place});
 }
 
 static void plan_quotas(struct apply *p, void *entries, size_t count)

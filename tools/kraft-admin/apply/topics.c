@@ -9,6 +9,7 @@
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "tools/kraft-admin/apply/apply.h"
+#include "tools/kraft-admin/apply/scalars.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/brokers/moves.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
@@ -29,33 +30,42 @@ struct topic {
 
 // ---- reading
 
-static const char *config_text(struct apply *p, const struct node *value)
+// Spells the value as Kafka does for the key's type.
+static const char *config_text(struct apply *p, const struct config_key *key, const struct node *value)
 {
-    const char *text = "";
+    struct strbuf joined = {0};
     int count = 0;
-    for (const struct node *n = NULL; (n = apply_next(p, value, n)) != NULL;) {
-        if (strlen(text) > INT16_MAX) // config_check or the server refuses it
-            break;
-        text = arena_printf(&p->a->arena, "%s%s%s", text, count++ ? "," : "", n->text);
-    }
-    return apply_integer_text(p, text);
+    for (const struct node *n = NULL; (n = apply_next(p, value, n)) != NULL;)
+        strbuf_printf(&joined, "%s%s", count++ ? "," : "", n->text);
+    const char *text = apply_string(p->a, strbuf_slice(&joined));
+    strbuf_fini(&joined);
+    bool truth;
+    if (key->type == CONFIG_BOOLEAN && scalar_boolean(text, &truth))
+        return truth ? "true" : "false";
+    bool is_number = key->type == CONFIG_INT || key->type == CONFIG_SHORT || key->type == CONFIG_LONG ||
+                     key->type == CONFIG_DOUBLE;
+    return is_number ? apply_number_text(p, value->place, text) : text;
 }
 
 static void read_config(struct apply *p, const struct node *n, struct topic *t)
 {
     struct slice name = slice_str(n->key);
     const struct config_key *key = config_find(CONFIG_KIND_TOPIC, name);
+    if (!key && config_removed(name)) {
+        apply_error(p, n->place, "%s was removed in Kafka 4.0. %s", n->key, config_removed(name));
+        return;
+    }
     if (!key) {
         const char *similar = config_nearest(CONFIG_KIND_TOPIC, name);
-        apply_error(p, n->line, "unknown topic config '%s'%s%s", n->key, similar ? "; did you mean " : "",
+        apply_error(p, n->place, "unknown topic config '%s'%s%s", n->key, similar ? "; did you mean " : "",
                     similar ? similar : "");
         return;
     }
     int failures = p->failures;
-    struct slice value = configs_expand_units(p->a, CONFIG_RESOURCE_TOPIC, name, config_text(p, n));
+    struct slice value = configs_expand_units(p->a, CONFIG_RESOURCE_TOPIC, name, config_text(p, key, n));
     struct errmsg why;
     if (p->failures == failures && config_check(key, value, &why) != 0)
-        apply_error(p, n->line, "%s", why.text);
+        apply_error(p, n->place, "%s", why.text);
     t->configs[t->configs_count++] =
         (struct kp_create_topics_request_creatable_topic_config){.name = name, .value = value};
 }
@@ -76,13 +86,13 @@ static void read_topic(struct apply *p, const struct node *map, void *entry)
         read_config(p, n, t);
     struct slice name = slice_str(t->name);
     if (!t->name)
-        apply_error(p, map->line, "a topic needs a name");
+        apply_error(p, map->place, "a topic needs a name");
     else if (topic_name_check(name))
-        apply_error(p, map->line, "invalid topic name '%s': %s", t->name, topic_name_check(name));
+        apply_error(p, map->place, "invalid topic name '%s': %s", t->name, topic_name_check(name));
     else if (topic_name_is_internal(name))
-        apply_error(p, map->line, "%s is an internal topic, which the brokers manage", t->name);
+        apply_error(p, map->place, "%s is an internal topic, which the brokers manage", t->name);
     else
-        apply_declare(p, map->line, "topic", t->name);
+        apply_declare(p, map->place, "topic", t->name);
 }
 
 // ---- requests
@@ -247,7 +257,7 @@ static void plan_configs(struct apply *p, const struct topic *t, const config_ch
     apply_add_step(p, (struct apply_step){.send = send_configs,
                                           .request = arena_dup(&p->a->arena, changes, sizeof *changes),
                                           .validates = true,
-                                          .line = t->map->line});
+                                          .place = t->map->place});
     if (p->assesses)
         impact_of_configs(p->a, changes);
 }
@@ -267,13 +277,13 @@ static void plan_min_isr(struct apply *p, const struct topic *t, const struct mi
                                           .request = arena_dup(&p->a->arena, order, sizeof *order),
                                           .validates = true,
                                           .phase = APPLY_AFTER_MOVES,
-                                          .line = t->map->line});
+                                          .place = t->map->place});
 }
 
 static void compare_configs_and_order(struct apply *p, const struct topic *t, const listed_topic *now)
 {
     json_t *own = json_object();
-    apply_locate(p, t->map->line);
+    apply_locate(p, t->map->place);
     bool has_configs = t->configs_count > 0 || p->prune[APPLY_CONFIGS];
     int status = has_configs ? configs_of_topic(p->a, slice_str(t->name), own) : ADMIN_OK;
     config_changes changes = compare_configs(p, t, own);
@@ -294,8 +304,8 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
     compare_configs_and_order(p, t, now);
     if (t->partitions && t->partitions != now->partitions_count) {
         step.send = send_partitions;
-        step.line = document_get(t->map, "partitions")->line;
-        apply_locate(p, step.line);
+        step.place = document_get(t->map, "partitions")->place;
+        apply_locate(p, step.place);
         if (apply_check(p, t->partitions > now->partitions_count
                                ? ADMIN_OK
                                : admin_refused(a, "%s has %d partitions, and partitions cannot be removed",
@@ -311,8 +321,8 @@ static void compare_topic(struct apply *p, const struct topic *t, const listed_t
     bool needed; // false while earlier moves are on their way to this factor
     step.send = send_factor;
     step.unverifiable = true;
-    step.line = document_get(t->map, "replicationFactor")->line;
-    apply_locate(p, step.line);
+    step.place = document_get(t->map, "replicationFactor")->place;
+    apply_locate(p, step.place);
     if (apply_check(p, moves_start_factor(a, t->name, t->factor, true, &needed)) && needed) {
         apply_add_change(
             p, "change", "topic", t->name,
@@ -332,7 +342,7 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
     const char *shape = apply_string(p->a, topic_name_shape(slice_str(t->name), &p->a->arena));
     const char *other = json_string_value(json_object_get(shapes, shape));
     if (other)
-        apply_error(p, t->map->line, "%s collides with %s: '.' and '_' count as the same", t->name, other);
+        apply_error(p, t->map->place, "%s collides with %s: '.' and '_' count as the same", t->name, other);
     json_object_set_new(shapes, shape, json_string(t->name));
     struct strbuf detail = {0};
     if (t->partitions)
@@ -345,7 +355,7 @@ static void plan_creation(struct apply *p, const struct topic *t, json_t *shapes
     apply_add_change(p, "create", "topic", t->name, detail.len ? detail.data + 2 : NULL);
     strbuf_fini(&detail);
     apply_add_step(
-        p, (struct apply_step){.send = send_create, .request = t, .validates = true, .line = t->map->line});
+        p, (struct apply_step){.send = send_create, .request = t, .validates = true, .place = t->map->place});
 }
 
 static void plan_topics(struct apply *p, void *entries, size_t count)

@@ -14,7 +14,7 @@ typedef struct kp_describe_user_scram_credentials_response_describe_user_scram_c
 typedef struct kp_describe_user_scram_credentials_response_credential_info listed_credential;
 
 struct user {
-    int line;
+    struct place place;
     const char *name;
     const char *password; // NULL: the user must exist
     unsigned mechanisms;  // a bit for each; 0: not given
@@ -28,6 +28,13 @@ struct credential {
     int iterations;
 };
 
+static const char *beside(struct admin *a, const char *file, const char *name)
+{
+    const char *slash = strrchr(file, '/');
+    return slash ? arena_printf(&a->arena, "%.*s/%s", (int)(slash - file), file, name)
+                 : arena_printf(&a->arena, "./%s", name);
+}
+
 static const char *read_password(struct apply *p, const struct node *map)
 {
     const char *path = apply_text(p, map, "passwordFile"), *variable = apply_text(p, map, "passwordEnv");
@@ -36,17 +43,20 @@ static const char *read_password(struct apply *p, const struct node *map)
         password = arena_printf(&p->a->arena, "%.*s", (int)strcspn(password, "\r\n"), password);
     if (!path && !variable)
         return NULL;
-    int line = document_get(map, path ? "passwordFile" : "passwordEnv")->line;
+    struct place place = document_get(map, path ? "passwordFile" : "passwordEnv")->place;
     if (path && *path != '/')
-        path = arena_printf(&p->a->arena, "%s%s", *p->directory ? p->directory : "./", path);
+        path = beside(p->a, place.file, path);
+    const char *id = path ? apply_file_id(p->a, path) : NULL;
+    if (id)
+        json_object_set_new(p->password_files, id, json_true());
     if (path && variable)
-        apply_error(p, line, "give either passwordFile or passwordEnv");
+        apply_error(p, place, "give either passwordFile or passwordEnv");
     else if (path && users_read_password(p->a, path, &password) != 0)
-        apply_error(p, line, "%s", p->a->err.text);
+        apply_error(p, place, "%s", p->a->err.text);
     else if (!password)
-        apply_error(p, line, "the variable %s is not set", variable);
+        apply_error(p, place, "the variable %s is not set", variable);
     else if (!*password || strlen(password) > USERS_PASSWORD_BYTES_MAX)
-        apply_error(p, line, "the password in %s must have 1 to %d bytes", path ? path : variable,
+        apply_error(p, place, "the password in %s must have 1 to %d bytes", path ? path : variable,
                     USERS_PASSWORD_BYTES_MAX);
     return password;
 }
@@ -54,7 +64,7 @@ static const char *read_password(struct apply *p, const struct node *map)
 static void read_user(struct apply *p, const struct node *map, void *entry)
 {
     struct user *u = entry;
-    u->line = map->line;
+    u->place = map->place;
     u->name = apply_text(p, map, "name");
     u->password = read_password(p, map);
     u->iterations = (int)apply_number(p, map, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX);
@@ -64,17 +74,17 @@ static void read_user(struct apply *p, const struct node *map, void *entry)
         if (scram_mechanism_parse(slice_str(n->text), &m))
             u->mechanisms |= 1u << m;
         else
-            apply_error(p, n->line, "a mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not '%s'", n->text);
+            apply_error(p, n->place, "a mechanism is SCRAM-SHA-256 or SCRAM-SHA-512, not '%s'", n->text);
     }
     if (mechanisms && mechanisms->type == NODE_LIST && !mechanisms->first)
-        apply_error(p, mechanisms->line, "a user needs at least one mechanism");
+        apply_error(p, mechanisms->place, "a user needs at least one mechanism");
     if (!u->name || !*u->name) {
-        apply_error(p, map->line, "a user needs a name");
+        apply_error(p, map->place, "a user needs a name");
         return;
     }
     if (u->password && !users_name_is_valid(u->name))
-        apply_error(p, map->line, "a SCRAM user name must be ASCII");
-    apply_declare(p, map->line, "user", u->name);
+        apply_error(p, map->place, "a SCRAM user name must be ASCII");
+    apply_declare(p, map->place, "user", u->name);
 }
 
 // `user` NULL: all. A `key` that is not null asks for the salts, and whether it is the stored key.
@@ -125,8 +135,8 @@ static int send_credential(struct admin *a, const void *request, bool validate_o
     return status;
 }
 
-static void add(struct apply *p, int line, const char *action, const struct credential *c, const char *detail,
-                bool unverifiable)
+static void add(struct apply *p, struct place place, const char *action, const struct credential *c,
+                const char *detail, bool unverifiable)
 {
     struct arena *arena = &p->a->arena;
     apply_add_change(p, action, "user", c->user,
@@ -140,7 +150,7 @@ static void add(struct apply *p, int line, const char *action, const struct cred
                                           .phase = c->password ? APPLY_FIRST : APPLY_REMOVE_USERS,
                                           .request = arena_dup(arena, c, sizeof *c),
                                           .unverifiable = unverifiable,
-                                          .line = line});
+                                          .place = place});
 }
 
 static void compare_credential(struct apply *p, const struct user *u, enum scram_mechanism m,
@@ -150,21 +160,21 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
     const struct credential c = {u->name, m, u->password, iterations};
     struct slice salt = now ? kp_tag_get_scram_check(&now->unknown_tags).salt : SLICE_NULL;
     if (!u->password) {
-        apply_locate(p, u->line);
+        apply_locate(p, u->place);
         (void)apply_check(
             p, now && now->iterations == iterations
                    ? ADMIN_OK
                    : admin_refused(p->a, "to %s the %s credential of %s, add passwordFile or passwordEnv",
                                    now ? "change" : "create", scram_mechanism_name(m), u->name));
     } else if (!now) {
-        add(p, u->line, "create", &c, "", false);
+        add(p, u->place, "create", &c, "", false);
     } else if (now->iterations != iterations) {
-        add(p, u->line, "change", &c,
+        add(p, u->place, "change", &c,
             arena_printf(&p->a->arena, ", iterations: %d -> %d", now->iterations, iterations), false);
     } else if (slice_is_null(salt)) {
-        add(p, u->line, "change", &c, ", password set again because this broker cannot compare it", true);
+        add(p, u->place, "change", &c, ", password set again because this broker cannot compare it", true);
     } else if (!has_password(p, &c, salt)) {
-        add(p, u->line, "change", &c, ", new password", false);
+        add(p, u->place, "change", &c, ", new password", false);
     }
 }
 
@@ -202,7 +212,7 @@ static void plan_users(struct apply *p, void *entries, size_t count)
                 p, admin_refused(p->a, "--prune would delete your own user; add %s to the file", name));
         for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
             if (!(kept & 1 << m) && find_credential(&r, name, m))
-                add(p, 0, "delete", &(struct credential){.user = name, .mechanism = m}, "", false);
+                add(p, NOWHERE, "delete", &(struct credential){.user = name, .mechanism = m}, "", false);
     }
     json_decref(wanted);
 }

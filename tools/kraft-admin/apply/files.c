@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+// Walks folders with their subfolders and links. It passes over only what is known to declare nothing.
+#include "tools/kraft-admin/apply/files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fnmatch.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "tools/cli/named_file.h"
+
+#define PATHS_MAX 100000 // so that a wrong folder, such as /, fails soon
+#define FOLDER_DEPTH_MAX 32
+
+static const char *const yaml_names[] = {"*.yaml", "*.yml", "*.json", NULL};
+// Kubernetes keeps a mounted ConfigMap in ..data and a folder named by the time, and links to each file.
+static const char *const harmless_names[] = {".",
+                                             "..",
+                                             "..data",
+                                             "..[0-9][0-9][0-9][0-9]_*",
+                                             ".git",
+                                             ".gitattributes",
+                                             ".github",
+                                             ".gitignore",
+                                             ".gitkeep",
+                                             ".gitlab-ci.yml",
+                                             ".editorconfig",
+                                             ".DS_Store",
+                                             "Thumbs.db",
+                                             "*.md",
+                                             "README",
+                                             "README.txt",
+                                             "LICENSE",
+                                             "CODEOWNERS",
+                                             "Makefile",
+                                             NULL};
+
+struct walk {
+    struct apply *p;
+    json_t *visited; // a set of apply_file_id
+    size_t paths;
+    size_t bytes; // that were read
+    struct document_size expanded;
+    bool stopped; // at a limit
+    struct apply_file **end;
+};
+
+static bool matches(const char *name, const char *const *patterns)
+{
+    while (*patterns && fnmatch(*patterns, name, FNM_CASEFOLD) != 0)
+        patterns++;
+    return *patterns != NULL;
+}
+
+static struct apply_file *add_file(struct walk *w, struct apply_file file)
+{
+    struct apply_file *added = arena_dup(&w->p->a->arena, &file, sizeof file);
+    *w->end = added;
+    w->end = &added->next;
+    return added;
+}
+
+// Returns 0 or an errno.
+static int read_text(const char *path, size_t bytes_max, struct strbuf *text)
+{
+    FILE *f = named_file_stream(path);
+    if (!f)
+        return errno;
+    char piece[4096];
+    while (!feof(f) && !ferror(f) && text->len <= bytes_max)
+        strbuf_add(text, piece, fread(piece, 1, sizeof piece, f));
+    int error = ferror(f) ? errno : 0;
+    (void)fclose(f);
+    return error;
+}
+
+static void read_file(struct walk *w, const char *path, const char *id)
+{
+    struct admin *a = w->p->a;
+    const size_t bytes_max = (size_t)DOCUMENT_MIB_MAX << 20;
+    const struct place place = {.file = strcmp(path, "-") == 0 ? "standard input" : path};
+    struct strbuf text = {0};
+    struct node *documents = NULL;
+    int error = read_text(path, bytes_max - w->bytes, &text);
+    w->bytes += text.len;
+    if (error) {
+        apply_error(w->p, place, "%s", strerror(error));
+    } else if (w->bytes > bytes_max) {
+        apply_error(w->p, place, "the files have more than %d MiB", DOCUMENT_MIB_MAX);
+    } else if (document_read(place.file, strbuf_slice(&text), &a->arena, &w->expanded, &documents, &a->err)) {
+        (void)admin_refused(a, "%s:%s", place.file, a->err.text);
+        (void)apply_check(w->p, ADMIN_USAGE);
+    } else {
+        add_file(w, (struct apply_file){place.file, id, .is_read = true, .documents = documents});
+    }
+    w->stopped =
+        w->bytes > bytes_max || w->expanded.bytes > bytes_max || w->expanded.nodes > DOCUMENT_NODES_MAX;
+    strbuf_fini(&text);
+}
+
+static void visit(struct walk *w, const char *path, int depth);
+
+static bool goes_on(const struct walk *w)
+{
+    return !w->stopped && apply_reads_on(w->p);
+}
+
+// A hidden entry, or one with another ending, is listed as not read.
+static void visit_entry(struct walk *w, const char *folder, const char *name, int depth)
+{
+    struct admin *a = w->p->a;
+    const char *path =
+        arena_printf(&a->arena, "%s%s%s", folder, folder[strlen(folder) - 1] == '/' ? "" : "/", name);
+    struct stat st;
+    bool exists = stat(path, &st) == 0;
+    bool is_folder = exists && S_ISDIR(st.st_mode);
+    bool is_yaml = matches(name, yaml_names) && (!exists || S_ISREG(st.st_mode));
+    if (++w->paths > PATHS_MAX || depth > FOLDER_DEPTH_MAX) {
+        apply_error(w->p, (struct place){.file = folder}, "the folders have more than %d files or %d levels",
+                    PATHS_MAX, FOLDER_DEPTH_MAX);
+        w->stopped = true;
+    } else if (*name != '.' && (is_folder || is_yaml)) {
+        visit(w, path, depth);
+    } else if (!matches(name, harmless_names)) {
+        add_file(w, (struct apply_file){.path = path, .id = apply_file_id(a, path)});
+    }
+}
+
+static void read_folder(struct walk *w, const char *path, int depth)
+{
+    struct dirent **names;
+    int count = scandir(path, &names, NULL, alphasort);
+    if (count < 0) {
+        apply_error(w->p, (struct place){.file = path}, "%s", strerror(errno));
+        return;
+    }
+    for (int i = 0; i < count; i++) {
+        if (goes_on(w))
+            visit_entry(w, path, names[i]->d_name, depth + 1);
+        free(names[i]);
+    }
+    free((void *)names);
+}
+
+static void visit(struct walk *w, const char *path, int depth)
+{
+    const char *id = apply_file_id(w->p->a, path);
+    if (!id) {
+        apply_error(w->p, (struct place){.file = path}, "%s", strerror(errno));
+        return;
+    }
+    if (json_object_get(w->visited, id))
+        return;
+    json_object_set_new(w->visited, id, json_true());
+    struct stat st;
+    if (stat(path, &st) == 0 && S_ISDIR(st.st_mode))
+        read_folder(w, path, depth);
+    else
+        read_file(w, path, id);
+}
+
+const struct apply_file *files_read(struct apply *p)
+{
+    struct apply_file *first = NULL;
+    struct walk w = {.p = p, .visited = json_object(), .end = &first};
+    int next = 0;
+    for (const char *path; goes_on(&w) && (path = args_each(&p->a->args, "file", &next)) != NULL;) {
+        if (strcmp(path, "-") == 0)
+            read_file(&w, path, NULL);
+        else
+            visit(&w, path, 0);
+    }
+    for (struct apply_file **at = &first; *at;) { // what was read by another path is not skipped
+        if (!(*at)->is_read && (*at)->id && json_object_get(w.visited, (*at)->id))
+            *at = (*at)->next;
+        else
+            at = &(*at)->next;
+    }
+    json_decref(w.visited);
+    return first;
+}

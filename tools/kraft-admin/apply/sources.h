@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// Collects the entries of each section from all documents of all files, and names what it skips.
+#ifndef KRAFT_TOOLS_ADMIN_APPLY_SOURCES_H
+#define KRAFT_TOOLS_ADMIN_APPLY_SOURCES_H
+
+#include "tools/kraft-admin/apply/apply.h"
+
+struct sources {
+    struct apply_entries entries[APPLY_SECTIONS];
+    struct place skipped;        // the first file or resource that was skipped, or NOWHERE
+    const char *strimzi_cluster; // the label of the latest KafkaTopic that has one
+};
+
+// `out` starts as {0}. Reports mistakes in the files.
+void sources_read(struct apply *p, struct sources *out);
+void sources_fini(struct sources *s);
+
+#endif
