@@ -34,6 +34,14 @@ int endpoint_parse_host_port(struct slice text, struct slice *host, uint16_t *po
         return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is not host:port; write HOST:PORT",
                        SLICE_ARG(text));
     }
+    const uint8_t *mark = memmem(text.data, text.len, "://", 3);
+    if (mark) {
+        struct slice rest = slice_of(mark + 3, text.len - (size_t)(mark + 3 - text.data));
+        return err_set(msg, ERR_INVALID,
+                       "\"" SLICE_FMT "\" is not host:port; write " SLICE_FMT
+                       ", without a listener's name or a protocol",
+                       SLICE_ARG(text), SLICE_ARG(rest));
+    }
     struct slice h = slice_of(text.data, colon - 1);
     if (h.len >= 2 && h.data[0] == '[' && h.data[h.len - 1] == ']') {
         h = slice_of(h.data + 1, h.len - 2);

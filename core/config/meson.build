@@ -32,6 +32,7 @@ config_lib = static_library('config', config_keys, files(
     'java_options.c',
     'key.c',
     'listener_config.c',
+    'listener_keys.c',
     'mirror_config.c',
     'normalize.c',
     'pools.c',
@@ -43,6 +44,7 @@ config_lib = static_library('config', config_keys, files(
     'tier_config.c',
     'topic_config.c',
     'values.c',
+    'variables.c',
   ),
   include_directories: root_inc, dependencies: [base_dep])
 config_dep = declare_dependency(link_with: config_lib, include_directories: root_inc, dependencies: [base_dep])

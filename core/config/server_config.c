@@ -8,9 +8,11 @@
 #include "core/config/check.h"
 #include "core/config/key.h"
 #include "core/config/normalize.h"
+#include "core/config/listener_keys.h"
 #include "core/config/mirror_config.h"
 #include "core/config/server_internal.h"
 #include "core/config/store_config.h"
+#include "core/config/variables.h"
 
 #define SILENCE_MS_MIN 50 // below it, ordinary scheduling delays look like failures
 
@@ -68,17 +70,32 @@ static void name_origin(struct strbuf *out, const struct config_entry *e)
 {
     if (e->origin == CONFIG_FROM_FILE) {
         strbuf_printf(out, " (line %u of the file)", e->line);
+    } else if (e->origin == CONFIG_FROM_OVERRIDE) {
+        strbuf_add_str(out, " (from --override)");
     } else {
-        strbuf_add_str(out, e->origin == CONFIG_FROM_ENVIRONMENT ? " (from the environment)"
-                                                                 : " (from --override)");
+        strbuf_printf(out, " (from %s)", e->variable ? e->variable : "the environment");
     }
 }
 
-static void warn_unknown(const struct config_warn *w, const struct config_entry *e)
+// For a variable, the advice is another variable.
+static const char *name_meant(const struct config_values *values, const struct config_entry *e,
+                              struct arena *arena)
+{
+    if (e->origin == CONFIG_FROM_ENVIRONMENT && e->variable) {
+        return variable_nearest(e, arena);
+    }
+    const char *of_listener = listener_key_meant(values, e->key, arena);
+    return of_listener ? of_listener : config_nearest(CONFIG_KIND_BROKER, e->key);
+}
+
+static void warn_unknown(const struct config_values *values, const struct config_warn *w,
+                         const struct config_entry *e)
 {
     struct strbuf text;
+    struct arena arena;
     strbuf_init(&text);
-    const char *advice = config_removed(e->key), *near = config_nearest(CONFIG_KIND_BROKER, e->key);
+    arena_init(&arena);
+    const char *advice = config_removed(e->key), *near = name_meant(values, e, &arena);
     if (advice) {
         strbuf_printf(&text, "key " SLICE_FMT " was removed in Kafka 4.0 and has no effect",
                       SLICE_ARG(e->key));
@@ -92,6 +109,7 @@ static void warn_unknown(const struct config_warn *w, const struct config_entry 
         strbuf_printf(&text, "; did you mean %s?", near);
     }
     warn(w, &text);
+    arena_fini(&arena);
     strbuf_fini(&text);
 }
 
@@ -115,7 +133,7 @@ void server_config_warn_of_store(const struct config_values *values, const struc
             continue;
         }
         if (!key) {
-            warn_unknown(w, e);
+            warn_unknown(values, w, e);
         } else if (why || !(key->flags & CONFIG_OBEYED)) {
             warn_unused(w, e, why ? why : "Kraft loads no Java plug-in");
         }
@@ -191,9 +209,13 @@ static int check_keys(struct server_config *c, const struct config_warn *w, stru
         if (!key) {
             if (!config_is_provider_setting(e->key) && !mirror_config_covers(e->key) &&
                 !store_config_covers(e->key)) {
-                warn_unknown(w, e);
+                warn_unknown(&c->values, w, e);
             }
             continue;
+        }
+        const char *unused = listener_key_why_unused(&c->values, e->key);
+        if (unused) {
+            warn_unused(w, e, unused);
         }
         rc = config_check(key, e->value, msg);
         if (rc) {

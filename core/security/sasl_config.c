@@ -164,8 +164,10 @@ static int read_jaas_file(const struct sasl_config *c, const char *path, struct 
     strbuf_fini(&text);
     if (err != 0)
         return err;
-    const char *section = c->listener ? "KafkaServer" : "KafkaClient";
-    *out = c->listener ? find_entry(c, entries, arena_printf(c->arena, "%s.%s", c->listener, section)) : NULL;
+    // A tool that acts as the node names the listener whose login it takes.
+    const char *listener = c->listener ? c->listener : sasl_config_text(c, "kraft.sasl.jaas.listener");
+    const char *section = listener ? "KafkaServer" : "KafkaClient";
+    *out = listener ? find_entry(c, entries, arena_printf(c->arena, "%s.%s", listener, section)) : NULL;
     if (!*out)
         *out = find_entry(c, entries, section);
     return *out ? jaas_expand(*out, c->system->property, c->arena, msg) : 0;

@@ -31,7 +31,7 @@ install -D -m 644 LICENSE "$root/usr/share/doc/kraft/copyright"
 
 scripts=/usr/lib/kraft
 mkdir -p "$root$scripts"
-cp -r "$here"/{run,kafka-tool,settings,bitnami,create-topics,zookeeper}.sh "$here/scripts" "$root$scripts/"
+cp -r "$here"/{run,kafka-tool,settings,bitnami,confluent,create-topics,zookeeper}.sh "$here/scripts" "$root$scripts/"
 link() { mkdir -p "$root${2%/*}" && ln -s "$1" "$root$2"; } # link TARGET PATH
 
 # The start scripts of Apache's, Confluent's, Bitnami's and wurstmeister's images.
@@ -40,9 +40,9 @@ for path in /etc/kafka/docker/run /etc/confluent/docker/{run,launch} /opt/bitnam
 done
 for path in /opt/bitnami/scripts/kafka/entrypoint.sh /entrypoint.sh /__cacert_entrypoint.sh; do link /usr/lib/kraft/entrypoint.sh "$path"; done
 printf '#!/bin/sh\nexec "$@"\n' | install /dev/stdin "$root$scripts/entrypoint.sh"
-# Many files edit or call these steps before the start. The run script does their work.
-for path in /etc/confluent/docker/{configure,ensure} /opt/bitnami/scripts/kafka/setup.sh; do
-    printf '#!/bin/sh\nexit 0\n' | install -D -m 777 /dev/stdin "$root$path"
+# Many files edit or call these steps before the start. The run script does their work, and runs what is appended to Confluent's.
+for path in /etc/confluent/docker/{bash-config,configure,ensure} /opt/bitnami/scripts/kafka/setup.sh; do
+    printf '#!/bin/bash\nset -e\n' | install -D -m 777 /dev/stdin "$root$path"
 done
 chmod 777 "$root/etc/confluent/docker"
 

@@ -3,6 +3,7 @@
 # The variables and files of Bitnami's image: KAFKA_CFG_*, logins, certificates, client properties and init scripts.
 BITNAMI_CONFIG=${BITNAMI_CONFIG:-/opt/bitnami/kafka/config} # where the image keeps its files; /bitnami/kafka/config is for mounts
 users=() passwords=() scram_options=()
+client_variables=(KAFKA_CLIENT_{USERS,PASSWORDS} KAFKA_{CLIENT,BROKER}_{USER,PASSWORD})
 
 may_be_empty() { # may_be_empty KEY
     local said
@@ -11,7 +12,7 @@ may_be_empty() { # may_be_empty KEY
 }
 
 collect_bitnami_variables() {
-    local name key
+    local name key general names
     for name in KAFKA_{CLIENT_{USERS,PASSWORDS},{INTER_BROKER,CONTROLLER}_{USER,PASSWORD},CERTIFICATE_PASSWORD,KRAFT_CLUSTER_ID}_FILE; do
         [ -n "${!name:-}" ] || continue
         [ -r "${!name}" ] || die "cannot read ${!name}, which $name names"
@@ -20,8 +21,16 @@ collect_bitnami_variables() {
     done
     for name in "${!KAFKA_CFG_@}"; do
         key=$(key_of "${name#KAFKA_CFG_}")
-        key=${key/#listener.name.sasl.@(ssl|plaintext)./listener.name.sasl_$(cut -d. -f4 <<<"$key").}
-        if [ -n "${!name}" ] || may_be_empty "$key"; then put "$key" "${!name}"; else warn "ignoring $name, which is empty"; fi
+        general=$key
+        [[ ! $key =~ ^listener\.name\..*\.((ssl|sasl)\..*)$ ]] || general=${BASH_REMATCH[1]}
+        if [ -z "${!name}" ] && ! may_be_empty "$general"; then
+            warn "ignoring $name, which is empty"
+        elif [[ $key == listener.name.* ]]; then # only the server can tell where the listener's name ends
+            variables_of "$key"
+            is_any_set "${names[@]}" || export "KAFKA_${name#KAFKA_CFG_}=${!name}"
+        else
+            put "$key" "${!name}"
+        fi
         unset "$name"
     done
 }
@@ -37,10 +46,11 @@ bitnami_file() { # bitnami_file NAME...: the path of the first that exists
 }
 
 collect_bitnami_certificates() {
-    local store trust name
+    local store trust
     store=$(bitnami_file certs/kafka.keystore.{jks,pem}) || return 0
-    [ "${KAFKA_TLS_TYPE:-}" != PEM ] || store=$(bitnami_file certs/kafka.keystore.{pem,jks})
+    [[ ${KAFKA_TLS_TYPE:-} != @(PEM|pem) ]] || store=$(bitnami_file certs/kafka.keystore.{pem,jks})
     ! has ssl.keystore.location && ! has ssl.keystore.key || return 0
+    spend KAFKA_TLS_TYPE KAFKA_TLS_TRUSTSTORE_FILE KAFKA_CERTIFICATE_PASSWORD
     trust=${KAFKA_TLS_TRUSTSTORE_FILE:-$(bitnami_file "certs/kafka.truststore.${store##*.}" || true)}
     if [[ $store == *.pem ]]; then
         put ssl.keystore.type PEM
@@ -55,13 +65,21 @@ collect_bitnami_certificates() {
         [[ $store == *.pem ]] || default ssl.keystore.password "$KAFKA_CERTIFICATE_PASSWORD"
         [[ $trust != *.jks ]] || default ssl.truststore.password "$KAFKA_CERTIFICATE_PASSWORD"
     fi
-    default ssl.client.auth "${KAFKA_TLS_CLIENT_AUTH:-required}"
+    default ssl.client.auth required
+}
+
+# They hold wherever the certificates come from. One that a key contradicts is left for the server to name.
+collect_bitnami_client_auth() {
+    local name key value
     for name in "${!KAFKA_TLS_@}"; do
-        [[ ! $name =~ ^KAFKA_TLS_(.+)_CLIENT_AUTH$ ]] || default "listener.name.${BASH_REMATCH[1],,}.ssl.client.auth" "${!name}"
+        [[ $name =~ ^KAFKA_TLS_((.+)_)?CLIENT_AUTH$ ]] || continue
+        key=${BASH_REMATCH[2]:+listener.name.${BASH_REMATCH[2],,}.}ssl.client.auth value=${!name}
+        [ -z "$value" ] || default "$key" "$value"
+        [[ -n $value && $(get "$key") != "$value" ]] || spend "$name"
     done
 }
 
-has_jaas_file() { has kraft.sasl.jaas.file || [[ ${KAFKA_OPTS:-} == *java.security.auth.login.config=* ]]; }
+has_jaas_file() { jaas_file >/dev/null; }
 
 add_scram_user() { # add_scram_user MECHANISM USER PASSWORD: takes effect when the node is formatted
     local quote='"' option
@@ -73,7 +91,7 @@ add_scram_user() { # add_scram_user MECHANISM USER PASSWORD: takes effect when t
 
 # add_logins LISTENER MECHANISM CLIENTS [USER PASSWORD]: lets in the clients' users if CLIENTS is yes, and the user that nodes log in as.
 add_logins() {
-    local jaas i
+    local key=listener.name.${1,,}.${2,,}.sasl.jaas.config jaas i
     [[ $2 == @(PLAIN|SCRAM-*) ]] || return 0
     jaas=$(jaas_module "$2")
     if [ $# -gt 3 ]; then
@@ -86,16 +104,19 @@ add_logins() {
         [ "$2" != PLAIN ] || jaas+=$(jaas_option "user_${users[i]}" "${passwords[i]}")
         add_scram_user "$2" "${users[i]}" "${passwords[i]}"
     done
-    has_jaas_file || default "listener.name.${1,,}.${2,,}.sasl.jaas.config" "$jaas;"
+    [[ $2 != SCRAM-* ]] && { has_jaas_file || has "$key"; } && return # then these logins have no effect
+    has_jaas_file || default "$key" "$jaas;"
+    spend "${login_variables[@]}"
+    [ "$3" != yes ] || spend "${client_variables[@]}"
 }
 
 # Bitnami's image falls back on a published password. Here a node without a login of its own uses the first client's.
-node_login() { # node_login INTER_BROKER|CONTROLLER DEFAULT-USER: sets `login`
+node_login() { # node_login INTER_BROKER|CONTROLLER DEFAULT-USER: sets `login`, and `login_variables` to its source
     local user=KAFKA_$1_USER password=KAFKA_$1_PASSWORD
     if [ -n "${!password:-}" ]; then
-        login=("${!user:-$2}" "${!password}")
+        login=("${!user:-$2}" "${!password}") login_variables=("$user" "$password")
     elif [[ -z ${!user:-} && ${#users[@]} -gt 0 ]]; then
-        login=("${users[0]}" "${passwords[0]}")
+        login=("${users[0]}" "${passwords[0]}") login_variables=("${client_variables[@]}")
     else
         die "set $password: this image has no default password"
     fi
@@ -104,7 +125,7 @@ node_login() { # node_login INTER_BROKER|CONTROLLER DEFAULT-USER: sets `login`
 first_mechanism() { items sasl.enabled.mechanisms | head -1; }
 
 configure_listener_logins() { # configure_listener_logins LISTENER
-    local mechanism login=()
+    local mechanism login=() login_variables=()
     if [ "$1" = "$(controller_listener)" ]; then
         ! has "listener.name.${1,,}.plain.sasl.jaas.config" || return 0
         default sasl.mechanism.controller.protocol PLAIN
@@ -140,13 +161,13 @@ collect_bitnami_logins() {
         configure_listener_logins "$listener"
     done
     is_controller || scram_options=()
-    unset KAFKA_{CLIENT,BROKER,INTER_BROKER,CONTROLLER}_{USER,PASSWORD} KAFKA_CLIENT_{USERS,PASSWORDS}
 }
 
 # Health checks pass these files to Kafka's scripts. Mounted ones stay as they are.
 write_bitnami_client_properties() {
     local listener=${KAFKA_CLIENT_LISTENER_NAME:-CLIENT} mechanism protocol file
     [ -w "$BITNAMI_CONFIG" ] || return 0
+    spend KAFKA_CLIENT_LISTENER_NAME KAFKA_CLIENT_SASL_MECHANISM
     [[ -n ${KAFKA_CLIENT_LISTENER_NAME:-} || -n $(listener_address CLIENT) ]] || listener=$(listener_names | grep -vx "$(controller_listener)" | head -1)
     protocol=$(protocol_of "$listener") mechanism=${KAFKA_CLIENT_SASL_MECHANISM:-$(first_mechanism)}
     for file in "$BITNAMI_CONFIG"/{producer,consumer}.properties; do

@@ -53,7 +53,8 @@ create_topic() { # create_topic ENTRY
 
 create_topics_when_ready() {
     local topic
-    [[ ${#topics[@]} -gt 0 || -n $apply_file ]] && is_broker || return 0
+    [[ ${#topics[@]} -gt 0 || -n $apply_file ]] || return 0
+    is_broker || { warn "ignoring KAFKA_CREATE_TOPICS and KRAFT_APPLY: this node is only a controller" && return; }
     (
         until kraft-server --health "$config" 2>/dev/null; do kill -0 $$ 2>/dev/null && sleep 0.1 || exit 0; done
         for topic in "${topics[@]}"; do create_topic "$topic"; done

@@ -6,27 +6,31 @@
 # variables itself. Everything else goes into one properties file. `kraft-server --health` reads that file and the
 # environment saved beside it.
 #
-# Arguments are NAME=VALUE, and from Kafka's scripts --config=FILE, --override=KEY=VALUE, --sample, --format-only and --format-option=OPTION.
+# Arguments are NAME=VALUE, and from Kafka's scripts --config=FILE, --override=KEY=VALUE, --sample, --format-only, --format-option=OPTION,
+# --standalone and --cluster-id=ID, which counts only for a new volume.
 set -eu
 shopt -s extglob
 here=$(dirname "$(realpath "$0")")
 # shellcheck source=deploy/image/settings.sh
 . "$here/settings.sh"
 . "$here/bitnami.sh"
+. "$here/confluent.sh"
 . "$here/create-topics.sh"
 . "$here/zookeeper.sh"
-sample='' format_only='' format_options=()
+sample='' format_only='' standalone='' wanted_id='' format_options=()
 
 collect_settings() {
-    local file='' argument
+    local file='' named='' argument
     for argument in /opt/kafka/config/server.properties /bitnami/kafka/config/server.properties /mnt/shared/config/server.properties; do
         [ ! -e "$argument" ] || file=$argument
     done
     for argument; do
         case $argument in
-        --config=*) file=${argument#*=} ;;
+        --config=*) file=${argument#*=} named=yes ;;
         --sample) sample=yes ;;
         --format-only) format_only=yes ;;
+        --standalone) standalone=yes ;;
+        --cluster-id=*) wanted_id=${argument#*=} ;;
         --format-option=*) format_options+=("${argument#*=}") ;;
         --override=?*=*) ;;
         *)
@@ -35,6 +39,7 @@ collect_settings() {
             ;;
         esac
     done
+    [ -n "$named$sample$format_only" ] || run_confluent_steps
     load "$file"
     collect_bitnami_variables
     run_value_commands
@@ -52,6 +57,7 @@ apply_pod_ordinal() {
     default node.id $((10#$NODE_ID_OFFSET + 10#$ordinal))
     sed -i "s/{ordinal}/$ordinal/g" "$config"
     for key in "${!settings[@]}"; do settings[$key]=${settings[$key]//"{ordinal}"/$ordinal}; done
+    for key in "${!KAFKA_LISTENER_NAME_@}"; do export "$key=${!key//"{ordinal}"/$ordinal}"; done
     # {ordinal+30000} makes a port of its own for each pod.
     while [[ $advertised =~ \{ordinal(\+([0-9]+))?\} ]]; do
         advertised=${advertised//"${BASH_REMATCH[0]}"/$((10#$ordinal + 10#${BASH_REMATCH[2]:-0}))}
@@ -158,7 +164,20 @@ cluster_id() {
     while read -r dir; do
         if [ -r "$dir/meta.properties" ]; then property "$dir/meta.properties" cluster.id && return; fi
     done < <(data_directories)
-    echo 5L6g3nShT-eMCtK--X86sw # the default of Apache's image
+    echo "${wanted_id:-5L6g3nShT-eMCtK--X86sw}" # the default of Apache's image
+}
+
+# The server cannot name these: they have another prefix, or it does not know what the scripts chose.
+name_ignored_variables() { # name_ignored_variables CLUSTER-ID
+    local name
+    for name in KAFKA_KRAFT_CLUSTER_ID KAFKA_CLUSTER_ID; do
+        [[ ${!name:-$1} == "$1" ]] || warn "ignoring $name: another variable gives the cluster's id"
+    done
+    spend KAFKA_KRAFT_CLUSTER_ID
+    [[ ${wanted_id:-$1} == "$1" ]] || warn "ignoring the id that kafka-storage was given: the volume or CLUSTER_ID has $1"
+    for name in CUSTOM_INIT_SCRIPT EXTRA_ARGS "${!CONFLUENT_@}"; do
+        [[ -z ${!name:-} || $name == CONFLUENT_STEPS ]] || warn "ignoring $name: this image does not read it"
+    done
 }
 
 # A headless service or a network alias has an address for each container.
@@ -179,7 +198,7 @@ quorum_option() {
     servers=$(get controller.quorum.bootstrap.servers)
     if [ -n "${KAFKA_INITIAL_CONTROLLERS:-}" ]; then
         echo "--initial-controllers=$KAFKA_INITIAL_CONTROLLERS"
-    elif [[ $servers != *,* ]] && is_this_container "${servers%:*}" && [[ $(get listeners), == *":${servers##*:},"* ]]; then
+    elif [ -n "$standalone" ] || { [[ $servers != *,* ]] && is_this_container "${servers%:*}" && [[ $(get listeners), == *":${servers##*:},"* ]]; }; then
         echo --standalone
     else
         warn "this controller joins the quorum at $servers. After a lost volume, run kraft-admin quorum replace." \
@@ -190,9 +209,9 @@ quorum_option() {
 
 adopt_kafka_data() {
     local dir
-    [ "${KRAFT_ADOPT:-}" = true ] || return 0
+    [ -n "$adopt" ] || return 0
     while read -r dir; do
-        if [ -e "$dir/meta.properties" ]; then kraft-format adopt --config "$config" </dev/null; return; fi
+        if [ -e "$dir/meta.properties" ]; then env "${spent[@]}" kraft-format adopt --config "$config" </dev/null; return; fi
     done < <(data_directories)
 }
 
@@ -202,6 +221,7 @@ save_for_tools() (
     node_client_properties "$(inter_broker_listener)" >"$config.client"
 )
 
+restart_with_plain_names "$@"
 collect_settings "$@"
 read_topics
 read_apply_file
@@ -212,6 +232,7 @@ replace_zookeeper
 default_to_combined_node
 drop_broker_address_of_controller
 default_listeners
+collect_bitnami_client_auth
 collect_bitnami_certificates
 collect_bitnami_logins
 write_bitnami_client_properties
@@ -219,15 +240,17 @@ write_bitnami_client_properties
 data_directories | while read -r dir; do check_directory "$dir"; done
 save_for_tools
 
+options=() adopt='' quorum='' id=$(cluster_id)
+[[ ${KAFKA_LOG4J_ROOT_LOGLEVEL:-} != @(DEBUG|TRACE|debug|trace) ]] || options+=(--debug)
+! is_on KRAFT_DISK_REPLACED || options+=(--disk-replaced)
+! is_on KRAFT_ADOPT || adopt=yes
+has controller.quorum.voters || spend KAFKA_INITIAL_CONTROLLERS
+name_ignored_variables "$id"
+
 adopt_kafka_data
-quorum=''
 [[ ${format_options[*]} == *initial-controllers* ]] || quorum=$(quorum_option)
-kraft-format format --ignore-formatted --config "$config" --cluster-id="$(cluster_id)" ${quorum:+"$quorum"} "${scram_options[@]}" "${format_options[@]}"
+env "${spent[@]}" kraft-format format --ignore-formatted --config "$config" --cluster-id="$id" ${quorum:+"$quorum"} "${scram_options[@]}" "${format_options[@]}"
 [ -z "$format_only" ] || exit 0
 run_init_scripts
 create_topics_when_ready
-
-options=()
-[[ ${KAFKA_LOG4J_ROOT_LOGLEVEL:-} != @(DEBUG|TRACE) ]] || options+=(--debug)
-[ "${KRAFT_DISK_REPLACED:-}" != true ] || options+=(--disk-replaced)
-exec kraft-server "${options[@]}" "$config"
+exec env "${spent[@]}" kraft-server "${options[@]}" "$config"

@@ -3,9 +3,33 @@
 # The node's settings while the image starts: the properties file $config, below the KAFKA_* and KRAFT_* variables.
 config=${KRAFT_HEALTH_PROPERTIES:-/dev/shm/kraft-server.properties}
 declare -A settings=() # what the file holds
+spent=()               # options of env that remove the variables which the scripts have acted on
 
 warn() { printf 'kraft: %s\n' "$*" >&2; }
 die() { warn "$*"; exit 1; }
+
+# The server names each KAFKA_ or KRAFT_ variable that sets no key, so it gets all but those that took effect here.
+spend() { spent+=("${@/#/-u}"); } # spend NAME...
+
+is_on() { # is_on NAME: the variable is true
+    local value=${!1:-}
+    spend "$1"
+    [[ ${value,,} == ?(true|false) ]] || warn "ignoring $1: write true or false"
+    [ "${value,,}" = true ]
+}
+
+# Compose files write names such as KAFKA_LISTENER_NAME_INSIDE_SCRAM-SHA-256_SASL_JAAS_CONFIG, which a shell can neither read nor remove.
+restart_with_plain_names() { # restart_with_plain_names ARGUMENT...
+    local variable name plain odd=()
+    while IFS= read -rd '' variable; do
+        name=${variable%%=*} plain=${name//-/___} plain=${plain//./_}
+        [[ $name != "$plain" && $plain =~ ^(KAFKA|KRAFT)_[A-Za-z0-9_]+$ ]] || continue
+        plain=${plain^^}
+        if [ -v "$plain" ]; then warn "ignoring $name: $plain is set too"; else export "$plain=${variable#*=}"; fi
+        odd+=("-u$name")
+    done <"/proc/$$/environ"
+    [ ${#odd[@]} = 0 ] || exec env "${odd[@]}" "$BASH" "$0" "$@"
+}
 
 properties() { # properties FILE: its entries as KEY=VALUE lines, with continued lines joined
     tr -d '\r' <"$1" | sed "1s/^"$'\xef\xbb\xbf'"//" | awk '
@@ -34,10 +58,23 @@ printenv_first() { # the value of the first of these variables that is set and n
     return 1
 }
 
+is_any_set() { # is_any_set NAME...
+    local name
+    for name; do [ ! -v "$name" ] || return 0; done
+    return 1
+}
+
+# As in the server, any run of underscores may stand for the dots, underscores and dashes of a listener's key.
 variables_of() { # variables_of KEY: sets `names` to the variables that set it, the stronger first
-    local name=${1//_/__}
-    name=${name//-/___} name=${name//[^A-Za-z0-9]/_}
-    names=("KRAFT_${name^^}" "KAFKA_${name^^}")
+    local name=${1//_/__} prefix other
+    name=${name//-/___} name=${name//[^A-Za-z0-9]/_} name=${name^^} names=()
+    for prefix in KRAFT_ KAFKA_; do
+        names+=("$prefix$name")
+        [[ $1 == listener.name.* ]] || continue
+        for other in "${!KRAFT_LISTENER_NAME_@}" "${!KAFKA_LISTENER_NAME_@}"; do
+            [[ ${other//+(_)/_} != "$prefix${name//+(_)/_}" ]] || names+=("$other")
+        done
+    done
 }
 
 get() { # get KEY: its value, with the server's order of precedence
@@ -69,7 +106,7 @@ has() { [ -n "$(get "$1")" ]; }
 is_emptied() { # is_emptied KEY: it is set, to nothing
     local names
     variables_of "$1"
-    ! has "$1" && [[ -v ${names[0]} || -v ${names[1]} || -n ${settings[$1]+set} ]]
+    ! has "$1" && { [ -n "${settings[$1]+set}" ] || is_any_set "${names[@]}"; }
 }
 default() { has "$1" || put "$1" "$2"; }
 force() { drop "$1" && put "$1" "$2"; }
@@ -122,6 +159,15 @@ data_directories() { # one per line
     items metadata.log.dir
 }
 
+jaas_file() { # the node's, from its key or from an option of the JVM; fails without one
+    local option='.*-Djava\.security\.auth\.login\.config==?([^[:space:]]+)' path
+    path=$(get kraft.sasl.jaas.file)
+    if [[ -z $path && "${JAVA_TOOL_OPTIONS:-} ${JDK_JAVA_OPTIONS:-} ${KAFKA_JVM_PERFORMANCE_OPTS:-} ${KAFKA_OPTS:-}" =~ $option ]]; then
+        path=${BASH_REMATCH[1]//[\"\']/}
+    fi
+    [ -n "$path" ] && printf '%s\n' "$path"
+}
+
 jaas_option() { # jaas_option NAME VALUE
     local value=${2//\\/\\\\}
     printf ' %s="%s"' "$1" "${value//\"/\\\"}"
@@ -145,7 +191,7 @@ client_tls_properties() { # client_tls_properties LISTENER: for a client that us
 }
 
 node_client_properties() { # node_client_properties LISTENER: the way in that brokers use
-    local protocol mechanism
+    local protocol mechanism key value
     protocol=$(protocol_of "$1") mechanism=$(get sasl.mechanism.inter.broker.protocol)
     entry security.protocol "$protocol"
     if [[ $protocol == *SSL ]]; then
@@ -153,10 +199,17 @@ node_client_properties() { # node_client_properties LISTENER: the way in that br
         entry ssl.endpoint.identification.algorithm ''
     fi
     [[ $protocol == SASL_* ]] || return 0
+    mechanism=${mechanism:-GSSAPI}
     entry sasl.mechanism "$mechanism"
+    for key in sasl.{kerberos.service.name,login.callback.handler.class} sasl.oauthbearer.{token.endpoint.url,scope,client.credentials.client.{id,secret}}; do
+        [[ $mechanism == GSSAPI && $key == *kerberos* || $mechanism == OAUTHBEARER && $key != *kerberos* ]] || continue
+        value=$(get "listener.name.${1,,}.${mechanism,,}.$key") value=${value:-$(of_listener "$1" "$key")}
+        [ -z "$value" ] || entry "$key" "$value"
+    done
     if has "listener.name.${1,,}.${mechanism,,}.sasl.jaas.config"; then
         entry sasl.jaas.config "$(get "listener.name.${1,,}.${mechanism,,}.sasl.jaas.config")"
-    else
-        entry kraft.sasl.jaas.file "$(get kraft.sasl.jaas.file | grep . || sed -E 's/.*auth.login.config==?([^ ]*).*/\1/' <<<"${KAFKA_OPTS:-}")"
+    elif value=$(jaas_file); then
+        entry kraft.sasl.jaas.file "$value"
+        entry kraft.sasl.jaas.listener "$1"
     fi
 }

@@ -74,9 +74,9 @@ int load_config(const char *path, const char *const *overrides, unsigned overrid
     struct config_values values;
     config_values_init(&values);
     int rc = load_properties(path, &values, msg);
-    config_values_add_environment(&values, environ);
     for (unsigned i = 0; rc == 0 && i < overrides_count; i++)
         rc = config_values_add_override(&values, overrides[i], msg);
+    config_values_add_environment(&values, environ);
     rc = rc ? rc : config_providers_resolve(&values, msg);
     rc = rc ? rc : server_config_make(&values, warn, out, msg);
     config_values_fini(&values);

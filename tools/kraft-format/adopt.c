@@ -102,9 +102,9 @@ static bool check_user(const struct server_config *c, struct findings *f)
 static int read_values(const struct format_options *o, struct config_values *values, struct errmsg *msg)
 {
     int rc = load_properties(o->config_path, values, msg);
-    config_values_add_environment(values, environ);
     for (unsigned i = 0; rc == 0 && i < o->overrides_count; i++)
         rc = config_values_add_override(values, o->overrides[i], msg);
+    config_values_add_environment(values, environ);
     return rc ? rc : config_providers_resolve(values, msg);
 }
 

@@ -21,12 +21,12 @@ static int read_settings(struct admin *a, struct config_values *values)
 {
     const char *file = args_value(&a->args, "config"), *override;
     int err = file ? load_properties(file, values, &a->err) : 0;
-    config_values_add_environment(values, environ);
     if (args_flag(&a->args, "timeout"))
         config_values_set(values, SLICE_LIT("kraft.store.timeout.ms"),
                           slice_str(arena_printf(&a->arena, "%d", a->timeout_ms)), CONFIG_FROM_OVERRIDE, 0);
     for (int next = 0; err == 0 && (override = args_each(&a->args, "override", &next));)
         err = config_values_add_override(values, override, &a->err);
+    config_values_add_environment(values, environ);
     return err != 0 ? err : config_providers_resolve(values, &a->err);
 }
 

@@ -148,7 +148,7 @@ static void variables_map_as_the_apache_image_does(void **state)
     struct config_values v;
     config_values_init(&v);
     config_values_add_environment(&v, (char *const *)(uintptr_t)environment);
-    assert_null(config_values_find(&v, SLICE_LIT("a.b_c-d"))); // no such key, and none near
+    assert_true(slice_equal_str(config_values_get(&v, "a.b_c-d"), "")); // no such key, so no value is kept
     assert_true(slice_equal_str(config_values_get(&v, "kraft.network.loops"), "3"));
     assert_true(slice_equal_str(config_values_get(&v, "listener.name.ext_1.ssl.key.password"), "x"));
     config_values_fini(&v);
