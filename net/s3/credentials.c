@@ -20,11 +20,9 @@
 #define LIFETIME_MS_MAX ((time_ms)24 * 3600 * 1000)
 #define WAIT_US 20000 // between looks at another thread's refresh
 
-enum source { SOURCE_CONFIG, SOURCE_FILE, SOURCE_LOOKUP, SOURCE_ENVIRONMENT, SOURCE_PROFILE };
-
 struct credentials_cache {
     const struct store_config *config;
-    enum source source;
+    enum credentials_kind source;
     struct strbuf path;         // of SOURCE_FILE and SOURCE_PROFILE
     struct strbuf second_path;  // of SOURCE_PROFILE
     struct strbuf description;  // of the source
@@ -174,9 +172,16 @@ void credentials_cache_free(struct credentials_cache *cache)
     mem_free(cache);
 }
 
-bool credentials_are_from_profile(const struct credentials_cache *cache)
+enum credentials_kind credentials__kind(const struct credentials_cache *cache)
 {
-    return cache->source == SOURCE_PROFILE;
+    return cache->source;
+}
+
+const char *credentials__file(const struct credentials_cache *cache, unsigned index)
+{
+    if (index > 1)
+        return NULL;
+    return index == 0 ? cache->path.data : cache->second_path.data;
 }
 
 const char *credentials_source(const struct credentials_cache *cache)

@@ -19,13 +19,14 @@ struct credentials {
     time_ms expires;                     // 0: unknown
 };
 
+enum credentials_kind { SOURCE_CONFIG, SOURCE_FILE, SOURCE_LOOKUP, SOURCE_ENVIRONMENT, SOURCE_PROFILE };
+
 struct credentials_cache;
 
 // Reads nothing yet. `config` has a region and outlives the cache.
 struct credentials_cache *credentials_cache_new(const struct store_config *config);
 void credentials_cache_free(struct credentials_cache *cache);
-const char *credentials_source(const struct credentials_cache *cache);    // for messages
-bool credentials_are_from_profile(const struct credentials_cache *cache); // the user's AWS profile files
+const char *credentials_source(const struct credentials_cache *cache); // for messages
 
 // Any thread; may block. If a refresh fails, the old credentials serve. Only S3 decides that they have
 // expired: this machine's clock may be wrong, and AWS extends an instance's credentials while it cannot renew
@@ -41,6 +42,12 @@ int credentials__set(struct credentials *out, struct slice access_key, struct sl
 int credentials__set_expiry(struct credentials *out, const char *text, struct errmsg *msg); // NULL: none
 int credentials__read_file(const char *path, struct strbuf *out, struct errmsg *msg);       // as UTF-8
 int credentials__from_file(const char *path, struct credentials *out, struct errmsg *msg);
+// Calls `unread` for each setting of the profile in use that is no key or token. Errors are left to the
+// reader.
+void credentials__each_unread(const char *path, void *data,
+                              void (*unread)(void *data, struct slice key, struct slice value));
+enum credentials_kind credentials__kind(const struct credentials_cache *cache);
+const char *credentials__file(const struct credentials_cache *cache, unsigned index); // NULL after the last
 int credentials__from_json(struct slice text, struct credentials *out, struct errmsg *msg);
 const char *credentials__variable(const char *name); // NULL if empty
 int credentials__lookup(const struct store_config *config, struct http_cancel cancel, struct credentials *out,

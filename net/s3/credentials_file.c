@@ -101,36 +101,56 @@ static struct slice property_value(struct slice text, struct arena *arena)
     return slice_of(plain, len);
 }
 
-static void read_setting(struct slice line, struct slice fields[FIELDS], struct arena *arena)
-{
-    line = without_word(line, "export");
-    struct slice key = config_trim(take_until(&line, "=:")), value = config_trim(line);
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (!text_equal_fold(key, names[i].name))
-            continue;
-        if (names[i].field == OTHER_METHOD)
-            fields[OTHER_METHOD] = key;
-        else
-            fields[names[i].field] =
-                strchr(names[i].name, '.') ? property_value(value, arena) : profile_value(value);
-    }
-}
+// A walk through the settings above the first section, where a properties file has them, and in one profile.
+struct settings {
+    struct slice rest; // of the file
+    const char *profile;
+    enum { ABOVE_SECTIONS, IN_PROFILE, IN_OTHER } place;
+    struct slice key, value; // of the current setting
+};
 
-// Keys above the first section, where a properties file has them, count if the profile has none.
-static int from_profile(struct slice file, const char *profile, struct credentials *out, struct errmsg *msg)
+static bool next_setting(struct settings *s)
 {
-    struct slice top[FIELDS] = {0}, own[FIELDS] = {0}, *fields = top;
-    struct arena arena;
-    arena_init(&arena);
-    while (file.len > 0) {
-        struct slice line = config_trim(take_until(&file, "\r\n"));
-        if (line.len > 0 && line.data[0] == '[') {
+    while (s->rest.len > 0) {
+        struct slice line = config_trim(take_until(&s->rest, "\r\n"));
+        if (line.len == 0 || strchr("#;!", line.data[0]))
+            continue;
+        if (line.data[0] == '[') {
             (void)take_until(&line, "[");
             struct slice name = without_quotes(without_word(config_trim(take_until(&line, "]")), "profile"));
-            fields = slice_equal_str(name, profile) ? own : NULL;
-        } else if (fields) {
-            read_setting(line, fields, &arena);
+            s->place = slice_equal_str(name, s->profile) ? IN_PROFILE : IN_OTHER;
+        } else if (s->place != IN_OTHER) {
+            line = without_word(line, "export");
+            s->key = config_trim(take_until(&line, "=:"));
+            s->value = config_trim(line);
+            return true;
         }
+    }
+    return false;
+}
+
+static enum field field_of(struct slice key) // FIELDS if it is none
+{
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (text_equal_fold(key, names[i].name))
+            return names[i].field;
+    return FIELDS;
+}
+
+// Keys above the first section count if the profile has none.
+static int from_profile(struct slice file, const char *profile, struct credentials *out, struct errmsg *msg)
+{
+    struct slice top[FIELDS] = {0}, own[FIELDS] = {0}, *fields;
+    struct arena arena;
+    arena_init(&arena);
+    for (struct settings s = {.rest = file, .profile = profile}; next_setting(&s);) {
+        enum field field = field_of(s.key);
+        fields = s.place == IN_PROFILE ? own : top;
+        if (field == OTHER_METHOD)
+            fields[field] = s.key;
+        else if (field != FIELDS)
+            fields[field] =
+                memchr(s.key.data, '.', s.key.len) ? property_value(s.value, &arena) : profile_value(s.value);
     }
     fields = own[ACCESS_KEY].len > 0 || own[OTHER_METHOD].len > 0 ? own : top;
     int err = fields[ACCESS_KEY].len == 0 && fields[OTHER_METHOD].len > 0
@@ -143,20 +163,45 @@ static int from_profile(struct slice file, const char *profile, struct credentia
     return err;
 }
 
-int credentials__from_file(const char *path, struct credentials *out, struct errmsg *msg)
+static void name_profile(char name[CREDENTIALS_KEY_BYTES])
 {
     const char *profile = credentials__variable("AWS_PROFILE");
     profile = profile ? profile : credentials__variable("AWS_DEFAULT_PROFILE");
-    char name[CREDENTIALS_KEY_BYTES];
-    (void)snprintf(name, sizeof name, SLICE_FMT,
+    (void)snprintf(name, CREDENTIALS_KEY_BYTES, SLICE_FMT,
                    SLICE_ARG(config_trim(slice_str(profile ? profile : "default"))));
+}
+
+static bool is_json(struct slice file)
+{
+    return file.len > 0 && file.data[0] == '{';
+}
+
+int credentials__from_file(const char *path, struct credentials *out, struct errmsg *msg)
+{
+    char name[CREDENTIALS_KEY_BYTES];
+    name_profile(name);
     struct strbuf text = {0};
     int err = credentials__read_file(path, &text, msg);
     struct slice file = config_trim(strbuf_slice(&text));
     if (err == 0)
-        err = file.len > 0 && file.data[0] == '{' ? credentials__from_json(file, out, msg)
-                                                  : from_profile(file, name, out, msg);
+        err = is_json(file) ? credentials__from_json(file, out, msg) : from_profile(file, name, out, msg);
     out->expires = 0; // a file is read again soon in any case
     strbuf_fini(&text);
     return err;
+}
+
+void credentials__each_unread(const char *path, void *data,
+                              void (*unread)(void *data, struct slice key, struct slice value))
+{
+    char name[CREDENTIALS_KEY_BYTES];
+    name_profile(name);
+    struct strbuf text = {0};
+    struct errmsg msg;
+    int err = credentials__read_file(path, &text, &msg);
+    struct settings s = {.rest = config_trim(strbuf_slice(&text)), .profile = name};
+    bool has_settings = err == 0 && !is_json(s.rest);
+    while (has_settings && next_setting(&s))
+        if (field_of(s.key) >= OTHER_METHOD && s.value.len > 0)
+            unread(data, s.key, profile_value(s.value));
+    strbuf_fini(&text);
 }

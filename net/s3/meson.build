@@ -3,6 +3,7 @@
 store_deps = [http_client_dep, library_dep, storage_dep, config_dep, crypto_dep, jansson_dep, threads_dep]
 store_lib = static_library('store', files(
     '../store_open.c',
+    'aws_settings.c',
     'credentials.c',
     'credentials_file.c',
     'credentials_lookup.c',

@@ -10,6 +10,7 @@
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
+#include "net/s3/aws_settings.h"
 #include "net/s3/s3_request.h"
 #include "net/s3/sigv4.h"
 #include "net/s3/xml.h"
@@ -319,31 +320,6 @@ static void choose_address(struct s3_store *s3)
     s3->bucket_path = c->path_style ? arena_printf(arena, "%s/%s", path, c->bucket) : path;
 }
 
-// Following these would move an existing cluster's objects or change its signatures, so they are only named.
-static const char *name_ignored(struct s3_store *s3, bool has_region)
-{
-    const struct store_config *c = &s3->config;
-    const struct {
-        const char *variable, *in_use, *key;
-    } rows[] = {{"AWS_ENDPOINT_URL_S3", c->endpoint, "rsm.config.storage.s3.endpoint.url"},
-                {"AWS_ENDPOINT_URL", c->endpoint, "rsm.config.storage.s3.endpoint.url"},
-                {"AWS_DEFAULT_REGION", c->region, "rsm.config.storage.s3.region"},
-                {"AWS_CA_BUNDLE", c->ca_file, "kraft.store.ca.file"}};
-    const char *text = "";
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        const char *value = credentials__variable(rows[i].variable);
-        if (value && (!rows[i].in_use || strcmp(value, rows[i].in_use) != 0))
-            text = arena_printf(&s3->arena, "%s; %s has no effect: only %s counts", text, rows[i].variable,
-                                rows[i].key);
-    }
-    if (!has_region && credentials_are_from_profile(s3->credentials))
-        text = arena_printf(&s3->arena,
-                            "%s; a profile's region and endpoint_url have no effect: the region is %s unless "
-                            "rsm.config.storage.s3.region is set",
-                            text, c->region);
-    return *text ? text + strlen("; ") : NULL;
-}
-
 struct object_store *s3_store_open(const struct store_config *config, struct arena *arena)
 {
     struct s3_store *s3 = mem_zalloc(sizeof *s3);
@@ -353,15 +329,14 @@ struct object_store *s3_store_open(const struct store_config *config, struct are
     *c = *config;
     if (!c->region)
         c->region = credentials__variable("AWS_REGION");
-    bool has_region = c->region != NULL;
-    if (!has_region)
+    if (!c->region)
         c->region = "us-east-1";
     choose_address(s3);
     s3->prefix = c->prefix ? arena_printf(&s3->arena, "%s/", c->prefix) : "";
     s3->credentials = credentials_cache_new(c);
     s3->description = arena_printf(&s3->arena, "%s, region %s, credentials from %s", s3->origin, c->region,
                                    credentials_source(s3->credentials));
-    s3->ignored = name_ignored(s3, has_region);
+    s3->ignored = aws_settings_name_ignored(c, s3->credentials, &s3->arena);
     mutex_init(&s3->sessions_lock, LOCK_S3_SESSIONS);
     object_store_init(
         &s3->store, &s3_ops,

@@ -180,7 +180,7 @@ def test_settings_without_effect_are_named_wherever_they_come_from(run_check, cl
     for done in (server, run_check(settings, *option, **environment)):
         assert done.returncode == 0 and re.findall(r'warning: (?:unknown )?key (\S+)', done.stdout + done.stderr) == [
             'rsm.config.chunk.size', 'rsm.config.storage.backend.class', 'rsm.config.storage.aws.credentials.file',
-            'rsm.config.compression.enabled', 'kraft.store.sse.algoritm', 'rsm.config.fetch.chunk.cache.size']
+            'rsm.config.fetch.chunk.cache.size', 'rsm.config.compression.enabled', 'kraft.store.sse.algoritm']
     s3.requests.clear()
     assert 'does not encrypt' in run_check(s3.settings(), KAFKA_RSM_CONFIG_ENCRYPTION_ENABLED='true').stderr and not s3.requests
 
@@ -220,6 +220,21 @@ def test_settings_of_aws_tools_that_are_not_followed_are_named(run_check, s3, tm
     (tmp_path / '.aws').mkdir()
     (tmp_path / '.aws/config').write_text(f'[default]\nregion=eu-north-1\naws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY}\n')
     assert "a profile's region" in run_check(settings | NO_KEYS | {'rsm.config.storage.s3.region': None}).stderr
+
+
+def test_a_role_that_is_not_assumed_is_named_without_its_value(run_check, s3, tmp_path):
+    keys, settings = f'aws_access_key_id={ACCESS_KEY}\naws_secret_access_key={SECRET_KEY}\n', s3.settings() | NO_KEYS
+    credentials, config = tmp_path / '.aws/credentials', tmp_path / '.aws/config'
+    credentials.parent.mkdir()
+    credentials.write_text(f'[default]\n{keys}# role_arn=a\noutput=json\n[other]\nrole_arn=a\n')
+    assert 'no effect' not in run_check(settings, AWS_PAGER='less', AWS_PROFILE='default', AWS_ROLE_ARN='').stderr
+    credentials.write_text(f'[default]\n{keys}role_arn=hidden\nHidden0Key:hidden\n')
+    config.write_text('[default]\ncredential_process=hidden\nuse_fips_endpoint=hidden\n')
+    done = run_check(settings, AWS_ROLE_ARN='hidden', AWS_CONTAINER_CREDENTIALS_RELATIVE_URI='hidden')
+    assert done.returncode == 0 and 'hidden' not in done.stderr.lower()
+    assert re.findall(r'(\w+)(?: in \S+)? has no effect', done.stderr) == [
+        'role_arn', 'line', 'credential_process', 'use_fips_endpoint', 'AWS_ROLE_ARN', 'AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']
+    assert 'AWS_PROFILE has no effect' in run_check(s3.settings(), AWS_PROFILE='other').stderr
 
 
 @pytest.mark.parametrize('ahead, refusal, warning', [(7200, error(403, 'RequestTimeTooSkewed'), "behind the store's"),
