@@ -16,6 +16,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tools/kraft-server/systemd.h"
+
 #define LINE_BYTES 1536                        // time, level, component, message, fields, newline
 #define ORDINARY_BYTES ((size_t)1 << 20)       // beyond this, only audit lines and rare ones are queued
 #define AUDIT_BYTES ((size_t)4 << 20)          // beyond this, only rare ones
@@ -59,13 +61,14 @@ static void replace_controls(unsigned char *text, size_t len)
     }
 }
 
-static size_t format_line(const struct log_line *line, char buf[LINE_BYTES])
+static size_t format_line(const struct log_line *line, bool journal, char buf[LINE_BYTES])
 {
     struct timespec now;
     struct tm tm;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     (void)gmtime_r(&now.tv_sec, &tm);
-    size_t n = strftime(buf, LINE_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
+    size_t n = (size_t)snprintf(buf, LINE_BYTES, "%s", systemd_priority(journal, line->level));
+    n += strftime(buf + n, LINE_BYTES - n, "%Y-%m-%dT%H:%M:%S", &tm);
     int more = snprintf(buf + n, LINE_BYTES - n, ".%03ldZ %-5s %s: %s%s%s", now.tv_nsec / 1000000,
                         log_level_name(line->level), line->component, line->message,
                         line->fields[0] ? " " : "", line->fields);
@@ -91,7 +94,7 @@ static void note_loss(struct log_lines *l, _Atomic int64_t *counter)
 static bool enqueue(struct log_lines *l, const struct log_line *line)
 {
     char buf[LINE_BYTES];
-    size_t len = format_line(line, buf);
+    size_t len = format_line(line, l->journal, buf);
     bool audit = buf[len - 1] == AUDIT_END;
     bool fits = l->used + len <= (audit ? AUDIT_BYTES : ORDINARY_BYTES);
     if (l->used + len <= ORDINARY_BYTES) {
@@ -263,6 +266,7 @@ int log_lines_open(struct log_lines *l, const char *path, bool debug)
     l->fd = path ? open_file(path) : STDERR_FILENO;
     if (l->fd < 0)
         return errno;
+    l->journal = systemd_is_journal(l->fd);
     l->queue = mmap(NULL, QUEUE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (l->queue == MAP_FAILED)
         return errno;

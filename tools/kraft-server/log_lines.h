@@ -11,6 +11,7 @@ struct log_lines {
     struct log_sink sink;     // first member
     const char *path;         // file; NULL: stderr
     int fd;                   // where lines go; the same for the whole run
+    bool journal;             // it leads to systemd's journal
     struct log_losses losses; // since the start
 
     pthread_mutex_t mutex;          // guards the rest; never held during a write

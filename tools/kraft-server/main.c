@@ -82,7 +82,8 @@ static int fail(int status, const struct errmsg *msg)
 {
     if (program.log.sink.write)
         log_lines_flush(&program.log);
-    fprintf(stderr, "kraft-server: %s\n", msg->text);
+    fprintf(stderr, "%skraft-server: %s\n",
+            systemd_priority(systemd_is_journal(STDERR_FILENO), LOG_LEVEL_ERROR), msg->text);
     return status;
 }
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -26,12 +27,34 @@ void systemd_notify(const char *state)
     (void)close(fd);
 }
 
+// Children inherit the variable, so it counts only for the very stream that it names.
+bool systemd_is_journal(int fd)
+{
+    const char *named = getenv("JOURNAL_STREAM");
+    struct stat stream;
+    if (!named || fstat(fd, &stream) != 0)
+        return false;
+    char actual[sizeof "18446744073709551615:18446744073709551615"];
+    (void)snprintf(actual, sizeof actual, "%llu:%llu", (unsigned long long)stream.st_dev,
+                   (unsigned long long)stream.st_ino);
+    return strcmp(named, actual) == 0;
+}
+
+const char *systemd_priority(bool journal, enum log_level level)
+{
+    static const char *const prefixes[] = {[LOG_LEVEL_ERROR] = "<3>",
+                                           [LOG_LEVEL_WARN] = "<4>",
+                                           [LOG_LEVEL_INFO] = "<6>",
+                                           [LOG_LEVEL_DEBUG] = "<7>"};
+    return journal ? prefixes[level] : "";
+}
+
 static void check_directory(const char *path)
 {
     if (access(path, W_OK) != 0 && errno == EROFS)
         fprintf(stderr,
-                "kraft-server: %s is read-only; add ReadWritePaths=%s to the unit with 'systemctl edit'\n",
-                path, path);
+                "%skraft-server: %s is read-only; add ReadWritePaths=%s to the unit with 'systemctl edit'\n",
+                systemd_priority(systemd_is_journal(STDERR_FILENO), LOG_LEVEL_ERROR), path, path);
 }
 
 void systemd_check_directories(const struct server_config *c)

@@ -33,6 +33,18 @@ def test_systemd_is_notified_when_the_node_serves_and_stops(cluster, abstract):
     assert 'Transitioning from RECOVERY to RUNNING' in node.log_tail(200)
 
 
+@pytest.mark.parametrize('is_journal', [True, False])
+def test_lines_for_the_journal_begin_with_their_priority(cluster, tmp_path, is_journal):
+    node = cluster.add(1, extra={'no.such.key': 1})
+    node.write_config()
+    with (tmp_path / 'stream').open('w') as stream:
+        identity = os.fstat(stream.fileno())
+        subprocess.run([node.program, node.config], stderr=stream, env={'JOURNAL_STREAM': f'{identity.st_dev}:{identity.st_ino + (not is_journal)}'}, timeout=30)
+    text = (tmp_path / 'stream').read_text()
+    warning, error = ('<4>', '<3>') if is_journal else ('', '')
+    assert re.search(rf'^{warning}\d\S+ WARN .*no.such.key', text, re.M) and re.search(rf'^{error}kraft-server: ', text, re.M)
+
+
 @pytest.mark.slow
 def test_a_node_without_a_quorum_does_not_hold_up_the_boot(cluster):
     path = os.path.join(cluster.root, 'notify')
