@@ -6,7 +6,8 @@
 #   from other machines     start with KRAFT_HOST=<this machine's IP address>, then use that address and port 9092
 #   console and metrics     http://localhost:9404
 #
-# Topics get three replicas, and acks=all needs two of them. `down` keeps the data; `down -v` deletes it.
+# Topics get three replicas, and acks=all needs two of them.
+# Stop it with `docker compose --profile spare down`, which reaches kafka-4 too. That keeps the data; `-v` deletes it.
 
 x-node: &node
   image: kraft
