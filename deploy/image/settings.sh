@@ -27,7 +27,7 @@ restart_with_plain_names() { # restart_with_plain_names ARGUMENT...
         plain=${plain^^}
         if [ -v "$plain" ]; then warn "ignoring $name: $plain is set too"; else export "$plain=${variable#*=}"; fi
         odd+=("-u$name")
-    done <"/proc/$$/environ"
+    done </proc/self/environ
     [ ${#odd[@]} = 0 ] || exec env "${odd[@]}" "$BASH" "$0" "$@"
 }
 
