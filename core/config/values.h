@@ -41,8 +41,8 @@ void config_values_set(struct config_values *v, struct slice key, struct slice v
 // Adds what a properties file says. ERR_INVALID as properties_parse.
 int config_values_add_file(struct config_values *v, struct slice text, struct errmsg *msg);
 // Adds KAFKA_ and KRAFT_ variables: the rest of the name in lower case, "_" for ".", "__" for "_", "___" for
-// "-". Variables that Kafka's scripts use for themselves (KAFKA_HEAP_OPTS, ...) and names that are no key and
-// near none are left out, except those of the object store.
+// "-". Harmless ones (KAFKA_HEAP_OPTS, ...) are left out, and one that is no key gets no value. Overrides
+// stay. Call it last: listeners' variables are matched with the listeners that are known by then.
 void config_values_add_environment(struct config_values *v, char *const *environment);
 // Adds "key=value" of the command line. ERR_INVALID without "=".
 int config_values_add_override(struct config_values *v, const char *text, struct errmsg *msg);

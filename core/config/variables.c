@@ -4,7 +4,6 @@
 #include "core/config/variables.h"
 
 #include <ctype.h>
-#include <fnmatch.h>
 
 #include "core/base/strbuf.h"
 #include "core/config/java_options.h"
@@ -16,7 +15,7 @@
 #define PREFIX_BYTES 6 // of KAFKA_ and of KRAFT_
 
 static const char *const harmless[] = {
-    // for the JVM, for Kafka's scripts and for other images, where they choose nothing that Kraft could
+    // for the JVM, Kafka's scripts and other images
     "KAFKA_CLUSTER_ID", "KAFKA_DEBUG", "KAFKA_ENABLE_KRAFT", "KAFKA_GC_LOG_OPTS", "KAFKA_HEAP_OPTS",
     "KAFKA_HOME", "KAFKA_JMX_*", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_LOG4J_*", "KAFKA_OPTS",
     "KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_VERSION",
@@ -24,17 +23,33 @@ static const char *const harmless[] = {
     "KRAFT_BOOTSTRAP_SERVER", "KRAFT_COMMAND_CONFIG", "KRAFT_HEALTH_PROPERTIES", "KRAFT_PROFILE",
     "KRAFT_HOST", "KRAFT_SECRETS", "KRAFT_BUILD", "KRAFT_KEEP", "KRAFT_SEED", "KRAFT_SHARED", "KRAFT_*TOOLS",
     // from Kubernetes and Docker's links, for a service whose name starts with kafka or kraft
-    "*_SERVICE_HOST", "*_SERVICE_PORT", "*_SERVICE_PORT_*", "*_PORT_[0-9]*_TCP*", "*_PORT_[0-9]*_UDP*",
-    "*_PORT_[0-9]*_SCTP*"};
+    "*_SERVICE_HOST", "*_SERVICE_PORT", "*_SERVICE_PORT_*", "*_PORT_*_TCP*", "*_PORT_*_UDP*",
+    "*_PORT_*_SCTP*"};
 
 struct variable {
     const char *name, *value;
     struct slice key; // as the name spells it
 };
 
+// A '*' in the pattern stands for any text.
 static bool matches(const char *pattern, const char *text)
 {
-    return fnmatch(pattern, text, 0) == 0;
+    const char *after_star = NULL, *resume = NULL;
+    while (*text) {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            resume = text;
+        } else if (*pattern == *text) {
+            pattern++;
+            text++;
+        } else if (after_star) {
+            pattern = after_star;
+            text = ++resume;
+        } else {
+            return false;
+        }
+    }
+    return pattern[strspn(pattern, "*")] == '\0';
 }
 
 // A service's link also has NAME_PORT, which only its value tells from the old key `port`.
