@@ -22,7 +22,8 @@ SERVICE_LINKS = {'KAFKA_SERVICE_HOST': '10.0.0.1', 'KAFKA_SERVICE_PORT': '9092',
 
 
 def check_config(*options, **variables):
-    done = subprocess.run([kraft.tool('kraft-server'), '--check-config', '/dev/null', *options], env=NODE | variables, capture_output=True, text=True, timeout=30)
+    done = subprocess.run([kraft.tool('kraft-server'), '--check-config', '/dev/null', *options], env=NODE | variables,
+                          capture_output=True, text=True, timeout=30)
     return done.stdout + done.stderr
 
 
@@ -78,7 +79,8 @@ def test_a_bootstrap_server_with_a_listeners_name_is_explained():
     assert 'write host:9093, without' in check_config(KAFKA_CONTROLLER_QUORUM_VOTERS='', KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS='CONTROLLER://host:9093')
 
 
-@pytest.mark.parametrize('variable', ['KAFKA_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH', 'KAFKA_CFG_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH', 'KAFKA_TLS_SSL_HOST_CLIENT_AUTH'])
+@pytest.mark.parametrize('variable', ['KAFKA_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH', 'KAFKA_CFG_LISTENER_NAME_SSL_HOST_SSL_CLIENT_AUTH',
+                                      'KAFKA_TLS_SSL_HOST_CLIENT_AUTH'])
 def test_a_listener_with_an_underscore_demands_certificates(cluster, tmp_path, variable):
     node, authority, outside = cluster.add(1), certificates.Authority(tmp_path), f'{kraft.HOST}:{kraft.free_ports(1)[0]}'
     identity = authority.issue('node')
@@ -107,9 +109,11 @@ def test_topics_are_created_with_the_nodes_login_wherever_it_is(cluster, tmp_pat
     if jaas_file:
         (tmp_path / 'jaas').write_text(jaas_file)
         variables = {'KAFKA_OPTS': f'-Djava.security.auth.login.config={tmp_path}/jaas -Xmx1g'}
-    image.start_like_a_container(node, '--format-option=--add-scram=SCRAM-SHA-256=[name=node,password=secret]', **image.variables(node, 'KAFKA_') | variables | {
+    add_user = '--format-option=--add-scram=SCRAM-SHA-256=[name=node,password=secret]'
+    image.start_like_a_container(node, add_user, **image.variables(node, 'KAFKA_') | variables | {
         'KAFKA_LISTENERS': f'PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap},IN_SIDE://{node.host}:{kraft.free_ports(1)[0]}',
-        'KAFKA_LISTENER_SECURITY_PROTOCOL_MAP': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,IN_SIDE:SASL_PLAINTEXT', 'KAFKA_INTER_BROKER_LISTENER_NAME': 'IN_SIDE',
+        'KAFKA_LISTENER_SECURITY_PROTOCOL_MAP': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,IN_SIDE:SASL_PLAINTEXT',
+        'KAFKA_INTER_BROKER_LISTENER_NAME': 'IN_SIDE',
         'KAFKA_SASL_ENABLED_MECHANISMS': mechanism, 'KAFKA_SASL_MECHANISM_INTER_BROKER_PROTOCOL': mechanism, 'KAFKA_CREATE_TOPICS': 'orders:1:1'})
     kraft.wait_for('the topic', lambda: 'orders' in quorum.topics(node), step=0.1)
     assert '(from K' not in node.log_tail(100) and 'kraft-admin:' not in node.log_tail(100)
@@ -135,7 +139,8 @@ def own_containers():
                             'KAFKA_LISTENERS': f'{protocol}://:9092,EXTERNAL://:9094' if role == 'broker' else 'CONTROLLER://:9093',
                             'KAFKA_CONTROLLER_QUORUM_VOTERS': f'{1 + (role == "broker")}@localhost:9093',
                             'KAFKA_LISTENER_NAME_EXTERNAL_SASL_ENABLED_MECHANISMS': 'SCRAM-SHA-256,SCRAM-SHA-512',
-                            **{f'KAFKA_{peer}_{part}': 'kraft-node' for peer in ('INTER_BROKER', 'CONTROLLER') for part in ('USER', 'PASSWORD')}}, id=f'chart-{role}')
+                            **{f'KAFKA_{peer}_{part}': 'kraft-node' for peer in ('INTER_BROKER', 'CONTROLLER') for part in ('USER', 'PASSWORD')}},
+                           id=f'chart-{role}')
 
 
 @pytest.mark.parametrize('variables', list(own_containers()))
