@@ -129,7 +129,7 @@ test | extended)
     ;;
 esac
 if [ "$1" = extended ]; then
-    packages="$packages prometheus chromium-driver"
+    packages="$packages prometheus chromium-driver python3-dev"
     have npm || packages="$packages nodejs npm"
 fi
 # shellcheck disable=SC2086

@@ -3,13 +3,13 @@
 subdir('lint')
 
 cli_lib = static_library('cli',
-  files('cli/args.c', 'cli/client_properties.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c',
+  files('cli/args.c', 'cli/client_keys.c', 'cli/client_properties.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c',
         'cli/load_config.c', 'cli/man_page.c', 'cli/named_file.c', 'cli/operands.c', 'cli/suggestion.c',
         'cli/terminal.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
-  dependencies: [config_dep, base_dep])
-cli_dep = declare_dependency(link_with: cli_lib, dependencies: [config_dep, base_dep])
+  dependencies: [security_dep, config_dep, base_dep])
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: [security_dep, config_dep, base_dep])
 
 kraft_dump = executable('kraft-dump',
   files('kraft-dump/decode.c', 'kraft-dump/file.c', 'kraft-dump/indexes.c', 'kraft-dump/log.c', 'kraft-dump/main.c',

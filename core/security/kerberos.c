@@ -4,7 +4,7 @@
 
 #include <strings.h>
 
-#include "core/security/scan.h"
+#include "core/security/audit.h"
 
 #define NO_SECURITY_LAYER SLICE_LIT("\1\0\0\0") // a bit for each layer, then the size of their buffer
 #define KEYTAB_OPTIONS "useKeyTab=true keyTab=\"FILE\" principal=\"NAME@REALM\""
@@ -33,25 +33,101 @@ static int read_service(const struct sasl_config *c, struct kerberos_login *logi
     return 0;
 }
 
+// Takes the first principal that is named, and warns of the others.
+static const char *read_principal(const struct sasl_config *c)
+{
+    struct slice property = c->system->property(SLICE_LIT("sun.security.krb5.principal"));
+    const struct {
+        const char *setting, *name;
+    } sources[] = {
+        {"the JAAS option principal", jaas_option(c->jaas, "principal")},
+        {"sasl.kerberos.principal", c->listener ? NULL : sasl_config_text(c, "sasl.kerberos.principal")},
+        {"-Dsun.security.krb5.principal",
+         property.len > 0 ? arena_printf(c->arena, SLICE_FMT, SLICE_ARG(property)) : NULL}};
+    const char *principal = NULL;
+    for (size_t i = 0; i < sizeof sources / sizeof *sources; i++) {
+        principal = principal ? principal : sources[i].name;
+        if (sources[i].name && strcmp(sources[i].name, principal) != 0)
+            settings_review_warn(c->review, "%s has no effect: the login is that of %s", sources[i].setting,
+                                 AUDIT_TEXT(slice_str(principal)));
+    }
+    return principal;
+}
+
+// Java drops these types from a name, in any case.
+static const char *without_file_type(const char *name)
+{
+    static const char *const types[] = {"FILE:", "WRFILE:", "ANY:FILE:", "SRVTAB:"};
+    for (size_t i = 0; name && i < sizeof types / sizeof *types; i++)
+        if (strncasecmp(name, types[i], strlen(types[i])) == 0)
+            return name + strlen(types[i]);
+    return name;
+}
+
+// Where no keytab is named, Java also looks in the home directory.
+static int check_keytab(const struct sasl_config *c, struct kerberos_login *login, struct errmsg *msg)
+{
+    int err = c->system->kerberos->check(login, msg);
+    if (err != ERR_INVALID || login->keytab)
+        return err;
+    struct kerberos_login at_home = *login;
+    struct slice home = c->system->property(SLICE_LIT("user.home"));
+    at_home.keytab = arena_printf(c->arena, SLICE_FMT "/krb5.keytab", SLICE_ARG(home));
+    if (c->system->kerberos->check(&at_home, NULL) != 0)
+        return err;
+    *login = at_home;
+    return 0;
+}
+
+// As in Java, a login that may use the ticket cache needs no keytab.
+static int check_login(const struct sasl_config *c, struct kerberos_login *login, struct errmsg *msg)
+{
+    struct errmsg why = {""};
+    if (!login->use_cache)
+        return check_keytab(c, login, msg);
+    int err = c->system->kerberos->check(&(struct kerberos_login){.use_cache = true}, msg);
+    if (err != 0 || !login->use_keytab || check_keytab(c, login, &why) == 0)
+        return err;
+    if (login->keytab) // it may appear later, so it stays in use
+        settings_review_warn(c->review, "%s, so the login needs the tickets from kinit", why.text);
+    else
+        login->use_keytab = false;
+    return 0;
+}
+
+static int read_login(const struct sasl_config *c, struct kerberos_login *out, struct errmsg *msg)
+{
+    *out = (struct kerberos_login){.principal = read_principal(c),
+                                   .use_cache = option_is(c, "useTicketCache", "true"),
+                                   .keytab = without_file_type(jaas_option(c->jaas, "keyTab")),
+                                   .cache = without_file_type(jaas_option(c->jaas, "ticketCache"))};
+    out->use_keytab = out->principal &&
+                      (out->keytab ? !option_is(c, "useKeyTab", "false") : option_is(c, "useKeyTab", "true"));
+    if (!out->use_keytab && !out->use_cache)
+        return sasl_config_lacks(c, "a keytab and a principal", KEYTAB_OPTIONS, msg);
+    if (out->keytab && !out->use_keytab)
+        settings_review_warn(c->review, "the JAAS option keyTab has no effect without useKeyTab=true and a "
+                                        "principal, so the login uses the tickets from kinit");
+    if (out->cache && !out->use_cache)
+        settings_review_warn(c->review,
+                             "the JAAS option ticketCache has no effect without useTicketCache=true");
+    return read_service(c, out, msg);
+}
+
 int kerberos_login_read(const struct sasl_config *c, struct kerberos_login *out, struct errmsg *msg)
 {
-    *out = (struct kerberos_login){.principal = jaas_option(c->jaas, "principal"),
-                                   .keytab = jaas_option(c->jaas, "keyTab"),
-                                   .cache = jaas_option(c->jaas, "ticketCache")};
-    out->use_keytab = out->keytab ? !option_is(c, "useKeyTab", "false") : option_is(c, "useKeyTab", "true");
-    if (out->use_keytab ? !out->principal : !option_is(c, "useTicketCache", "true"))
-        return sasl_config_lacks(c, "a keytab and a principal", KEYTAB_OPTIONS, msg);
-    int err = read_service(c, out, msg);
-    return err ? err : c->system->kerberos->check(out, msg);
+    int err = read_login(c, out, msg);
+    return err ? err : check_login(c, out, msg);
 }
 
 int kerberos_acceptor_init(struct kerberos_acceptor *a, const struct sasl_config *c, struct errmsg *msg)
 {
-    int err = kerberos_login_read(c, &a->login, msg);
+    int err = read_login(c, &a->login, msg);
+    if (err == 0 && !a->login.use_keytab)
+        err = sasl_config_lacks(c, "a keytab to accept logins", KEYTAB_OPTIONS, msg);
+    err = err ? err : check_keytab(c, &a->login, msg);
     if (err != 0)
         return err;
-    if (!a->login.use_keytab)
-        return sasl_config_lacks(c, "a keytab to accept logins", KEYTAB_OPTIONS, msg);
     a->system = c->system->kerberos;
     a->rules = sasl_config_text(c, "sasl.kerberos.principal.to.local.rules");
     if (!a->rules)
@@ -75,14 +151,15 @@ static int decline_layers(struct kerberos_exchange *x, struct arena *arena, stru
     return slice_is_null(*reply) ? err_set(msg, ERR_LOGIN, "a message could not be signed") : 0;
 }
 
-// `rest` takes what follows the layers.
+// A client's authorization id follows the layers. As in Kafka it does not count: the ticket names the user,
+// and some clients send the server's name there.
 static int read_layers(struct kerberos_exchange *x, struct slice message, struct arena *arena,
-                       struct slice *rest, struct errmsg *msg)
+                       struct errmsg *msg)
 {
-    *rest = x->system->unwrap(x->context, message, arena);
-    if (rest->len < NO_SECURITY_LAYER.len)
+    struct slice layers = x->system->unwrap(x->context, message, arena);
+    if (layers.len < NO_SECURITY_LAYER.len)
         return err_set(msg, ERR_LOGIN, "a message is malformed or wrongly signed");
-    if (!(scan_bytes(rest, NO_SECURITY_LAYER.len).data[0] & 1))
+    if (!(layers.data[0] & 1))
         return err_set(msg, ERR_LOGIN, "the peer demands a SASL security layer; use SASL_SSL instead");
     return 0;
 }
@@ -102,12 +179,9 @@ int kerberos_server_step(struct kerberos_exchange *x, const struct kerberos_acce
         x->stage = KERBEROS_NEGOTIATING;
         return decline_layers(x, arena, reply, msg);
     }
-    struct slice authzid;
-    int err = read_layers(x, message, arena, &authzid, msg);
+    int err = read_layers(x, message, arena, msg);
     if (err != 0)
         return err;
-    if (authzid.len > 0 && !slice_equal_str(authzid, x->principal) && !slice_equal(authzid, x->user))
-        return err_set(msg, ERR_LOGIN, "the authorization id differs from the principal");
     x->stage = KERBEROS_DONE;
     *reply = SLICE_LIT("");
     return 0;
@@ -119,7 +193,6 @@ int kerberos_client_step(struct kerberos_exchange *x, const struct kerberos_syst
     x->system = system;
     if (x->stage++ < KERBEROS_NEGOTIATING)
         return system->initiate(&x->context, message, arena, reply, msg);
-    struct slice rest;
-    int err = read_layers(x, message, arena, &rest, msg);
+    int err = read_layers(x, message, arena, msg);
     return err ? err : decline_layers(x, arena, reply, msg);
 }

@@ -9,9 +9,10 @@
 
 // A Krb5LoginModule entry.
 struct kerberos_login {
-    const char *principal; // may be NULL with a ticket cache
-    bool use_keytab;       // else the tickets come from a cache that kinit fills
-    const char *keytab;    // NULL: the system's
+    const char *principal; // NULL: whoever owns the ticket cache; never with use_keytab
+    bool use_keytab;       // tried first
+    bool use_cache;        // one that kinit fills
+    const char *keytab;    // a path; NULL: the system's
     const char *cache;     // NULL: the user's
     const char *service;   // first component of the servers' principals
     const char *server;    // the one server to log in to, whatever its host is called; may be NULL

@@ -22,6 +22,7 @@ security_lib = static_library('security', files(
     'sasl_server.c',
     'scram.c',
     'scram_exchange.c',
+    'settings_review.c',
     'void_rules.c',
   ),
   include_directories: root_inc, dependencies: [base_dep, protocol_dep, metadata_dep, config_dep, crypto_dep, jansson_dep])

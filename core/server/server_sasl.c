@@ -32,6 +32,7 @@ struct refresher {
 
 struct server_sasl {
     struct arena arena;                                // holds everything below
+    struct settings_review review;                     // of the JAAS settings
     struct login_listener *listeners;                  // for each of config->listeners
     struct peer_identity *to_brokers, *to_controllers; // NULL: no login
     struct dial_security *to_sources;                  // for each of config->mirror_credentials
@@ -175,8 +176,11 @@ static int keep_fresh(struct server *s, struct oauth_source *source, struct errm
 
 static struct sasl_config config_of(struct server *s, const char *listener)
 {
-    return (struct sasl_config){
-        .values = &s->config->values, .listener = listener, .system = s->opts.sasl, .arena = &s->sasl->arena};
+    return (struct sasl_config){.values = &s->config->values,
+                                .listener = listener,
+                                .system = s->opts.sasl,
+                                .arena = &s->sasl->arena,
+                                .review = &s->sasl->review};
 }
 
 static int make_listener(struct server *s, const char *name, struct login_listener *l, struct errmsg *msg)
@@ -280,10 +284,21 @@ static int make_source_logins(struct server *s, struct errmsg *msg)
     return err;
 }
 
+static void warn_of_settings(struct server *s)
+{
+    for (uint32_t i = 0; s->opts.sasl && i < s->config->listeners_count; i++) {
+        struct sasl_config c = config_of(s, (const char *)s->config->listeners[i].name.data);
+        sasl_config_review_file(&c);
+    }
+    for (const struct review_note *w = s->sasl->review.warnings; w; w = w->next)
+        log_warn(s->log, "sasl", "check the JAAS settings", "%s", w->text);
+}
+
 int server_sasl_create(struct server *s, struct errmsg *msg)
 {
     const struct server_config *c = s->config;
     struct server_sasl *sasl = s->sasl = mem_zalloc(sizeof *sasl);
+    sasl->review.arena = &sasl->arena;
     sasl->listeners = arena_zalloc(&sasl->arena, c->listeners_count * sizeof *sasl->listeners);
     int err = 0;
     for (uint32_t i = 0; err == 0 && i < c->listeners_count; i++)
@@ -297,7 +312,10 @@ int server_sasl_create(struct server *s, struct errmsg *msg)
         err = make_identity(s, c->inter_broker_listener, BROKER_MECHANISM, &sasl->to_brokers, msg);
     if (err == 0 && !c->is_broker && sasl->to_controllers)
         make_probe_identity(s);
-    return err ? err : make_source_logins(s, msg);
+    err = err ? err : make_source_logins(s, msg);
+    if (err == 0)
+        warn_of_settings(s);
+    return err;
 }
 
 int server_check_sasl(const struct server_opts *opts, struct errmsg *msg)

@@ -96,9 +96,6 @@ connect() {
     if [ ${#values[@]} -gt 0 ]; then
         client_properties+=$'\n'$(printf '%s\n' "${values[@]//\\/\\\\}") file=/dev/fd/3
     fi
-    if [[ ${KAFKA_OPTS:-} =~ java\.security\.auth\.login\.config==?([^ ]+) ]] && [ -r "${BASH_REMATCH[1]}" ]; then
-        client_properties=kraft.sasl.jaas.file=${BASH_REMATCH[1]}$'\n'$client_properties file=/dev/fd/3
-    fi
     wait=$(client_property default.api.timeout.ms)
     [[ ! $wait =~ ^[0-9]{1,9}$ ]] || WAIT_MS=$((10#$wait))
     connection=(${file:+"--command-config=$file"} "--retry-connect=$(((WAIT_MS + 999) / 1000))")

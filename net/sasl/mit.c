@@ -5,9 +5,9 @@
 // it has nothing to ask a KDC with.
 #include "net/sasl/mit.h"
 
-#include <errno.h>
 #include <gssapi/gssapi_ext.h>
 #include <krb5.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,21 +15,21 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
-#include "core/config/java_options.h"
 #include "net/library.h"
+#include "net/sasl/krb5_conf.h"
 #include "net/tls/mapping_rules.h"
 
 #define USER_BYTES_MAX 4096 // a principal must fit into an Envelope
 
 // clang-format off
 #define KRB5_FUNCTIONS(X) \
-    X(cc_close) X(cc_default) X(cc_destroy) X(cc_get_name) X(cc_get_principal) X(cc_initialize) X(cc_new_unique) \
-    X(cc_resolve) X(cc_store_cred) X(free_context) X(free_cred_contents) X(free_creds) X(free_data) \
-    X(free_default_realm) X(free_error_message) X(free_keytab_entry_contents) X(free_principal) \
+    X(cc_cache_match) X(cc_close) X(cc_default) X(cc_destroy) X(cc_get_name) X(cc_get_principal) X(cc_initialize) \
+    X(cc_new_unique) X(cc_resolve) X(cc_store_cred) X(free_context) X(free_cred_contents) X(free_creds) \
+    X(free_data) X(free_default_realm) X(free_error_message) X(free_keytab_entry_contents) X(free_principal) \
     X(free_unparsed_name) X(get_credentials) X(get_default_realm) X(get_error_message) X(get_init_creds_keytab) \
-    X(init_context) X(kt_close) X(kt_default) X(kt_end_seq_get) X(kt_next_entry) X(kt_resolve) \
-    X(kt_start_seq_get) X(marshal_credentials) X(parse_name) X(principal_compare) X(sname_to_principal) \
-    X(unmarshal_credentials) X(unparse_name)
+    X(init_context) X(kt_add_entry) X(kt_close) X(kt_default) X(kt_end_seq_get) X(kt_next_entry) X(kt_resolve) \
+    X(kt_start_seq_get) X(marshal_credentials) X(parse_name) X(principal_compare) X(set_error_message) \
+    X(sname_to_principal) X(unmarshal_credentials) X(unparse_name)
 #define GSS_FUNCTIONS(X) \
     X(accept_sec_context) X(acquire_cred_from) X(delete_sec_context) X(display_name) X(display_status) \
     X(import_name) X(init_sec_context) X(release_buffer) X(release_cred) X(release_name) X(unwrap) X(wrap)
@@ -57,7 +57,7 @@ static gss_OID_desc name_type = {sizeof name_type_oid - 1, name_type_oid};
 struct kerberos_context {
     gss_ctx_id_t id;
     gss_cred_id_t credential;
-    gss_name_t name; // of the server
+    gss_name_t name; // of the server, on the client's side
 };
 
 // ---- loading and errors
@@ -67,11 +67,8 @@ static void load(void)
 {
     const struct library_symbol symbols[] = {KRB5_FUNCTIONS(KRB5_SYMBOL) GSS_FUNCTIONS(GSS_SYMBOL){0}};
     library.err = library_load("libgssapi_krb5.so.2", "libgssapi-krb5-2", symbols, &library.why);
-    char *path = slice_dup_str(java_option(environ, SLICE_LIT("java.security.krb5.conf")));
-    if (library.err == 0 && path && (access(path, R_OK) != 0 || setenv("KRB5_CONFIG", path, 1) != 0))
-        library.err =
-            err_set(&library.why, ERR_INVALID, "java.security.krb5.conf %s: %s", path, strerror(errno));
-    mem_free(path);
+    if (library.err == 0)
+        library.err = krb5_conf_prepare(&library.why);
     int fd = memfd_create("kerberos-replays", MFD_CLOEXEC);
     (void)snprintf(library.replay_cache, sizeof library.replay_cache, "file2:/proc/self/fd/%d", fd);
     if (access(strchr(library.replay_cache, '/'), W_OK) != 0)
@@ -126,7 +123,11 @@ static int gss_failure(OM_uint32 major, OM_uint32 minor, struct arena *arena, st
 
 static krb5_error_code open_keytab(krb5_context k, const struct kerberos_login *login, krb5_keytab *out)
 {
-    return login->keytab ? krb5.kt_resolve(k, login->keytab, out) : krb5.kt_default(k, out);
+    if (!login->keytab)
+        return krb5.kt_default(k, out);
+    char name[sizeof "FILE:" + PATH_MAX];
+    (void)snprintf(name, sizeof name, "FILE:%s", login->keytab);
+    return krb5.kt_resolve(k, name, out);
 }
 
 static void list_name(krb5_context k, krb5_principal principal, struct strbuf *names)
@@ -139,7 +140,9 @@ static void list_name(krb5_context k, krb5_principal principal, struct strbuf *n
     krb5.free_unparsed_name(k, name);
 }
 
-static int search_keytab(krb5_context k, krb5_keytab keytab, krb5_principal wanted, struct errmsg *msg)
+// Adds the principal's keys to `copy`, unless that is NULL.
+static int search_keytab(krb5_context k, krb5_keytab keytab, krb5_principal wanted, krb5_keytab copy,
+                         struct errmsg *msg)
 {
     krb5_kt_cursor cursor;
     krb5_error_code code = krb5.kt_start_seq_get(k, keytab, &cursor);
@@ -147,16 +150,37 @@ static int search_keytab(krb5_context k, krb5_keytab keytab, krb5_principal want
         return krb5_failure(k, code, msg);
     struct strbuf names = {0};
     bool found = false;
-    for (krb5_keytab_entry entry; !found && krb5.kt_next_entry(k, keytab, &entry, &cursor) == 0;) {
-        found = krb5.principal_compare(k, entry.principal, wanted);
-        list_name(k, entry.principal, &names);
+    for (krb5_keytab_entry entry; code == 0 && krb5.kt_next_entry(k, keytab, &entry, &cursor) == 0;) {
+        if (krb5.principal_compare(k, entry.principal, wanted)) {
+            found = true;
+            code = copy ? krb5.kt_add_entry(k, copy, &entry) : 0;
+        } else {
+            list_name(k, entry.principal, &names);
+        }
         (void)krb5.free_keytab_entry_contents(k, &entry);
     }
     (void)krb5.kt_end_seq_get(k, keytab, &cursor);
-    int err = found ? 0
-                    : err_set(msg, ERR_LOGIN, "it has no key for that principal%s%s",
-                              names.len > 0 ? ", only for " : "", strbuf_text(&names));
+    int err = code ? krb5_failure(k, code, msg) : 0;
+    if (!found)
+        err = err_set(msg, ERR_LOGIN, "it has no key for that principal%s%s",
+                      names.len > 0 ? ", only for " : "", strbuf_text(&names));
     strbuf_fini(&names);
+    return err;
+}
+
+static int find_keys(krb5_context k, const struct kerberos_login *login, krb5_keytab copy, struct errmsg *msg)
+{
+    krb5_principal principal = NULL;
+    krb5_keytab keytab = NULL;
+    krb5_error_code code = krb5.parse_name(k, login->principal, &principal);
+    code = code ? code : open_keytab(k, login, &keytab);
+    int err = code ? krb5_failure(k, code, msg) : search_keytab(k, keytab, principal, copy, msg);
+    if (err != 0)
+        err_prefix(msg, "principal %s with keytab %s", login->principal,
+                   login->keytab ? login->keytab : "(default)");
+    if (keytab)
+        (void)krb5.kt_close(k, keytab);
+    krb5.free_principal(k, principal);
     return err;
 }
 
@@ -168,20 +192,7 @@ static int check(const struct kerberos_login *login, struct errmsg *msg)
     krb5_context k;
     if (open_context(&k, msg) != 0)
         return ERR_INVALID;
-    krb5_principal principal = NULL;
-    krb5_keytab keytab = NULL;
-    int err = 0;
-    if (login->use_keytab) {
-        krb5_error_code code = krb5.parse_name(k, login->principal, &principal);
-        code = code ? code : open_keytab(k, login, &keytab);
-        err = code ? krb5_failure(k, code, msg) : search_keytab(k, keytab, principal, msg);
-    }
-    if (err != 0)
-        err_prefix(msg, "principal %s with keytab %s", login->principal,
-                   login->keytab ? login->keytab : "(default)");
-    if (keytab)
-        (void)krb5.kt_close(k, keytab);
-    krb5.free_principal(k, principal);
+    int err = login->use_keytab ? find_keys(k, login, NULL, msg) : 0;
     krb5.free_context(k);
     return err ? ERR_INVALID : 0;
 }
@@ -227,12 +238,10 @@ static krb5_error_code cache_of(krb5_context k, krb5_creds *ticket, krb5_ccache 
     return code ? code : krb5.cc_store_cred(k, *out, ticket);
 }
 
-// Gives a cache with a ticket-granting ticket, also on failure.
+// Gives a cache with a ticket-granting ticket. On failure *out may be set too. It must be destroyed.
 static krb5_error_code log_in(krb5_context k, const struct kerberos_login *login, krb5_principal client,
                               krb5_ccache *out)
 {
-    if (!login->use_keytab)
-        return login->cache ? krb5.cc_resolve(k, login->cache, out) : krb5.cc_default(k, out);
     krb5_keytab keytab;
     krb5_error_code code = open_keytab(k, login, &keytab);
     if (code != 0)
@@ -245,35 +254,114 @@ static krb5_error_code log_in(krb5_context k, const struct kerberos_login *login
     return code;
 }
 
-static krb5_error_code ask_for(krb5_context k, krb5_ccache cache, const struct kerberos_login *login,
-                               const char *host, krb5_int32 type, krb5_principal client, krb5_creds **out)
+// Opens a cache, or the default one for NULL, if it is that of `client`. Any user will do for NULL.
+static krb5_error_code open_cache(krb5_context k, const char *name, krb5_principal client, krb5_ccache *out)
 {
-    krb5_creds wanted = {.client = client};
-    krb5_error_code code = login->server
-                               ? krb5.parse_name(k, login->server, &wanted.server)
-                               : krb5.sname_to_principal(k, host, login->service, type, &wanted.server);
-    code = code ? code : krb5.get_credentials(k, 0, cache, &wanted, out);
-    krb5.free_principal(k, wanted.server);
+    krb5_ccache cache = NULL;
+    krb5_principal owner = NULL;
+    krb5_error_code code = name ? krb5.cc_resolve(k, name, &cache) : krb5.cc_default(k, &cache);
+    code = code ? code : krb5.cc_get_principal(k, cache, &owner);
+    if (code == 0 && client && !krb5.principal_compare(k, owner, client)) {
+        struct strbuf text = {0};
+        list_name(k, owner, &text);
+        code = KRB5_PRINC_NOMATCH;
+        krb5.set_error_message(k, code, "it holds the tickets of %s", strbuf_text(&text));
+        strbuf_fini(&text);
+    }
+    krb5.free_principal(k, owner);
+    if (code == 0)
+        *out = cache;
+    else if (cache)
+        (void)krb5.cc_close(k, cache);
     return code;
 }
 
-// Java takes a host name as it is given. If the KDC does not know that one, krb5.conf says how to resolve it.
-static krb5_error_code get_ticket(krb5_context k, const struct kerberos_login *login, const char *host,
-                                  krb5_creds **out)
+// Besides the default cache, a collection may have one for the client. Java knows no default_ccache_name, and
+// looks in /tmp. The error is that of the default cache.
+static krb5_error_code find_cache(krb5_context k, const struct kerberos_login *login, krb5_principal client,
+                                  krb5_ccache *out)
+{
+    if (login->cache)
+        return open_cache(k, login->cache, client, out);
+    char of_java[64];
+    (void)snprintf(of_java, sizeof of_java, "FILE:/tmp/krb5cc_%u", getuid());
+    if (open_cache(k, NULL, client, out) == 0 || (client && krb5.cc_cache_match(k, client, out) == 0) ||
+        (!getenv("KRB5CCNAME") && open_cache(k, of_java, client, out) == 0))
+        return 0;
+    return open_cache(k, NULL, client, out);
+}
+
+// The principals that a host's service may have, in the order in which the KDC is asked.
+enum service_name {
+    HOST_AS_GIVEN,    // as Java takes it
+    HOST_RESOLVED,    // as krb5.conf says
+    IN_DEFAULT_REALM, // where Java looks for a host that [domain_realm] does not list
+    SERVICE_NAMES
+};
+
+static krb5_error_code name_service(krb5_context k, const struct kerberos_login *login, const char *host,
+                                    enum service_name form, krb5_principal *out)
+{
+    if (login->server)
+        return krb5.parse_name(k, login->server, out);
+    if (form != IN_DEFAULT_REALM)
+        return krb5.sname_to_principal(k, host, login->service,
+                                       form == HOST_AS_GIVEN ? KRB5_NT_UNKNOWN : KRB5_NT_SRV_HST, out);
+    struct strbuf name = {0};
+    strbuf_printf(&name, "%s/%s", login->service, host);
+    krb5_error_code code = krb5.parse_name(k, strbuf_text(&name), out);
+    strbuf_fini(&name);
+    return code == KRB5_CONFIG_NODEFREALM ? KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN : code;
+}
+
+static krb5_error_code ask_for(krb5_context k, krb5_ccache cache, const struct kerberos_login *login,
+                               const char *host, krb5_creds **out)
+{
+    krb5_creds wanted = {0};
+    krb5_error_code code = krb5.cc_get_principal(k, cache, &wanted.client);
+    if (code != 0)
+        return code;
+    code = KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN;
+    for (enum service_name form = 0; form < SERVICE_NAMES && code == KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN;
+         form++) {
+        wanted.server = NULL;
+        code = name_service(k, login, host, form, &wanted.server);
+        code = code ? code : krb5.get_credentials(k, 0, cache, &wanted, out);
+        krb5.free_principal(k, wanted.server);
+    }
+    krb5.free_principal(k, wanted.client);
+    return code;
+}
+
+static int get_ticket(krb5_context k, const struct kerberos_login *login, bool by_keytab, const char *host,
+                      krb5_creds **out, struct errmsg *msg)
 {
     krb5_principal client = NULL;
     krb5_ccache cache = NULL;
     krb5_error_code code = login->principal ? krb5.parse_name(k, login->principal, &client) : 0;
-    code = code ? code : log_in(k, login, client, &cache);
-    if (code == 0 && !client)
-        code = krb5.cc_get_principal(k, cache, &client);
-    code = code ? code : ask_for(k, cache, login, host, KRB5_NT_UNKNOWN, client, out);
-    if (code == KRB5KDC_ERR_S_PRINCIPAL_UNKNOWN)
-        code = ask_for(k, cache, login, host, KRB5_NT_SRV_HST, client, out);
+    code = code ? code : (by_keytab ? log_in : find_cache)(k, login, client, &cache);
+    code = code ? code : ask_for(k, cache, login, host, out);
+    int err = code ? krb5_failure(k, code, msg) : 0;
+    if (err != 0 && !by_keytab)
+        err_prefix(msg, "the cache that 'kinit%s%s' fills", login->principal ? " " : "",
+                   login->principal ? login->principal : "");
     if (cache)
-        (void)(login->use_keytab ? krb5.cc_destroy : krb5.cc_close)(k, cache);
+        (void)(by_keytab ? krb5.cc_destroy : krb5.cc_close)(k, cache);
     krb5.free_principal(k, client);
-    return code;
+    return err;
+}
+
+// A login with a keytab has a principal, so both ways lead to the same user.
+static int get_ticket_either_way(krb5_context k, const struct kerberos_login *login, const char *host,
+                                 krb5_creds **out, struct errmsg *msg)
+{
+    if (!login->use_keytab || !login->use_cache)
+        return get_ticket(k, login, login->use_keytab, host, out, msg);
+    struct errmsg of_keytab = {""}, of_cache = {""};
+    if (get_ticket(k, login, true, host, out, &of_keytab) == 0 ||
+        get_ticket(k, login, false, host, out, &of_cache) == 0)
+        return 0;
+    return err_set(msg, ERR_LOGIN, "%s; %s", of_keytab.text, of_cache.text);
 }
 
 static int fetch_ticket(const struct kerberos_login *login, const char *host, struct arena *arena,
@@ -285,15 +373,14 @@ static int fetch_ticket(const struct kerberos_login *login, const char *host, st
         return err;
     krb5_creds *got = NULL;
     krb5_data *bytes = NULL;
-    krb5_error_code code = get_ticket(k, login, host, &got);
-    code = code ? code : krb5.marshal_credentials(k, got, &bytes);
-    if (code == 0) {
+    err = get_ticket_either_way(k, login, host, &got, msg);
+    krb5_error_code code = err ? 0 : krb5.marshal_credentials(k, got, &bytes);
+    err = code ? krb5_failure(k, code, msg) : err;
+    if (err == 0) {
         *ticket = arena_dup_slice(arena, slice_of(bytes->data, bytes->length));
         *expires = (time_ms)(uint32_t)got->times.endtime * 1000;
     } else {
-        err = krb5_failure(k, code, msg);
-        err_prefix(msg, "no Kerberos ticket for %s/%s%s", login->service, host,
-                   login->use_keytab ? "" : " from the cache that kinit fills");
+        err_prefix(msg, "no Kerberos ticket for %s/%s", login->service, host);
     }
     krb5.free_data(k, bytes);
     krb5.free_creds(k, got);
@@ -363,25 +450,56 @@ static int initiate(struct kerberos_context **context, struct slice in, struct a
     return err;
 }
 
+static int acquire_keytab(struct kerberos_context *c, const char *keytab, struct arena *arena,
+                          struct errmsg *msg)
+{
+    gss_key_value_element_desc places[] = {{"rcache", library.replay_cache}, {"keytab", keytab}};
+    OM_uint32 minor = 0;
+    OM_uint32 major =
+        gss.acquire_cred_from(&minor, GSS_C_NO_NAME, GSS_C_INDEFINITE, &(gss_OID_set_desc){1, &mechanism},
+                              GSS_C_ACCEPT, &(gss_key_value_set_desc){2, places}, &c->credential, NULL, NULL);
+    return major == GSS_S_COMPLETE ? 0 : gss_failure(major, minor, arena, msg);
+}
+
+// An acceptor with a name demands the key version that the ticket states. Java does not, and keytabs that
+// were made from a password seldom have it. One without a name tries every key, so it gets a keytab in memory
+// that has only those of the principal. That keytab lasts as long as the credential.
+static int acquire_own_keys(struct kerberos_context *c, const struct kerberos_login *login,
+                            struct arena *arena, struct errmsg *msg)
+{
+    krb5_context k;
+    int err = open_context(&k, msg);
+    if (err != 0)
+        return err;
+    const char *name = arena_printf(arena, "MEMORY:acceptor-%p", (void *)c);
+    krb5_keytab keys = NULL;
+    krb5_error_code code = krb5.kt_resolve(k, name, &keys);
+    err = code ? krb5_failure(k, code, msg) : find_keys(k, login, keys, msg);
+    err = err ? err : acquire_keytab(c, name, arena, msg);
+    if (keys)
+        (void)krb5.kt_close(k, keys);
+    krb5.free_context(k);
+    return err;
+}
+
 static int accept_client(const struct kerberos_login *login, struct kerberos_context **context,
                          struct slice in, struct arena *arena, struct slice *out, const char **client,
                          struct errmsg *msg)
 {
     struct kerberos_context *c = *context = mem_zalloc(sizeof *c);
-    gss_key_value_element_desc places[] = {{"rcache", library.replay_cache}, {"keytab", login->keytab}};
+    *out = SLICE_LIT("");
+    *client = "";
+    int err = acquire_own_keys(c, login, arena, msg);
+    if (err != 0)
+        return err;
     gss_buffer_desc input = buffer_of(in, arena), output = {0}, text = {0};
     gss_name_t name = GSS_C_NO_NAME;
-    OM_uint32 ignored, minor, major = import_name(&minor, login->principal, arena, &c->name);
-    if (major == GSS_S_COMPLETE)
-        major = gss.acquire_cred_from(&minor, c->name, GSS_C_INDEFINITE, &(gss_OID_set_desc){1, &mechanism},
-                                      GSS_C_ACCEPT, &(gss_key_value_set_desc){login->keytab ? 2 : 1, places},
-                                      &c->credential, NULL, NULL);
-    if (major == GSS_S_COMPLETE)
-        major = gss.accept_sec_context(&minor, &c->id, c->credential, &input, NULL, &name, NULL, &output,
-                                       NULL, NULL, NULL);
+    OM_uint32 ignored, minor;
+    OM_uint32 major = gss.accept_sec_context(&minor, &c->id, c->credential, &input, NULL, &name, NULL,
+                                             &output, NULL, NULL, NULL);
     if (major == GSS_S_COMPLETE)
         major = gss.display_name(&minor, name, &text, NULL);
-    int err = major == GSS_S_COMPLETE ? 0 : gss_failure(major, minor, arena, msg);
+    err = major == GSS_S_COMPLETE ? 0 : gss_failure(major, minor, arena, msg);
     (void)gss.release_name(&ignored, &name);
     *out = take_buffer(&output, arena);
     struct slice principal = take_buffer(&text, arena);

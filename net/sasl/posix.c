@@ -4,7 +4,9 @@
 
 #include <cjose/jws.h>
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -116,10 +118,37 @@ static int fetch(const struct sasl_fetch *request, struct strbuf *out, struct er
     return err;
 }
 
+// What a JVM finds out by itself. Empty where that fails.
+static struct {
+    pthread_once_t once;
+    char user[LOGIN_NAME_MAX], directory[PATH_MAX];
+} process = {.once = PTHREAD_ONCE_INIT};
+
+static void survey_process(void)
+{
+    struct passwd entry, *found = NULL;
+    char room[4096];
+    if (getpwuid_r(getuid(), &entry, room, sizeof room, &found) == 0 && found)
+        (void)snprintf(process.user, sizeof process.user, "%s", found->pw_name);
+    if (!getcwd(process.directory, sizeof process.directory))
+        process.directory[0] = '\0';
+}
+
 static struct slice property(struct slice name)
 {
     struct slice value = java_option(environ, name);
-    return slice_is_null(value) && slice_equal_str(name, "user.home") ? slice_str(getenv("HOME")) : value;
+    if (!slice_is_null(value))
+        return value;
+    if (slice_equal_str(name, "user.home"))
+        return slice_str(getenv("HOME"));
+    if (slice_equal_str(name, "file.separator"))
+        return SLICE_LIT("/");
+    bool is_user = slice_equal_str(name, "user.name");
+    if (!is_user && !slice_equal_str(name, "user.dir"))
+        return SLICE_NULL;
+    (void)pthread_once(&process.once, survey_process);
+    value = slice_str(is_user ? process.user : process.directory);
+    return value.len > 0 ? value : SLICE_NULL;
 }
 
 static int check_key(struct slice text, struct errmsg *msg)

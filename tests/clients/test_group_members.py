@@ -15,7 +15,7 @@ from feed import Feed
 
 MEMBERS = os.path.join(kraft.TOP, 'tests', 'clients', 'members')
 INSTALLED = os.path.join(kraft.BUILD, 'client-libraries')
-PYTHON_VERSIONS = {'kafka-python': '2.2.15', 'aiokafka': '0.12.0'}
+PYTHON_VERSIONS = {'kafka-python': '2.2.15', 'aiokafka': '0.12.0', 'gssapi': '1.12.0'}
 TOPIC, GROUP, PARTITIONS = 'events', 'readers', 6
 COMMON = ['auto.offset.reset=earliest', 'auto.commit.interval.ms=200']
 PROTOCOLS = {'classic': [*COMMON, 'session.timeout.ms=6000', 'heartbeat.interval.ms=300'], 'consumer': [*COMMON, 'group.protocol=consumer']}
@@ -23,6 +23,14 @@ PROTOCOLS = {'classic': [*COMMON, 'session.timeout.ms=6000', 'heartbeat.interval
 
 def each(option, values):
     return [word for value in values for word in (option, value)]
+
+
+def python_library(name):
+    """Installs it if necessary, and returns its folder."""
+    folder = os.path.join(INSTALLED, name)
+    if not os.path.isdir(folder):
+        subprocess.run([sys.executable, '-m', 'pip', 'install', '-q', '--target', folder, f'{name}=={PYTHON_VERSIONS[name]}'], check=True)
+    return folder
 
 
 def member_command(client, protocol, bootstrap):
@@ -40,8 +48,8 @@ def member_command(client, protocol, bootstrap):
     if client in ('franz-go', 'sarama'):
         subprocess.run(['go', 'build', '-buildvcs=false', '-o', f'{INSTALLED}/go-member', '.'], cwd=MEMBERS, check=True)
         return [f'{INSTALLED}/go-member', client, *place]
-    if client in PYTHON_VERSIONS and not os.path.isdir(folder):
-        subprocess.run([sys.executable, '-m', 'pip', 'install', '-q', '--target', folder, f'{client}=={PYTHON_VERSIONS[client]}'], check=True)
+    if client in PYTHON_VERSIONS:
+        python_library(client)
     return ['env', f'PYTHONPATH={folder}', sys.executable, f'{MEMBERS}/member.py', client, *place, *settings]
 
 

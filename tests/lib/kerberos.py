@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A Kerberos realm for tests: Debian's KDC on a loopback port, with everything in one directory."""
+import ctypes
 import os
 import pathlib
 import socket
@@ -48,8 +49,8 @@ kdc = FILE:{directory}/kdc.log
                     'KRB5_KDC_PROFILE': f'{directory}/kdc.conf', 'KRB5CCNAME': f'FILE:{directory}/cache'}
         self.run('kdb5_util', 'create', '-s', '-P', 'master')
 
-    def run(self, *command):
-        subprocess.run(command, env=self.env, check=True, capture_output=True, timeout=60)
+    def run(self, *command, text=None):
+        subprocess.run(command, input=text, env=self.env, check=True, capture_output=True, text=True, timeout=60)
 
     def keytab(self, principal):
         return self.directory / (principal.replace('/', '_') + '.keytab')
@@ -92,3 +93,36 @@ kdc = FILE:{directory}/kdc.log
 
     def __exit__(self, *_):
         self.stop()
+
+
+class Token(ctypes.Structure):
+    """A gss_buffer_desc."""
+    _fields_ = (('size', ctypes.c_size_t), ('address', ctypes.c_void_p))
+
+
+class Initiator:
+    """A client's side of a login to SERVICE by the system's GSS-API library, which reads this process's environment."""
+
+    def __init__(self, mutual):
+        self.library, self.flags = ctypes.CDLL('libgssapi_krb5.so.2'), 2 if mutual else 0
+        self.server, self.context = ctypes.c_void_p(), ctypes.c_void_p()
+        kind = ctypes.c_void_p.in_dll(self.library, 'GSS_KRB5_NT_PRINCIPAL_NAME')
+        self.call('import_name', f'{SERVICE}@{REALM}'.encode(), kind, ctypes.byref(self.server))
+
+    def call(self, function, *arguments):
+        """Passes bytes as tokens, and returns the one that is written where `...` stands."""
+        output = Token()
+
+        def convert(argument):
+            if isinstance(argument, bytes):
+                return ctypes.byref(Token(len(argument), ctypes.cast(argument, ctypes.c_void_p)))
+            return ctypes.byref(output) if argument is ... else argument
+        status = getattr(self.library, f'gss_{function}')(ctypes.byref(ctypes.c_uint32()), *map(convert, arguments))
+        assert status in (0, 1), f'{function}: {status:#x}'  # complete, or to be continued
+        return ctypes.string_at(output.address, output.size)
+
+    def step(self, token=b''):
+        return self.call('init_sec_context', None, ctypes.byref(self.context), self.server, None, self.flags, 0, None, token, None, ..., None, None)
+
+    def sign(self, message):
+        return self.call('wrap', self.context, 0, 0, message, None, ...)

@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/base/unicode.h"
 #include "core/config/check.h"
+#include "tools/cli/client_keys.h"
 #include "tools/cli/load_config.h"
 
 static bool has(const struct config_values *values, const char *key)
@@ -111,7 +112,18 @@ static int read_file(const char *path, struct config_values *values, struct errm
     return rc;
 }
 
-static void rename_keys(struct config_values *values)
+// Whether `key` is set, and not overridden by Java's key `winner`, which may be NULL.
+static bool counts(const struct config_values *values, const char *key, const char *winner,
+                   struct settings_review *review)
+{
+    if (!has(values, key) || !winner || !has(values, winner))
+        return has(values, key);
+    if (!slice_equal(config_values_get(values, key), config_values_get(values, winner)))
+        settings_review_warn(review, "the client property %s has no effect beside %s", key, winner);
+    return false;
+}
+
+static void rename_keys(struct config_values *values, struct settings_review *review)
 {
     static const struct {
         const char *librdkafka, *java;
@@ -127,15 +139,16 @@ static void rename_keys(struct config_values *values)
         {"ssl.key.pem", "ssl.keystore.key", "ssl.keystore.location"},
     };
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
-        if (has(values, keys[i].librdkafka) && !has(values, keys[i].java) &&
-            !(keys[i].alternative && has(values, keys[i].alternative)))
+        if (counts(values, keys[i].librdkafka, keys[i].java, review) &&
+            counts(values, keys[i].librdkafka, keys[i].alternative, review))
             set(values, keys[i].java, config_values_get(values, keys[i].librdkafka));
 }
 
 // librdkafka names the key and its certificate in two files; Java takes that pair only as text.
-static int inline_file(struct config_values *values, const char *from, const char *into, struct errmsg *msg)
+static int inline_file(struct config_values *values, const char *from, const char *into,
+                       struct settings_review *review, struct errmsg *msg)
 {
-    if (!has(values, from) || has(values, into) || has(values, "ssl.keystore.location"))
+    if (!counts(values, from, into, review) || !counts(values, from, "ssl.keystore.location", review))
         return 0;
     struct strbuf text = {0};
     int rc = load_text_file((const char *)config_values_get(values, from).data, &text, msg);
@@ -159,32 +172,32 @@ static void add_quoted(struct strbuf *entry, const char *option, struct slice va
     strbuf_add_char(entry, '"');
 }
 
-// Without a keytab, it uses the tickets that kinit has left.
-static void write_kerberos_login(const struct config_values *values, struct strbuf *entry)
+static bool has_login_key(const struct config_values *values, const char *key, struct settings_review *review)
 {
-    strbuf_add_str(entry, "com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true");
-    if (has(values, "sasl.kerberos.keytab"))
-        add_quoted(entry, "keyTab", config_values_get(values, "sasl.kerberos.keytab"));
-    if (has(values, "sasl.kerberos.keytab") && has(values, "sasl.kerberos.principal"))
-        add_quoted(entry, "principal", config_values_get(values, "sasl.kerberos.principal"));
+    return counts(values, key, "sasl.jaas.config", review) &&
+           counts(values, key, "kraft.sasl.jaas.file", review);
 }
 
-static void make_login(struct config_values *values)
+// The Kerberos login reads sasl.kerberos.principal itself, because it applies to any entry.
+static void make_login(struct config_values *values, struct settings_review *review)
 {
-    if (has(values, "sasl.jaas.config") || has(values, "kraft.sasl.jaas.file"))
-        return;
+    bool has_keytab = has_login_key(values, "sasl.kerberos.keytab", review);
+    bool has_user = has_login_key(values, "sasl.username", review);
+    bool has_password = has_login_key(values, "sasl.password", review);
     struct slice mechanism = config_trim(config_values_get(values, "sasl.mechanism"));
+    bool kerberos = mechanism.len == 0 || slice_equal_str(mechanism, "GSSAPI");
     struct strbuf entry = {0};
-    if (mechanism.len > 0
-            ? slice_equal_str(mechanism, "GSSAPI")
-            : has(values, "sasl.kerberos.service.name") || has(values, "sasl.kerberos.keytab")) {
-        write_kerberos_login(values, &entry);
-    } else if (has(values, "sasl.username") && has(values, "sasl.password")) {
+    if (kerberos && has_keytab) {
+        strbuf_add_str(&entry, "com.sun.security.auth.module.Krb5LoginModule required");
+        add_quoted(&entry, "keyTab", config_values_get(values, "sasl.kerberos.keytab"));
+    } else if (!kerberos && !slice_equal_str(mechanism, "OAUTHBEARER") && (has_user || has_password)) {
         strbuf_printf(&entry, "org.apache.kafka.common.security.%s required",
                       slice_equal_str(mechanism, "PLAIN") ? "plain.PlainLoginModule"
                                                           : "scram.ScramLoginModule");
-        add_quoted(&entry, "username", config_values_get(values, "sasl.username"));
-        add_quoted(&entry, "password", config_values_get(values, "sasl.password"));
+        if (has_user)
+            add_quoted(&entry, "username", config_values_get(values, "sasl.username"));
+        if (has_password)
+            add_quoted(&entry, "password", config_values_get(values, "sasl.password"));
     } else {
         return;
     }
@@ -200,20 +213,25 @@ static void clear_if(struct config_values *values, const char *key, const char *
         set(values, key, SLICE_LIT(""));
 }
 
-int client_properties_load(const char *path, struct config_values *values, struct errmsg *msg)
+int client_properties_load(const char *path, struct config_values *values, struct settings_review *review,
+                           struct errmsg *msg)
 {
     int rc = read_file(path, values, msg);
     if (rc != 0 || (rc = config_providers_resolve(values, msg)) != 0)
         return rc;
-    return client_properties_translate(values, msg);
+    client_keys_review(values, review);
+    return client_properties_translate(values, review, msg);
 }
 
-int client_properties_translate(struct config_values *values, struct errmsg *msg)
+int client_properties_translate(struct config_values *values, struct settings_review *review,
+                                struct errmsg *msg)
 {
     clear_if(values, "ssl.ca.location", "probe");
     clear_if(values, "ssl.endpoint.identification.algorithm", "none");
-    rename_keys(values);
-    make_login(values);
-    int rc = inline_file(values, "ssl.key.location", "ssl.keystore.key", msg);
-    return rc ? rc : inline_file(values, "ssl.certificate.location", "ssl.keystore.certificate.chain", msg);
+    rename_keys(values, review);
+    make_login(values, review);
+    int rc = inline_file(values, "ssl.key.location", "ssl.keystore.key", review, msg);
+    return rc ? rc
+              : inline_file(values, "ssl.certificate.location", "ssl.keystore.certificate.chain", review,
+                            msg);
 }

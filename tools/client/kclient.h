@@ -16,6 +16,8 @@
 #define KCLIENT_HOST_BYTES 256              // longest host name, with its NUL
 #define KCLIENT_FRAME_BYTES_MAX (256 << 20) // largest response that is taken
 
+struct settings_review;
+
 // How connections are secured.
 struct kclient_security {
     enum security_protocol protocol;    // security.protocol
@@ -25,9 +27,9 @@ struct kclient_security {
     struct kclient_identity *identity;  // NULL without SASL
 };
 
-// Both load the stores and borrow the properties. ERR_INVALID.
+// All load the stores and borrow the properties. ERR_INVALID. `review` takes the warnings.
 int kclient_security_of_client(struct kclient_security *s, const struct config_values *values,
-                               struct errmsg *err);
+                               struct settings_review *review, struct errmsg *err);
 // For a node that connects to its `own` listener, or to the controllers if that is NULL.
 int kclient_security_of_node(struct kclient_security *s, const struct server_config *config,
                              const struct config_endpoint *own, struct errmsg *err);
@@ -102,7 +104,8 @@ int kclient_send_raw(struct kclient_conn *c, struct slice frame, struct errmsg *
 int kclient_receive_raw(struct kclient_conn *c, struct arena *arena, struct slice *out, struct errmsg *err);
 
 // SASL, which the functions above call when it is needed. ERR_INVALID; ERR_LOGIN.
-int kclient_identity_open(struct kclient_security *s, bool own_listener, struct errmsg *err);
+int kclient_identity_open(struct kclient_security *s, bool own_listener, struct settings_review *review,
+                          struct errmsg *err);
 void kclient_identity_close(struct kclient_security *s);
 int kclient_login(struct kclient_conn *c, struct errmsg *err);
 

@@ -34,14 +34,21 @@ static const char *mechanism_key(const struct kclient_security *s)
     return "sasl.mechanism.inter.broker.protocol";
 }
 
-int kclient_identity_open(struct kclient_security *s, bool own_listener, struct errmsg *err)
+int kclient_identity_open(struct kclient_security *s, bool own_listener, struct settings_review *review,
+                          struct errmsg *err)
 {
     if (!sasl_is_required(s->protocol))
         return 0;
     s->identity = mem_zalloc(sizeof *s->identity);
-    struct sasl_config config = {
-        .values = s->values, .listener = s->listener, .system = sasl_posix(), .arena = &s->identity->arena};
+    struct sasl_config config = {.values = s->values,
+                                 .listener = s->listener,
+                                 .system = sasl_posix(),
+                                 .arena = &s->identity->arena,
+                                 .review = review,
+                                 .of_tool = !s->listener};
     int rc = sasl_credentials_init(&s->identity->credentials, config, mechanism_key(s), err);
+    if (rc == 0 && review)
+        sasl_config_review_file(&config);
     struct kerberos_tickets *tickets = s->identity->credentials.tickets;
     if (tickets && own_listener) // the address that a listener binds is seldom the host of its principal
         tickets->login.server = tickets->login.principal;

@@ -21,9 +21,10 @@ static int load_stores(struct kclient_security *s, bool own_listener, struct err
     return rc;
 }
 
-static int load(struct kclient_security *s, bool own_listener, struct errmsg *err)
+static int load(struct kclient_security *s, bool own_listener, struct settings_review *review,
+                struct errmsg *err)
 {
-    int rc = kclient_identity_open(s, own_listener, err);
+    int rc = kclient_identity_open(s, own_listener, review, err);
     rc = rc ? rc : load_stores(s, own_listener, err);
     if (rc)
         kclient_identity_close(s);
@@ -31,14 +32,14 @@ static int load(struct kclient_security *s, bool own_listener, struct errmsg *er
 }
 
 int kclient_security_of_client(struct kclient_security *s, const struct config_values *values,
-                               struct errmsg *err)
+                               struct settings_review *review, struct errmsg *err)
 {
     *s = (struct kclient_security){.values = values};
     struct slice name = config_trim(config_values_get(values, "security.protocol"));
     if (!slice_is_null(name) && !security_protocol_parse(name, &s->protocol))
         return err_set(err, ERR_INVALID,
                        "security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
-    return load(s, false, err);
+    return load(s, false, review, err);
 }
 
 int kclient_security_of_node(struct kclient_security *s, const struct server_config *config,
@@ -48,7 +49,7 @@ int kclient_security_of_node(struct kclient_security *s, const struct server_con
                                    .values = &config->values,
                                    .listener = own ? (const char *)own->name.data
                                                    : config->controller_listener_names[0]};
-    return load(s, own != NULL, err);
+    return load(s, own != NULL, NULL, err);
 }
 
 int kclient_security_of_peer(struct kclient_security *s, const struct server_config *config,
@@ -57,7 +58,7 @@ int kclient_security_of_peer(struct kclient_security *s, const struct server_con
     *s = (struct kclient_security){.protocol = listener->security,
                                    .values = &config->values,
                                    .listener = (const char *)listener->name.data};
-    return load(s, false, err);
+    return load(s, false, NULL, err);
 }
 
 void kclient_security_fini(struct kclient_security *s)

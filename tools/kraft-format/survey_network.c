@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The survey's options and logins, and its requests to running nodes.
+#include <stdio.h>
+
 #include "core/base/mem.h"
 #include "tools/cli/client_properties.h"
 #include "tools/cli/load_config.h"
@@ -13,8 +15,11 @@ static int load_logins(struct survey *s, struct errmsg *msg)
     const struct server_config *c = s->local->config;
     int err = 0;
     if (s->client_file) {
-        err = client_properties_load(s->client_file, &s->client, msg);
-        err = err ? err : kclient_security_of_client(&s->logins[s->logins_count], &s->client, msg);
+        struct settings_review review = {.arena = &s->client.arena};
+        err = client_properties_load(s->client_file, &s->client, &review, msg);
+        err = err ? err : kclient_security_of_client(&s->logins[s->logins_count], &s->client, &review, msg);
+        for (const struct review_note *w = review.warnings; w; w = w->next)
+            fprintf(stderr, "kraft-format: warning: %s\n", w->text);
         s->logins_count += err == 0;
     }
     if (err == 0 && c->is_broker) {

@@ -26,6 +26,7 @@
 #define FAILURE_LINES_MAX 20  // in REFUSED_LOG_PERIOD_US
 #define JOBS_MAX 4096         // of a listener; they outlive their connections
 #define TOKEN_CHECK_MS 1000   // how long a connection may outlive its delegation token
+#define GSS_TOKEN_TAG 0x60    // the first byte of a ticket (RFC 2743, section 3.1), and of no API key
 
 enum login_state { LOGIN_NEW, LOGIN_GREETED, LOGIN_EXCHANGE, LOGIN_SESSION, LOGIN_FAILED };
 
@@ -35,7 +36,7 @@ struct login {
     enum login_state state;          // see login.h
     enum sasl_mechanism mechanism;   // SASL_MECHANISMS before the handshake
     struct sasl_server *exchange;    // during one, unless a job has it
-    bool bare;                       // SaslHandshake v0: the messages have no Kafka headers
+    bool bare;                       // SaslHandshake v0 or none: the messages have no Kafka headers
     uint8_t greetings;               // ApiVersions requests so far
     char *user;                      // NULL before the first success
     char *token;                     // id of the delegation token behind the session; may be NULL
@@ -132,7 +133,9 @@ static void timer_cb(struct node_timer *t)
 static void limit_frames(struct login *l)
 {
     uint32_t limit = l->listener->login_frame_bytes;
-    bool small = l->mechanism != SASL_OAUTHBEARER && l->mechanism != SASL_GSSAPI && limit > SMALL_FRAME_BYTES;
+    bool ticket = l->mechanism == SASL_MECHANISMS ? l->listener->policy.enabled[SASL_GSSAPI]
+                                                  : l->mechanism == SASL_GSSAPI;
+    bool small = l->mechanism != SASL_OAUTHBEARER && !ticket && limit > SMALL_FRAME_BYTES;
     node_conn_set_frame_limit(l->conn->conn, small ? SMALL_FRAME_BYTES : limit);
 }
 
@@ -182,17 +185,47 @@ static void wrap_bare_message(struct request *rq)
     rq->frame = slice_of(frame, size);
 }
 
+static enum kafka_error begin_exchange(struct login *l, struct slice name, bool bare)
+{
+    enum sasl_mechanism mechanism;
+    if (!sasl_mechanism_find(name, &mechanism) || !l->listener->policy.enabled[mechanism]) {
+        fail(l, "the client's mechanism is not in sasl.enabled.mechanisms");
+        return KE_UNSUPPORTED_SASL_MECHANISM;
+    }
+    if (l->user)
+        l->next_renewal = node_now(loop_of(l)) + RENEWAL_GAP_US;
+    else
+        l->mechanism = mechanism;
+    l->state = LOGIN_EXCHANGE;
+    l->bare = bare;
+    l->exchange = mem_alloc(sizeof *l->exchange);
+    *l->exchange = (struct sasl_server){.policy = &l->listener->policy, .mechanism = mechanism};
+    node_random(node_loop_node(loop_of(l)), l->exchange->random, sizeof l->exchange->random);
+    limit_frames(l);
+    return KE_NONE;
+}
+
+// franz-go and sarama send their Kerberos ticket without a handshake, as clients of Kafka 0.9 did.
+static bool is_unannounced_ticket(const struct login *l, struct slice frame)
+{
+    return (l->state == LOGIN_NEW || l->state == LOGIN_GREETED) && l->listener->policy.enabled[SASL_GSSAPI] &&
+           frame.len > 0 && frame.data[0] == GSS_TOKEN_TAG;
+}
+
 int login_screen(struct request *rq)
 {
     struct login *l = rq->conn->login;
     if (login_is_valid(rq->conn))
         return 0;
+    if (is_unannounced_ticket(l, rq->frame))
+        (void)begin_exchange(l, slice_str(sasl_mechanism_name(SASL_GSSAPI)), true);
     if (l->state == LOGIN_EXCHANGE) {
         if (l->bare)
             wrap_bare_message(rq);
         return 0;
     }
-    int api = rq->frame.len >= 2 ? bytes_load_be16(rq->frame.data) : -1;
+    bool fits = l->user || rq->frame.len <= SMALL_FRAME_BYTES;
+    int api = fits && rq->frame.len >= 2 ? bytes_load_be16(rq->frame.data) : -1;
     if (api == KP_API_SASL_HANDSHAKE && l->state != LOGIN_FAILED)
         return 0;
     if (api == KP_API_API_VERSIONS && l->state == LOGIN_NEW && l->greetings++ < GREETINGS_MAX)
@@ -257,26 +290,6 @@ static bool may_begin(const struct login *l)
 {
     return l &&
            (l->state != LOGIN_SESSION || (l->session_end != 0 && node_now(loop_of(l)) >= l->next_renewal));
-}
-
-static enum kafka_error begin_exchange(struct login *l, struct slice name, bool bare)
-{
-    enum sasl_mechanism mechanism;
-    if (!sasl_mechanism_find(name, &mechanism) || !l->listener->policy.enabled[mechanism]) {
-        fail(l, "the client's mechanism is not in sasl.enabled.mechanisms");
-        return KE_UNSUPPORTED_SASL_MECHANISM;
-    }
-    if (l->user)
-        l->next_renewal = node_now(loop_of(l)) + RENEWAL_GAP_US;
-    else
-        l->mechanism = mechanism;
-    l->state = LOGIN_EXCHANGE;
-    l->bare = bare;
-    l->exchange = mem_alloc(sizeof *l->exchange);
-    *l->exchange = (struct sasl_server){.policy = &l->listener->policy, .mechanism = mechanism};
-    node_random(node_loop_node(loop_of(l)), l->exchange->random, sizeof l->exchange->random);
-    limit_frames(l);
-    return KE_NONE;
 }
 
 void login_handshake(struct request *rq)
@@ -359,9 +372,11 @@ static void answer_step(struct login *l, struct request *rq, enum sasl_step step
         free_exchange(x);
         l->exchange = NULL;
     }
+    // Without SaslAuthenticate, nothing answers a Kerberos client's last message.
+    bool silent = l->mechanism == SASL_GSSAPI && step == SASL_ACCEPTED;
     if (!l->bare && step != SASL_DROPPED)
         REQUEST_REPLY(rq, sasl_authenticate_response, &out);
-    else if (out.error_code == KE_NONE)
+    else if (out.error_code == KE_NONE && !silent)
         request_reply_raw(rq, out.auth_bytes);
     else
         request_reply_none(rq);

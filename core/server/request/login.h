@@ -2,6 +2,7 @@
 // The SASL login of an accepted connection: the order of its frames, and the session that follows (KIP-368).
 //
 //   NEW --ApiVersions--> GREETED          NEW, GREETED --SaslHandshake--> EXCHANGE --accepted--> SESSION
+//   NEW, GREETED --a bare Kerberos ticket--> EXCHANGE
 //   SESSION --SaslHandshake, if the session has a lifetime--> EXCHANGE
 //   any refusal --> FAILED: the response and the close wait for the failure delay
 //

@@ -30,6 +30,12 @@ public class Login {
             settings.put("sasl.oauthbearer.token.endpoint.url", url);
             settings.put("sasl.login.callback.handler.class", PACKAGE + "oauthbearer.OAuthBearerLoginCallbackHandler");
         }
+        if (c.mechanism.equals("GSSAPI")) {
+            settings.put("sasl.kerberos.service.name", "kafka");
+            settings.put("sasl.jaas.config",
+                "com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true principal=\"%s\" keyTab=\"%s\";".formatted(c.user, c.secret));
+            return settings;
+        }
         settings.put("sasl.jaas.config", "%s%s required username=\"%s\" password=\"%s\";".formatted(PACKAGE, module, c.user, c.secret));
         return settings;
     }

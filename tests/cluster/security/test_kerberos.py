@@ -23,6 +23,8 @@ from kerberos import REALM, SERVICE
 
 RULES = 'RULE:[2:$1-$2](etl-.*)s/etl-//U,DEFAULT'
 JAAS = 'listener.name.internal.gssapi.sasl.jaas.config'
+DESCRIBE_ACLS, CLUSTER_AUTHORIZATION_FAILED = 29, 31
+ANY_ACL = b'\1\xff\xff\1\xff\xff\xff\xff\1\1'  # a filter without names
 
 
 def secure(node, realm, extra=None):
@@ -133,6 +135,36 @@ def test_a_replayed_or_malformed_ticket_is_not_accepted(single):
             client.handshake('GSSAPI')
             client.authenticate(message)
             assert client.error == sasl.FAILED
+
+
+@pytest.mark.parametrize(('handshake', 'mutual'), [(True, True), (False, False)], ids=['as aiokafka', 'as franz-go and sarama'])
+def test_a_login_without_kafka_headers(single, monkeypatch, handshake, mutual):
+    """Nothing answers the last message, and its authorization id does not make NIGHTLY the super user alice."""
+    node, realm = single
+    cache = f'FILE:{realm.directory}/nightly'
+    realm.run('kinit', '-c', cache, '-k', '-t', realm.keytab('etl/nightly'), 'etl/nightly')
+    monkeypatch.setenv('KRB5_CONFIG', str(realm.config))
+    monkeypatch.setenv('KRB5CCNAME', cache)
+    initiator = kerberos.Initiator(mutual)
+    with sasl.Client(node.ports['INTERNAL']) as client:
+        assert not handshake or client.handshake('GSSAPI', 0) == wire.NONE
+        client.socket.sendall(wire.data(initiator.step()))
+        if mutual:
+            client.socket.sendall(wire.data(initiator.step(client.frame())))
+        assert client.frame()
+        client.socket.sendall(wire.data(initiator.sign(b'\1\0\0\0alice')))
+        response = client.call(DESCRIBE_ACLS, 1, ANY_ACL)
+        assert (response.i32(), response.i16()) == (0, CLUSTER_AUTHORIZATION_FAILED)
+
+
+def test_only_a_ticket_may_be_large_before_a_handshake(single):
+    node, _ = single
+    for frame, reason in (bytes([0, 18]) + bytes(20000), 'a request before the login'), (b'\x60' * 20000, 'mechanism=GSSAPI'):
+        before = log_of(node).count(reason)
+        with sasl.Client(node.ports['INTERNAL']) as client:
+            client.socket.sendall(wire.data(frame))
+            assert client.frame() is None
+        kraft.wait_for('the reason', lambda: log_of(node).count(reason) > before)  # noqa: B023
 
 
 def test_the_check_names_what_is_wrong(single):

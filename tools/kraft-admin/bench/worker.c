@@ -54,7 +54,7 @@ int bench_worker_ensure(struct bench *b, enum bench_role role, const struct kcli
     w->security = *b->client.security;
     w->security.identity = NULL;
     pthread_mutex_init(&w->meter_lock, NULL);
-    int rc = kclient_identity_open(&w->security, false, err);
+    int rc = kclient_identity_open(&w->security, false, NULL, err);
     if (rc == 0 && (rc = pthread_create(&w->thread, NULL, work, w)))
         rc = err_set(err, ERR_INVALID, "cannot start a thread: %s", strerror(rc));
     if (rc)

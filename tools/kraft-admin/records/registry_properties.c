@@ -88,7 +88,7 @@ static int create(struct admin *a, struct slice urls, struct config_values *sett
     int status = choose_login(a, settings);
     if (status)
         return status;
-    if (client_properties_translate(settings, &a->err) != 0)
+    if (client_properties_translate(settings, NULL, &a->err) != 0)
         return admin_usage(a, PREFIX "%s", a->err.text);
     if (registry_create(&registry_over_http, urls, settings, "", out, &a->err) != 0)
         return admin_usage(a, "%s: %s",

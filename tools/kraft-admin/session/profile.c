@@ -80,14 +80,15 @@ static const char *advice_for(struct admin *a, const char *missing)
     return advice;
 }
 
-static const char *resolve_named(struct admin *a, const char *name, struct config_values *values)
+static const char *resolve_named(struct admin *a, const char *name, struct config_values *values,
+                                 struct settings_review *review)
 {
     const char *path = find_file(a, name), *servers = args_value(&a->args, "bootstrap-server");
     if (args_flag(&a->args, "command-config"))
         (void)err_set(&a->err, ERR_INVALID, "give either --profile or --command-config");
     else if (!path)
         (void)err_set(&a->err, ERR_INVALID, "there is no profile %s%s", name, advice_for(a, name));
-    else if (client_properties_load(path, values, &a->err) != 0)
+    else if (client_properties_load(path, values, review, &a->err) != 0)
         return NULL;
     else if (servers || (servers = servers_in(a, values)))
         return servers;
@@ -96,14 +97,14 @@ static const char *resolve_named(struct admin *a, const char *name, struct confi
     return NULL;
 }
 
-const char *profile_resolve(struct admin *a, struct config_values *values)
+const char *profile_resolve(struct admin *a, struct config_values *values, struct settings_review *review)
 {
     const char *name = chosen_profile(a);
     if (name)
-        return resolve_named(a, name, values);
+        return resolve_named(a, name, values, review);
     const char *path = args_value(&a->args, "command-config");
     path = path ? path : getenv("KRAFT_COMMAND_CONFIG");
-    if (path && *path && client_properties_load(path, values, &a->err) != 0)
+    if (path && *path && client_properties_load(path, values, review, &a->err) != 0)
         return NULL;
     const char *servers = args_value(&a->args, "bootstrap-server");
     servers = servers ? servers : getenv("KRAFT_BOOTSTRAP_SERVER");
@@ -140,7 +141,7 @@ static json_t *profile_json(struct admin *a, const char *name)
     const char *path = find_file(a, name), *chosen = chosen_profile(a);
     struct config_values values;
     config_values_init(&values);
-    if (path && client_properties_load(path, &values, &a->err) != 0)
+    if (path && client_properties_load(path, &values, NULL, &a->err) != 0)
         (void)admin_refused(a, "warning: %s", a->err.text);
     json_t *row = json_pack("{s:o, s:b, s:o, s:o, s:o}", "profile", admin_text(slice_str(name)), "current",
                             chosen && strcmp(chosen, name) == 0, "bootstrap_servers",
@@ -208,8 +209,10 @@ static int store(struct admin *a, const char *path, const struct strbuf *text)
     (void)close(fd);
     struct config_values values;
     config_values_init(&values);
-    if (status == ADMIN_OK && client_properties_load(path, &values, &a->err) != 0)
+    struct settings_review review = {.arena = &a->arena};
+    if (status == ADMIN_OK && client_properties_load(path, &values, &review, &a->err) != 0)
         status = admin_usage(a, "%s", a->err.text);
+    profile_warn(a, &review);
     if (status == ADMIN_OK && !servers_in(a, &values))
         status = admin_usage(a, "name the cluster with --bootstrap-server");
     config_values_fini(&values);

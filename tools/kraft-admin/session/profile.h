@@ -4,11 +4,12 @@
 #define KRAFT_TOOLS_ADMIN_PROFILE_H
 
 #include "core/config/values.h"
+#include "core/security/settings_review.h"
 #include "tools/kraft-admin/session/admin.h"
 
 // Adds the client properties to `values`, under Java's keys, and returns the bootstrap list. NULL: a->err
 // says what is wrong.
-const char *profile_resolve(struct admin *a, struct config_values *values);
+const char *profile_resolve(struct admin *a, struct config_values *values, struct settings_review *review);
 json_t *profile_names(struct admin *a); // a sorted array
 
 // ---- profile_options.c
@@ -22,9 +23,9 @@ struct profile_option {
     const char *unless; // options, such as "a|b", that override the property; may be NULL
 };
 
-// Adds the options that the client properties stand for. Warns of every other property that is not a matter
-// of tuning and does not match one of the `foreign` patterns, which end with NULL.
+// Adds the options that the client properties stand for. Warns of every other property of producers
+// and consumers that does not match one of the `foreign` patterns, which end with NULL.
 void profile_apply(struct admin *a, const struct profile_option *table, const char *const *foreign);
-void profile_warn_of_security_keys(struct admin *a); // those that the tool does not read
+void profile_warn(struct admin *a, const struct settings_review *review); // prints its warnings
 
 #endif

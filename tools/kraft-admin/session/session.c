@@ -17,10 +17,12 @@ struct admin_session {
 
 static int load_settings(struct admin *a, struct admin_session *s)
 {
-    const char *servers = profile_resolve(a, &s->properties);
-    if (!servers || kclient_security_of_client(&s->security, &s->properties, &a->err) != 0)
+    struct settings_review review = {.arena = &a->arena};
+    const char *servers = profile_resolve(a, &s->properties, &review);
+    bool loaded = servers && kclient_security_of_client(&s->security, &s->properties, &review, &a->err) == 0;
+    profile_warn(a, &review);
+    if (!loaded)
         return ERR_INVALID;
-    profile_warn_of_security_keys(a);
     s->servers = arena_printf(&s->properties.arena, "%s", servers);
     if (args_value(&a->args, "client-id"))
         s->options.client_id = args_value(&a->args, "client-id");

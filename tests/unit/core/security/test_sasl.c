@@ -9,6 +9,7 @@
 
 #include "core/security/jaas.h"
 #include "core/security/jwt.h"
+#include "core/security/kerberos.h"
 #include "core/security/scan.h"
 #include "core/security/scram_exchange.h"
 #include "tests/unit/test_group.h"
@@ -173,12 +174,37 @@ static void scram_matches_kafka(void **state)
     check_vectors("scram", scram_agrees);
 }
 
+static struct slice unwrap_unsigned(struct kerberos_context *context, struct slice in, struct arena *into)
+{
+    return in;
+}
+
+// kafka-python and aiokafka send SERVICE@HOST. No id may fail the login or change the user.
+static void kerberos_ignores_the_authorization_id(void **state)
+{
+    const struct kerberos_system system = {.unwrap = unwrap_unsigned};
+    const struct kerberos_acceptor acceptor = {.system = &system};
+    const struct slice messages[] = {SLICE_LIT("\1\0\0\0"), SLICE_LIT("\1\0\0\0kafka@broker"),
+                                     SLICE_LIT("\1\0\0\0root")};
+    for (size_t i = 0; i < sizeof messages / sizeof *messages; i++) {
+        struct kerberos_exchange x = {.system = &system,
+                                      .stage = KERBEROS_NEGOTIATING,
+                                      .principal = "alice@REALM",
+                                      .user = SLICE_LIT("alice")};
+        struct slice reply;
+        assert_int_equal(kerberos_server_step(&x, &acceptor, messages[i], &arena, &reply, NULL), 0);
+        assert_int_equal(x.stage, KERBEROS_DONE);
+        assert_true(slice_equal_str(x.user, "alice"));
+    }
+}
+
 TEST_GROUP("sasl")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(jaas_reads_quotes_escapes_and_comments),
         cmocka_unit_test(jaas_errors_do_not_quote_the_text),
         cmocka_unit_test(scram_client_distrusts_the_server),
+        cmocka_unit_test(kerberos_ignores_the_authorization_id),
         cmocka_unit_test(jaas_matches_kafka),
         cmocka_unit_test(scram_matches_kafka),
     };
