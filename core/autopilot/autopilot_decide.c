@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "core/autopilot/autopilot_model.h"
+#include "core/base/unit_text.h"
 #include "core/controller/controller_priv.h"
 
 #define ROUND_MOVES_MAX 2000
@@ -405,9 +406,9 @@ static const char *summarize(const struct model *m)
                                                 : ", from broker ",
                              givers.ids[i]);
     int32_t count = d->moves.count + d->transfers_count;
-    return arena_printf(&d->arena, "%s: %d move%s%s, %lld MB to copy%s", autopilot_goal_name(d->goal), count,
-                        count == 1 ? "" : "s", d->transfers_count > 0 ? " between log directories" : "",
-                        (long long)(bytes + 500000) / 1000000, names);
+    return arena_printf(
+        &d->arena, "%s: %s%s, %s to copy%s", autopilot_goal_name(d->goal), units_count(count, "move").text,
+        d->transfers_count > 0 ? " between log directories" : "", units_bytes(bytes).text, names);
 }
 
 static bool (*const planners[AUTOPILOT_GOALS])(struct model *m) = {

@@ -10,29 +10,40 @@
 #define QUANTITY_MAX 1e15 // a double holds every whole number up to here
 #define DAY_MS 86400000.0
 
-// Returns the unit's milliseconds and moves past it, or 0.
+// Returns the milliseconds of the longest unit that the text begins with and moves past it, or returns 0.
 static double take_time_unit(const char **at)
 {
     static const struct {
-        const char *name;
+        const char *names; // separated by spaces
         double ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", DAY_MS}, {"w", 7 * DAY_MS}};
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        if (strncasecmp(*at, units[i].name, strlen(units[i].name)) == 0) {
-            *at += strlen(units[i].name);
-            return units[i].ms;
+    } units[] = {{"ms msec msecs millis millisecond milliseconds", 1},
+                 {"s sec secs second seconds", 1000},
+                 {"m min mins minute minutes", 60000},
+                 {"h hr hrs hour hours", 3600000},
+                 {"d day days", DAY_MS},
+                 {"w week weeks", 7 * DAY_MS}};
+    size_t longest = 0;
+    double ms = 0;
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++)
+        for (const char *name = units[i].names; *name; name += strspn(name, " ")) {
+            size_t len = strcspn(name, " ");
+            if (len > longest && strncasecmp(*at, name, len) == 0) {
+                longest = len;
+                ms = units[i].ms;
+            }
+            name += len;
         }
-    }
-    return 0;
+    *at += longest;
+    return ms;
 }
 
-// Reads a decimal number and moves past it. Negative if there is none.
+// Reads a decimal number and moves past it and the spaces after it. Negative if there is none.
 static double take_number(const char **at)
 {
     char *end;
     double value = strtod(*at, &end);
     bool decimal = isdigit((unsigned char)**at) && strncasecmp(*at, "0x", 2) != 0;
-    *at = end;
+    *at = end + strspn(end, " ");
     return decimal ? value : -1;
 }
 
@@ -59,14 +70,17 @@ bool quantity_duration_any_case(const char *text, int64_t *ms)
         if (count < 0 || unit < (days_only ? DAY_MS : 1))
             return false;
         sum += count * unit;
+        at += strspn(at, " ");
     } while (*at);
     return to_whole(sum, ms);
 }
 
 bool quantity_duration(const char *text, int64_t *ms)
 {
-    return (toupper((unsigned char)*text) == 'P' || !strchr(text, 'M')) &&
-           quantity_duration_any_case(text, ms);
+    for (const char *m = text; toupper((unsigned char)*text) != 'P' && (m = strchr(m, 'M')); m++)
+        if (!isalpha((unsigned char)m[1]))
+            return false;
+    return quantity_duration_any_case(text, ms);
 }
 
 bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes)
@@ -74,12 +88,16 @@ bool quantity_bytes(const char *text, const char *suffix, int64_t *bytes)
     static const char prefixes[] = "KMGT";
     double value = take_number(&text);
     const char *prefix = *text ? strchr(prefixes, toupper((unsigned char)*text)) : NULL;
+    bool lower_case = prefix && islower((unsigned char)*text); // "Mb" would be megabits
     if (prefix) {
         bool binary = text[1] == 'i';
         for (const char *p = prefixes; p <= prefix; p++)
             value *= binary ? 1024 : 1000;
         text += 1 + binary;
     }
-    text += *text == 'B';
+    if (strncasecmp(text, "byte", 4) == 0)
+        text += 4 + (tolower((unsigned char)text[4]) == 's');
+    else if (*text == 'B' || (lower_case && *text == 'b'))
+        text++;
     return value >= 0 && (!*text || strcmp(text, suffix) == 0) && to_whole(value, bytes);
 }

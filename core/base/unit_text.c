@@ -1,8 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-// Prints sizes and periods with a unit.
+// Prints counts, sizes and periods with a unit.
 #include "core/base/unit_text.h"
 
 #include <stdio.h>
+
+struct units_phrase units_count(int64_t count, const char *noun)
+{
+    struct units_phrase out;
+    (void)snprintf(out.text, sizeof out.text, "%lld %s%s", (long long)count, noun, count == 1 ? "" : "s");
+    return out;
+}
 
 struct units_text units_bytes(int64_t bytes)
 {

@@ -202,16 +202,16 @@ static void add_number_advice(const struct config_key *key, struct slice value, 
         (void)err_set(msg, 0, "%s; the largest is %lld", first.text, (long long)high);
     else if (has_unit && (strstr(key->name, "bytes") || strstr(key->name, "throttled.rate") ||
                           strstr(key->name, "buffer.size")))
-        (void)err_set(
-            msg, 0,
-            "%s; write a number of bytes. Only kraft-admin takes units, spelled like 500MB, 10GB or 10GiB",
-            first.text);
+        (void)err_set(msg, 0,
+                      "%s; write a number of bytes. kraft-admin and the console also take B, kB, MB, GB, TB "
+                      "and KiB to TiB",
+                      first.text);
     else if (has_unit && (strstr(key->name, ".ms") || strstr(key->name, ".seconds") ||
                           strstr(key->name, ".minutes") || strstr(key->name, ".hours")))
-        (void)err_set(
-            msg, 0,
-            "%s; write a plain number. Only kraft-admin takes units, spelled like 500ms, 45s, 30m, 12h or 7d",
-            first.text);
+        (void)err_set(msg, 0,
+                      "%s; write a whole number in the key's unit. kraft-admin and the console also take ms, "
+                      "s, min, h, d and w",
+                      first.text);
 }
 
 static int check_number(const struct config_key *key, struct slice value, int64_t low, int64_t high,

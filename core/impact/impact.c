@@ -139,13 +139,6 @@ struct phrase {
     char text[96];
 };
 
-static struct phrase plural(long long number, const char *noun)
-{
-    struct phrase out;
-    (void)snprintf(out.text, sizeof out.text, "%lld %s%s", number, noun, number == 1 ? "" : "s");
-    return out;
-}
-
 static struct phrase records_phrase(struct tally t)
 {
     struct phrase out = {"an unknown number of records"};
@@ -286,7 +279,7 @@ static void assess_min_isr(struct answer *a)
         say(a, "Topic",
             "refuses writes with acks=all in %s, until enough replicas are in sync for "
             "min.insync.replicas=%d",
-            plural(a->stopped, "partition").text, after);
+            units_count(a->stopped, "partition").text, after);
     }
 }
 
@@ -343,7 +336,7 @@ static void assess_gap(struct answer *a)
             &a->text,
             " The outcome of %s may be lost, so read_committed consumers lose the earlier records of "
             "%s too.",
-            plural(gap->undecided, "transaction").text, gap->undecided == 1 ? "it" : "them");
+            units_count(gap->undecided, "transaction").text, gap->undecided == 1 ? "it" : "them");
 }
 
 static void assess_replicas(struct answer *a)
@@ -360,10 +353,10 @@ static void assess_replicas(struct answer *a)
         a->lost.partial |= p->bytes < 0;
     }
     if (partitions > 0)
-        say(a, "Topic", "loses %s (%s%s), which leaves %s with %s", plural(a->copies, "replica").text,
+        say(a, "Topic", "loses %s (%s%s), which leaves %s with %s", units_count(a->copies, "replica").text,
             a->lost.partial ? "at least " : "", units_bytes(whole(a->lost.bytes)).text,
-            plural(partitions, "partition").text,
-            c->amount == 1 ? "a single copy" : plural(c->amount, "replica").text);
+            units_count(partitions, "partition").text,
+            c->amount == 1 ? "a single copy" : units_count(c->amount, "replica").text);
 }
 
 static void assess_cutoff_limit(struct answer *a)
@@ -411,7 +404,7 @@ static void assess(struct answer *a)
         a->offsets = c->amount;
         if (c->amount > 0)
             say(a, "Group", "loses %s, so its consumers start where auto.offset.reset says",
-                plural(c->amount, "offset").text);
+                units_count(c->amount, "offset").text);
         else if (c->kind == IMPACT_DELETE_GROUP)
             say(a, "Group", "is deleted; it has no offsets");
         break;
@@ -423,7 +416,7 @@ static void assess(struct answer *a)
     case IMPACT_QUOTAS:
         if (c->amount > 0)
             strbuf_printf(&a->text, "Clients lose %s%s" SLICE_FMT ", also those that are connected.",
-                          plural(c->amount, c->kind == IMPACT_ACLS ? "ACL" : "quota").text,
+                          units_count(c->amount, c->kind == IMPACT_ACLS ? "ACL" : "quota").text,
                           c->subject.len > 0 ? " of " : "",
                           SLICE_ARG(c->subject.len > 0 ? c->subject : SLICE_LIT("")));
         break;

@@ -200,7 +200,7 @@ def test_the_console_shows_repairs_and_damage(brokers, background):
         until('the repair', lambda: page.texts('#health a') == ['Damage was repaired once'])
         page.screenshot(pictures / 'console-repaired.png')
         damage_a_sole_replica(brokers)
-        until('the damage', lambda: page.texts('#health a') == ['A replica on broker 2 is damaged and has no good copy'])
+        until('the damage', lambda: page.texts('#health a') == ['A replica on broker 2 is damaged and has no good copy', '1 partition has only one replica'])
         page.click('#health a')
         until('its broker', lambda: page.texts('#table-brokers td[data-label="Damaged"]') == ['0', '1', '0'])
         assert page.fits()

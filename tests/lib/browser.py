@@ -55,6 +55,7 @@ class Browser:
     def emulate(self, width, scheme, height=900):
         self.devtools('Emulation.setDeviceMetricsOverride', width=width, height=height, deviceScaleFactor=1, mobile=False)
         self.devtools('Emulation.setEmulatedMedia', features=[{'name': 'prefers-color-scheme', 'value': scheme}])
+        self.call('/execute/async', script='requestAnimationFrame(() => requestAnimationFrame(arguments[0]))', args=[])  # the page has adapted
 
     def screenshot(self, path):
         path.write_bytes(base64.b64decode(self.devtools('Page.captureScreenshot', captureBeyondViewport=True, format=path.suffix[1:])['data']))

@@ -136,6 +136,23 @@ static bool is_allowed(const char *choices, const char *value)
     return false;
 }
 
+// In another tool, the letter may stand for another option that begins with it: rpk's `-o start`.
+static bool reject_choice(struct args *a, const struct grammar *g, const struct args_option *o,
+                          const char *argument, const char *value)
+{
+    bool is_short = argument[1] != '-';
+    int len = is_short ? 2 : (int)strcspn(argument, "=");
+    for (int i = 0; is_short && i < g->count; i++)
+        if (g->rows[i] != o && g->names[i][0] == argument[1] && g->rows[i]->value &&
+            is_allowed(g->rows[i]->value, value)) {
+            (void)snprintf(a->error, sizeof a->error, "%.*s must be one of %s; did you mean --%s %.40s?", len,
+                           argument, o->value, g->names[i], value);
+            return false;
+        }
+    (void)snprintf(a->error, sizeof a->error, "%.*s must be one of %s", len, argument, o->value);
+    return false;
+}
+
 // The value of the option that getopt_long has just returned.
 static const char *take_value(const struct args_option *o, const char *argument, char **argv)
 {
@@ -163,9 +180,14 @@ static bool add_option(struct args *a, struct grammar *g, int code, const char *
         return reject(a, "option needs a value", argument);
     if (like_short)
         g->doubtful = argument;
-    if (value && !g->lenient && !is_allowed(o->value, value)) {
-        snprintf(a->error, sizeof a->error, "%.*s must be one of %s", (int)strcspn(argument, "="), argument,
-                 o->value);
+    if (value && !g->lenient && !is_allowed(o->value, value))
+        return reject_choice(a, g, o, argument, value);
+    // Only the key is repeated, because the value may be a secret.
+    if (value && !g->lenient && strcmp(o->value, "KEY=VALUE") == 0 && !strchr(value, '=') &&
+        strchr(value, ':')) {
+        (void)snprintf(a->error, sizeof a->error,
+                       "--%s is KEY=VALUE; write = instead of the colon after %.*s", g->names[index],
+                       (int)strcspn(value, ":"), value);
         return false;
     }
     if (a->options_count == ARGS_OPTIONS_MAX)
@@ -265,11 +287,18 @@ static int without_command(const struct args *a, bool scanned, bool help)
 
 static int refuse_operand(const struct args *a)
 {
-    struct suggestion meant = suggest_command(a->program, a->command->name, a->words[0]);
-    bool longer = meant.command && meant.command != a->command->name &&
-                  !strchr(a->command->name, ' '); // `log-dirs drian`
-    return args_usage(a, "unexpected argument %s%s", a->words[0],
-                      longer ? meant.text : ": values follow an option, as in --option VALUE");
+    const struct args_command *c = a->command;
+    struct suggestion meant = {0};
+    if (!strchr(c->name, ' ')) // `log-dirs drian`
+        meant = suggest_command(a->program, c->name, a->words[0]);
+    if ((!meant.command || meant.command == c->name) && !c->positional &&
+        a->words_count > 1) // `cluster config get`
+        meant = suggest_command(a->program, a->words[0], a->words[1]);
+    if (meant.command && meant.command != c->name)
+        return args_usage(a, "unexpected argument %s%s", a->words[0], meant.text);
+    if (c->positional)
+        return args_usage(a, "unexpected argument %s: the command takes only %s", a->words[0], c->positional);
+    return args_usage(a, "unexpected argument %s: the command takes only options", a->words[0]);
 }
 
 // Reads an unfinished line, whose last word is the one to complete.

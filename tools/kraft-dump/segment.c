@@ -2,6 +2,7 @@
 // kraft-dump log: segments and metadata snapshots, batch by batch.
 #include <stdio.h>
 
+#include "core/base/unit_text.h"
 #include "tools/kraft-dump/dump.h"
 
 struct segment {
@@ -153,8 +154,9 @@ int dump_segment(const struct dump_file *f, const struct dump_log_options *opts)
             one_batch(&s, it.batch, (size_t)(it.batch - f->bytes.data));
     if (it.rest.len > 0) {
         char what[120];
-        snprintf(what, sizeof(what), "%s, %zu bytes to the end of the file",
-                 it.err == ERR_AGAIN ? "an incomplete batch" : "no batch starts here", it.rest.len);
+        snprintf(what, sizeof(what), "%s, %s to the end of the file",
+                 it.err == ERR_AGAIN ? "an incomplete batch" : "no batch starts here",
+                 units_count((int64_t)it.rest.len, "byte").text);
         damage(&s, f->bytes.len - it.rest.len, what);
     }
     arena_fini(&s.arena);

@@ -7,6 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/strbuf.h"
+#include "core/base/unit_text.h"
 #include "core/protocol/json.h"
 #include "tools/kraft-dump/dump.h"
 
@@ -87,7 +88,8 @@ static int read_message(struct wire *w, const json_t *line, void *message)
     if ((err = kp_message_decode(w->type, message, &r, w->version)))
         return err;
     if (kp_reader_left(&r))
-        return err_set(&w->err, ERR_MALFORMED, "%zu bytes after the message", kp_reader_left(&r));
+        return err_set(&w->err, ERR_MALFORMED, "%s after the message",
+                       units_count((int64_t)kp_reader_left(&r), "byte").text);
     return 0;
 }
 

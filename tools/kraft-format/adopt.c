@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "core/base/mem.h"
+#include "core/base/unit_text.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
@@ -58,8 +59,8 @@ static void progress_cb(void *data, uint64_t bytes)
     if (p->total == 0 || now_seconds() < p->due)
         return;
     p->due = now_seconds() + PROGRESS_SECONDS;
-    (void)fprintf(stderr, "%s: %.0f of %.0f MB (%.0f%%)\n", p->purpose, (double)p->bytes / 1e6,
-                  (double)p->total / 1e6, 100.0 * (double)p->bytes / (double)p->total);
+    (void)fprintf(stderr, "%s: %s of %s (%.0f%%)\n", p->purpose, units_bytes((int64_t)p->bytes).text,
+                  units_bytes((int64_t)p->total).text, 100.0 * (double)p->bytes / (double)p->total);
 }
 
 // ---- files

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "core/base/mem.h"
+#include "core/base/unit_text.h"
 #include "raft/kafka_quorum.h"
 #include "storage/dir_file.h"
 #include "storage/format/clean_mark.h"
@@ -16,7 +17,6 @@
 
 #define LOCK_NAME ".lock"
 #define SPARE_BYTES (32U << 20) // left free, so that the server can start and accept records
-#define MB(bytes) ((double)(bytes) / 1e6)
 
 static const struct finding_kind unusable = {FINDING_BLOCKER, "directory", NULL};
 static const struct finding_kind running = {FINDING_BLOCKER, "running", "Stop the node first."};
@@ -261,8 +261,8 @@ static void check_space(struct adoption *a)
         uint64_t needed = growth + largest + SPARE_BYTES;
         if (largest > 0 && a->fs->ops->space(a->fs, a->c->log_dirs[i], &available, &total) == 0 &&
             available < needed)
-            findings_add(a->f, &no_space, a->c->log_dirs[i], "Converting needs %.0f MB, but %.0f MB are free",
-                         MB(needed), MB(available));
+            findings_add(a->f, &no_space, a->c->log_dirs[i], "Converting needs %s, but the free space is %s",
+                         units_bytes((int64_t)needed).text, units_bytes((int64_t)available).text);
     }
 }
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "core/base/hmap.h"
+#include "core/base/unit_text.h"
 #include "core/recovery/founding.h"
 #include "tools/kraft-format/survey.h"
 
@@ -280,15 +281,18 @@ static void note_dropped_topics(const struct recovery *r, const struct image *ke
         }
     }
     if (count > DROPPED_TOPICS_SHOWN)
-        strbuf_printf(notes, "%zu more topics are dropped\n", count - DROPPED_TOPICS_SHOWN);
+        strbuf_printf(notes, "%s %s dropped\n",
+                      units_count((int64_t)(count - DROPPED_TOPICS_SHOWN), "more topic").text,
+                      count == DROPPED_TOPICS_SHOWN + 1 ? "is" : "are");
     hmap_fini(&noted);
 }
 
 static void print_plan(const struct recovery *r, const struct raft_founding *f, const struct strbuf *notes)
 {
     printf("%s%s", strbuf_text(notes), notes->len ? "\n" : "");
-    printf("Cluster %s, from %s: %lld topics with %lld partitions.\n", f->cluster_id, r->source->where,
-           (long long)image_topic_count(f->image), (long long)image_partition_count(f->image));
+    printf("Cluster %s, from %s: %s with %s.\n", f->cluster_id, r->source->where,
+           units_count((int64_t)image_topic_count(f->image), "topic").text,
+           units_count((int64_t)image_partition_count(f->image), "partition").text);
     printf("The new quorum is %s and begins in term %d at offset %lld. Voters:",
            f->dynamic ? "dynamic" : "static", f->term, (long long)f->end_offset);
     for (uint32_t i = 0; i < f->voters_count; i++)

@@ -6,6 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/base/path.h"
+#include "core/base/unit_text.h"
 #include "core/recovery/log_inventory.h"
 #include "raft/inspect.h"
 #include "storage/small_file.h"
@@ -235,7 +236,7 @@ void survey_print(const struct survey *s, const struct surveyed *chosen)
             printf("%-10s %-12s %-7s ", "-", "-", "-");
         printf("%-12s %s", state_of(node, chosen), node->where);
         if (node->copy && node->copy->header.logs_listed)
-            printf(", %d logs", node->copy->header.logs_count);
+            printf(", %s", units_count(node->copy->header.logs_count, "log").text);
         printf("%s%s%s\n", node->remark ? " (" : "", node->remark ? node->remark : "",
                node->remark ? ")" : "");
     }

@@ -33,15 +33,23 @@ const showImpact = ({destroys}) => destroys.map(impact => notice('warning', visi
 
 const COMMON_CONFIGS = ['cleanup.policy', 'compression.type', 'delete.retention.ms', 'max.message.bytes', 'min.insync.replicas', 'retention.bytes',
   'retention.ms', 'segment.bytes', 'segment.ms'];
-const UNITS = {
-  ms: {ms: 1, s: 1e3, m: 6e4, min: 6e4, h: 36e5, d: 864e5, w: 6048e5},
-  bytes: {B: 1, kB: 1e3, KB: 1e3, MB: 1e6, GB: 1e9, TB: 1e12, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30, TiB: 2 ** 40},
-};
+// A lone M could mean months, and Mb megabits.
+const TIME_UNITS = [[/^(ms|msecs?|millis|milliseconds?)$/i, 1], [/^(s|secs?|seconds?)$/i, 1e3], [/^(m|mins?|minutes?)$/i, 6e4], [/^(h|hrs?|hours?)$/i, 36e5],
+  [/^(d|days?)$/i, 864e5], [/^(w|weeks?)$/i, 6048e5]];
+const timeUnit = name => name === 'M' ? NaN : TIME_UNITS.find(([spelling]) => spelling.test(name))?.[1] ?? NaN;
 
-// Turns 7d or 1GB into the number that a key in .ms or .bytes takes.
+function sizeUnit(name) {
+  const [whole, prefix, binary] = /^(?:([kmgtKMGT])(i?))?(?:B|[Bb]ytes?)?$/.exec(name) ?? /^([kmgt])(i?)b$/.exec(name) ?? [];
+  return whole === undefined ? NaN : (binary ? 1024 : 1000) ** (prefix ? 'kmgt'.indexOf(prefix.toLowerCase()) + 1 : 0);
+}
+
+// Turns 7d, 1 hour 30 min or 1GB into the number that a key in .ms or .bytes takes, as kraft-admin does.
 function withoutUnit(name, value) {
-  const [, number, unit] = /^([\d.]+) ?([a-zA-Z]+)$/.exec(value) ?? [], units = name.endsWith('.ms') ? UNITS.ms : name.endsWith('.bytes') ? UNITS.bytes : {};
-  return Object.hasOwn(units, unit) && Number.isSafeInteger(Math.round(number * units[unit])) ? String(Math.round(number * units[unit])) : value;
+  const parts = [...value.matchAll(/(\d+(?:\.\d+)?) *([a-zA-Z]+) */gy)];
+  const unit = name.endsWith('.ms') ? timeUnit : name.endsWith('.bytes') && parts.length === 1 ? sizeUnit : null;
+  if (!unit || !value || parts.map(([part]) => part).join('') !== value) return value;
+  const sum = parts.reduce((total, [, number, spelled]) => total + number * unit(spelled), 0), whole = Math.floor(sum + 0.001);
+  return Number.isSafeInteger(whole) && (whole > 0 || sum === 0) ? String(whole) : value;
 }
 
 function configList(configs, names, focused) {

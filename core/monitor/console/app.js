@@ -69,7 +69,12 @@ const SUBJECTS = {
       fact(row.size, bytes, 'stored'), ...row.remote_size === null ? [] : [el('a', {href: `#tiers&search=${row.topic}`}, fact(row.remote_size, bytes, 'remote'))],
       ...rateFacts(row)],
   },
-  group: {tabs: {overview: ['groups', 'offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons},
+  group: {
+    tabs: {overview: ['offsets', 'shares', 'members']}, plots: [['Lag', 'lag', count]], buttons: groupButtons,
+    facts: row => [state(row.state), span('', `${row.protocol} protocol`), counted(row.members, 'member'), counted(row.topics, 'topic'),
+      span('', 'lag ', el('b', {}, atLeast(row.lag, row.lag_reported, count))), ...row.lag_ms === null ? [] : [fact(row.lag_ms, duration, 'behind')],
+      span('', 'coordinator ', brokerLink(row.coordinator))],
+  },
 };
 
 async function loadSubject(shown) {
@@ -77,7 +82,7 @@ async function loadSubject(shown) {
   const {rows: [row], complete} = await get(`${kind}s`, {[kind]: name});
   if (!byId('plots').hidden) shown.history = row ? (await get('history', {[kind]: name})).points : [];
   if (shown !== subject) return;
-  patch(byId('facts'), row ? facts?.(row) ?? [] : complete ? [span('state critical', 'does not exist')] : []);
+  patch(byId('facts'), row ? facts(row) : complete ? [span('state critical', 'does not exist')] : []);
   byId('actions').hidden = !row;
 }
 
@@ -150,8 +155,10 @@ function navigate() {
   byId('heading').replaceChildren(...details ? heading(page, name, tab) : []);
   byId('cards').replaceChildren(...[...cards, recordsPanel].filter(Boolean).map(card => card.node));
   byId('cards').className = brief ? 'overview' : '';
+  byId('summary').className = brief ? '' : details ? 'short subject' : 'short';
   byId('plots').hidden = !brief && !(details && tab === 'overview');
   for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
+  document.querySelector('header [aria-current=true]')?.scrollIntoView({block: 'nearest', inline: 'center'});
   scrollTo(0, 0);
   drawPlots();
   refresh();
@@ -174,6 +181,7 @@ function pressKey(event) {
 byId('plots').onpointermove = byId('plots').onpointerleave = followPointer;
 document.onvisibilitychange = refresh;
 document.onkeydown = pressKey;
+window.onresize = fitTables;
 viewer.onchange = navigate;
 window.onhashchange = () => {
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();

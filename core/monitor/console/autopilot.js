@@ -64,6 +64,7 @@ class AutopilotPanel {
       card('Load', [span('soft', 'The mark is the mean.')], table(['Broker', 'State', 'Replicas', 'Leaders', 'Stored', 'Traffic as leader', 'Fullest disk'], loadRows(brokers))),
       ...proposed,
       card('Recent decisions', [], history.length ? table(['Time', 'Decision'], history.map(event => row(new Date(event.time_ms).toLocaleString(), event.message))) : el('p', {class: 'empty'}, 'None yet.'))]);
+    fitTables();
   }
 
   async load() {

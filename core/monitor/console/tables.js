@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The console's tables: their columns, how values look in them, and the card that loads and draws one.
 
-const PAGE_ROWS = 50, OVERVIEW_ROWS = 8;
+const PAGE_ROWS = 50, OVERVIEW_ROWS = 8, PHONE_ROWS = 5;
+const UNBROKEN_CHARACTERS = 24; // longer names may wrap
 const TREND_POINTS_MIN = 3;
 
 const ago = time => `${duration(Math.max(0, overview.time - time))} ago`;
@@ -17,8 +18,11 @@ const STATE_WORDS = new Map(Object.entries({PreparingRebalance: 'rebalancing', C
 const tone = name => Object.keys(TONES).find(key => TONES[key].includes(name)) ?? 'busy';
 const state = name => name === 'healthy' && !overview.quorum ? span('state idle', 'was healthy')
   : span(`state ${tone(name)}`, STATE_WORDS.get(name) ?? name[0].toLowerCase() + name.slice(1));
-const text = value => el('span', {class: 'name', title: value}, value);
-const link = kind => name => el('a', {class: 'name', title: name, href: `#${new URLSearchParams({[kind]: name})}`}, name || '(empty)');
+const nameClass = value => String(value).length > UNBROKEN_CHARACTERS ? 'name long' : 'name';
+const titled = (value, title) => el('span', {class: nameClass(value), title}, value);
+const text = value => titled(value, value);
+const host = address => text(address.replace(/^\//, '')); // Kafka's protocol has the slash of Java's addresses
+const link = kind => name => el('a', {class: nameClass(name), title: name, href: `#${new URLSearchParams({[kind]: name})}`}, name || '(empty)');
 const chips = (ids, {isr = ids}) => ids.length ? span('', ...ids.map(id => span(`chip ${isr.includes(id) ? 'idle' : 'critical'}`, id))) : '–';
 const word = name => name.toLowerCase().replaceAll('_', ' ');
 const command = line => el('code', {class: 'command'}, line);
@@ -72,7 +76,7 @@ function configValue(value, {name}) {
   let meaning = '';
   if (number >= 2 ** 62 || (number === -1 && name.startsWith('retention.'))) meaning = 'no limit';
   else if (number >= 1000 && (isTime || name.endsWith('.bytes'))) meaning = isTime ? duration(number) : bytes(number);
-  return span('', span('name mono', value), span('soft aside', meaning));
+  return span('', span(`${nameClass(value)} mono`, value), span('soft aside', meaning));
 }
 
 // ---- tables. A column is [label, field, format, shown in the overview].
@@ -85,7 +89,7 @@ const TOPIC = ['Topic', 'topic', link('topic')], PARTITION = ['Partition', 'part
 const SIZE = ['Size', 'size', bytes], TRAFFIC = [['In', 'bytes_in', rate], ['Out', 'bytes_out', rate]];
 const LAG = [['Lag', 'lag', count], ['Time lag', 'lag_ms', duration]];
 const MIRROR_LAG = [['Lag', 'lag_records', count], LAG[1]];
-const CONFIG = [['Key', 'name', (name, row) => el('span', {class: 'name', title: row.description ?? ''}, name)], ['Value', 'value', configValue],
+const CONFIG = [['Key', 'name', (name, row) => titled(name, row.description ?? '')], ['Value', 'value', configValue],
   ['Set by', 'source', source => source === 'default' ? span('soft', source) : span('state busy', source === 'node' ? 'this node' : source)]];
 const CLIENT = [['Client', 'client_id', (id, row) => span('', text(id || '(no id)'), ...row.node ? [span('state idle aside', 'node')] : [])],
   ['User', 'user', text], ['Host', 'host', text], ['Software', 'software', text]];
@@ -129,19 +133,19 @@ const TABLES = {
   members: {
     title: 'Members', empty: 'No members are listed.', searchable: true, partial: unlisted('Members'),
     command: ({group = 'NAME'}) => `groups describe --group ${shellWord(group)}`,
-    columns: [['Client', 'client_id', text], ['Host', 'host', text], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
+    columns: [['Client', 'client_id', text], ['Host', 'host', host], ['Member', 'member_id', text], ['Partitions', 'partitions', count],
       ['Assignment', 'assignment', text]],
   },
   offsets: {
     title: 'Offsets', empty: 'No committed offsets are listed.', searchable: true, partial: unlisted('Offsets'),
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Committed', 'committed', offsetLink], ['End offset', 'end_offset', count], ...LAG,
-      ['Owner', 'client_id', (client, row) => el('span', {class: 'name', title: row.member_id}, client)], ['Host', 'host', text]],
+      ['Owner', 'client_id', (client, row) => titled(client, row.member_id)], ['Host', 'host', host]],
   },
   shares: {
     title: 'Share partitions', empty: 'No share group reads a topic.', searchable: true, partial: unlisted('Partitions'), optional: true,
     columns: [['Group', 'group', link('group')], TOPIC, PARTITION, ['Start', 'start_offset', offsetLink, false], ...LAG,
       ['In flight', 'in_flight', count], ['Redelivered', 'redelivered', count], ['Oldest held', 'oldest_offset', offsetLink, false],
-      ['Held by', 'client_id', (client, row) => el('span', {class: 'name', title: `${row.member_id} on ${row.host}`}, client), false],
+      ['Held by', 'client_id', (client, row) => titled(client, `${row.member_id} on ${host(row.host ?? '').textContent}`), false],
       ['Dead letters', 'dead_letters_pending', deadLetters]],
   },
   configs: {
@@ -209,12 +213,27 @@ const TABLES = {
 
 const alignment = format => NUMERIC.includes(format) ? 'number' : '';
 
+// On a phone, a long table must not bury those below it.
+function pageRows(name, brief, alone) {
+  if (!alone && !name.endsWith('configs') && matchMedia('(max-width: 640px)').matches) return PHONE_ROWS;
+  return brief ? OVERVIEW_ROWS : PAGE_ROWS;
+}
+
+// A table that is wider than its card becomes a list, with a grid of labelled values for each row.
+function fitTable(box) {
+  box.style.minHeight = `${box.offsetHeight}px`; // the page must not scroll while the table is measured
+  box.classList.remove('stacked');
+  box.classList.toggle('stacked', box.scrollWidth > box.clientWidth);
+  box.style.minHeight = '';
+}
+const fitTables = () => document.querySelectorAll('#cards .scroll').forEach(fitTable);
+
 class Card {
   // `shared` is the page's hash if this is its only table, whose search and order are then kept there.
   constructor(name, filter, brief, shared) {
     Object.assign(this, {name, filter, shared, type: TABLES[name], asked: 0, refused: false});
     const sort = this.type.columns.flatMap(([, field]) => [field, `-${field}`]).find(order => order === shared?.get('sort')) ?? '';
-    this.query = {offset: 0, limit: brief ? OVERVIEW_ROWS : PAGE_ROWS, sort, search: shared?.get('search') ?? ''};
+    this.query = {offset: 0, limit: pageRows(name, brief, shared), sort, search: shared?.get('search') ?? ''};
     this.columns = this.type.columns.filter(([, field, , always = true]) => (always || !brief) && !(field in filter));
     this.note = span('soft');
     this.headers = this.columns.map(column => this.header(column));
@@ -291,5 +310,6 @@ class Card {
     range.textContent = `${count(offset + 1)}–${count(offset + rows.length)} of ${count(total)}`;
     previous.disabled = offset === 0;
     next.disabled = offset + limit >= total;
+    fitTable(this.table);
   }
 }

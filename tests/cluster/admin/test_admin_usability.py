@@ -79,10 +79,41 @@ def test_help_has_every_command_under_a_heading():
         ("cluster helth", "'health'"),
         ("topics list --interal", "--internal"),
         ("consume t --from-begin", "--from-beginning"),
+        ("quotas describe", "'quotas list'"),
+        ("user create bob", "'users set'"),
+        ("topics get t", "'topics describe'"),
+        ("cluster config get", "'configs describe'"),
+        ("cluster quotas alter", "'quotas set'"),
+        ("consume t -o start", "--offset start"),
     ],
 )
 def test_a_typo_gets_a_suggestion(node, line, meant):
     assert f"did you mean {meant}?" in run(node, line, status=2).stderr
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("topics offsets a b", "unexpected argument b: the command takes only TOPIC"),
+        ("health now", "unexpected argument now: the command takes only options"),
+        ("produce t -H a:b", "write = instead of the colon after a\n"),
+        ("topics create t -c retention.ms:1", "write = instead of the colon after retention.ms\n"),
+        ("quotas backup", "quotas remove"),
+    ],
+)
+def test_a_refused_line_says_what_the_command_takes(node, line, advice):
+    assert advice in run(node, line, status=2).stderr
+
+
+def test_units_in_words_and_counts_of_one(node):
+    run(node, "topics create worded -c", "retention.ms=7 days", "-c", "segment.bytes=2 gb")
+    replicated.Brokers([node]).wait_topic("worded")
+    assert answer(node, "topics describe worded")[0]["configs"] == {"retention.ms": "604800000", "segment.bytes": "2000000000"}
+    declared = "topics:\n  - name: worded\n    configs:\n      retention.ms: 1 hour 30 minutes\n"
+    assert "5400000" in run(node, "apply - --dry-run", input=declared).stdout
+    assert "also take ms, s, min, h, d and w" in run(node, "topics alter worded -c retention.ms=1month", status=1).stderr
+    assert run(node, "produce worded", input="a\n").stderr.startswith("1 record, ")
+    assert "worded has 1 partition\n" in run(node, "produce worded -p 3", input="a\n", status=1).stderr
 
 
 def test_the_spellings_of_rpk(node):

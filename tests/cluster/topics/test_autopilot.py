@@ -4,6 +4,7 @@ import collections
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -105,6 +106,7 @@ def test_a_dead_broker_is_replaced_and_its_old_copies_are_deleted_when_it_return
     wait_status(brokers, 'the single replica', lambda s: 'no_leader' in reasons(s))
     shown = run(brokers, 'autopilot').stdout
     assert 'blocked: cannot replace lost replicas for lone-0' in shown and 'replace lost replicas: 6 moves' in shown
+    assert re.search(r'6 moves, [\d.]+ k?B to copy', shown)
     assert len(folders(brokers[15])) == 6
     metrics = monitoring.Metrics(controller)
     assert metrics.values('kraft_autopilot_blocked') == metrics.values('kraft_autopilot_mode', mode='heal') == [1]

@@ -127,11 +127,17 @@ static void quantities_are_exact_or_refused(void **state)
     assert_true(quantity_duration("P1DT2M", &value) && value == 86520000);
     assert_true(quantity_duration_any_case("1H30M", &value) && value == 5400000);
     assert_true(quantity_bytes("1.5TiB/s", "/s", &value) && value == INT64_C(3) << 39);
-    static const char *const durations[] = {"",    "7",      "d",     "-1d",   "7dd", "1y",
-                                            "P1M", "0x1p1s", "1e30d", "0.1ms", "6M"};
+    assert_true(quantity_duration("7days", &value) && value == 604800000);
+    assert_true(quantity_duration("1 Hour 30 Min", &value) && value == 5400000);
+    assert_true(quantity_duration("5 milliseconds", &value) && value == 5);
+    assert_true(quantity_bytes("2 gb", "", &value) && value == 2000000000);
+    assert_true(quantity_bytes("512 bytes", "", &value) && value == 512);
+    static const char *const durations[] = {"1 month", "6 M",   "1 000 ms", "7 ",  "2 days ago", "",
+                                            "7",       "d",     "-1d",      "7dd", "1y",         "P1M",
+                                            "0x1p1s",  "1e30d", "0.1ms",    "6M"};
     for (size_t i = 0; i < sizeof durations / sizeof *durations; i++)
         assert_false(quantity_duration(durations[i], &value));
-    static const char *const sizes[] = {"", "MB", "-1", "1XB", "1MB/s", "0.5", "9999999TB"};
+    static const char *const sizes[] = {"10Mb", "1 0", "", "MB", "-1", "1XB", "1MB/s", "0.5", "9999999TB"};
     for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++)
         assert_false(quantity_bytes(sizes[i], "", &value));
 }

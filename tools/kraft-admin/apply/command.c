@@ -177,7 +177,8 @@ static int carry_out(struct apply *p, const struct apply_entries *entries)
     else if (p->status == ADMIN_OK)
         printf("%s %zu change%s\n", dry_run ? "would apply" : "applied", total, total == 1 ? "" : "s");
     if (p->status != ADMIN_OK)
-        (void)admin_refused(a, "stopped after %zu of %zu changes; another run makes the rest", done, total);
+        (void)admin_refused(a, "stopped after %zu of %s; another run makes the rest", done,
+                            units_count((int64_t)total, "change").text);
     return p->status == ADMIN_OK && total > 0 && args_flag(&a->args, "check") ? EXIT_DIFFERS : p->status;
 }
 

@@ -166,16 +166,15 @@ static void print_warnings(struct bench *b, bool complete)
     if (!complete)
         (void)admin_refused(b->a, "the run ended early");
     if (b->unfinished > 0)
-        (void)admin_refused(
-            b->a, "%lld records were due but not acknowledged; they count with the time they had waited",
-            (long long)b->unfinished);
+        (void)admin_refused(b->a, "due but not acknowledged: %s; each counts with the time it had waited",
+                            units_count(b->unfinished, "record").text);
     if (complete && (double)reached < KEPT_UP_SHARE * (double)b->o.rate)
         (void)admin_refused(b->a,
                             "only %lld of %lld records/s were reached, so the latencies include the backlog",
                             (long long)reached, (long long)b->o.rate);
     if (complete && b->o.load == BENCH_END_TO_END && unread > 0)
-        (void)admin_refused(b->a, "%lld acknowledged records were gone before they could be read",
-                            (long long)unread);
+        (void)admin_refused(b->a, "%s had gone before the consumers got there",
+                            units_count(unread, "acknowledged record").text);
     if (b->retries > 0 || b->leader_changes > 0)
         (void)admin_refused(b->a, "leader changes: %lld, retries: %lld", (long long)b->leader_changes,
                             (long long)b->retries);

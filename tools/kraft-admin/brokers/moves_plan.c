@@ -341,8 +341,9 @@ void moves_print_plan(json_t *report, bool with_moves)
                     {"REPLICAS", "{replicas} -> {replicas_after}"},
                     {"LEADERS", "{leaders} -> {leaders_after}"},
                     {"SIZE", "{bytes/size} -> {bytes_after/size}"}}};
-    static const struct view deferred = {.line = "{deferred} more partitions do not fit in one plan: run the "
-                                                 "command again when this one is done."};
+    static const struct view deferred = {
+        .line = "One plan has no room for {deferred} more partition{deferred#}: run the "
+                "command again when this one is done."};
     bool empty = json_array_size(json_object_get(report, "moves")) == 0;
     if (with_moves && !empty) {
         view_print(&moves, json_object_get(report, "moves"), stdout);

@@ -68,10 +68,10 @@ static struct finding diagnose_follower(struct arena *arena, const partition_inf
                                 "wait; if this lasts, check 'kraft-admin quorum describe'"};
     if (broker_list_has(BROKER_LIST(p, adding), f->broker_id))
         return (struct finding){
-            "copying", arena_printf(arena, "it is a new replica, %lld records behind", (long long)lag),
+            "copying", arena_printf(arena, "it is a new replica, %s behind", units_count(lag, "record").text),
             "wait; 'kraft-admin rebalance --status' shows progress and throttle"};
     return (struct finding){
-        "lagging", arena_printf(arena, "it is %lld records behind", (long long)lag),
+        "lagging", arena_printf(arena, "it is %s behind", units_count(lag, "record").text),
         "wait; if the lag grows, check its disk, its network and the replication throttle"};
 }
 

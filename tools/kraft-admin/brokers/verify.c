@@ -201,6 +201,8 @@ static void check(struct verify *v, struct selection s)
         for (int32_t i = 0; i < group.count; i++)
             group.items[i]->comparison = compare(group.items[i]);
         v->counts.partitions += group.count;
+        if (v->progress.terminal)
+            progress_draw(&v->progress, v->counts);
     }
     progress_clear(&v->progress);
 }

@@ -38,8 +38,9 @@ static int fetch_from_any(struct admin *a, struct metadata_copy *copy)
 
 static int store(struct admin *a, const char *file, struct metadata_copy *copy)
 {
-    static const struct view view = {.line = "wrote {file}: {topics} topics of cluster {cluster_id}, up to "
-                                             "offset {end_offset} in epoch {epoch}"};
+    static const struct view view = {
+        .line = "wrote {file}: {topics} topic{topics#} of cluster {cluster_id}, up to "
+                "offset {end_offset} in epoch {epoch}"};
     // A backup ages, so it must not pass for the present state of the node that it came from.
     struct kp_metadata_copy_header *h = &copy->header;
     h->node_id = h->active_controller = -1;

@@ -37,7 +37,7 @@ static void show_progress(struct produce *c, bool last)
         return;
     double seconds = (double)(now - c->started_ms) / 1000.0 + 0.0005;
     c->shown_ms = now;
-    fprintf(stderr, "%lld records, %s in %.1f s: %.0f records/s, %s/s\n", (long long)p->records,
+    fprintf(stderr, "%s, %s in %.1f s: %.0f records/s, %s/s\n", units_count(p->records, "record").text,
             units_bytes(p->bytes).text, seconds, (double)p->records / seconds,
             units_bytes((int64_t)((double)p->bytes / seconds)).text);
 }

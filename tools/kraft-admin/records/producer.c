@@ -9,6 +9,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/mem.h"
+#include "core/base/unit_text.h"
 #include "core/config/check.h"
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"
@@ -455,7 +456,7 @@ int producer_open(struct producer *p)
         return status;
     int32_t count = m.topics[0].partitions_count;
     if (p->only >= count || count <= 0)
-        return admin_refused(p->a, "%s has %d partitions", p->topic, count);
+        return admin_refused(p->a, "%s has %s", p->topic, units_count(count, "partition").text);
     int rc = kclient_refresh(p->a->client, &p->a->err); // learns other brokers in case this one goes away
     if (rc)
         return admin_failed(p->a, rc);

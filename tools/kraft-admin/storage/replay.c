@@ -63,8 +63,9 @@ static int replay_files(struct replay *c, const struct batch_files *files)
 static void report(struct replay *c, const struct batch_files *files)
 {
     static const struct view view = {
-        .line = "{dry_run?Would produce:Produced} {records} record{records#} to {topic}. Left out: {aborted} "
-                "aborted, {undecided} of undecided transactions, {damaged_bytes} damaged bytes."};
+        .line =
+            "{dry_run?Would produce:Produced} {records} record{records#} to {topic}. Left out: {aborted} "
+            "aborted, {undecided} of undecided transactions, {damaged_bytes} damaged byte{damaged_bytes#}."};
     const struct producer *p = &c->producer;
     (void)admin_print(
         p->a,

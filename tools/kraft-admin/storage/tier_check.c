@@ -4,6 +4,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "core/base/unit_text.h"
 #include "core/config/server_config.h"
 #include "core/config/store_config.h"
 #include "net/s3/s3_store.h"
@@ -85,8 +86,8 @@ static int tier_check(struct admin *a)
         admin_text(slice_str(access ? access : "a directory")), "usable", usable, "steps", progress.steps);
     long long minutes = s3_store_clock_offset(store) / 60;
     if (minutes != 0)
-        (void)admin_refused(a, "warning: this machine's clock is %lld minutes %s the store's", llabs(minutes),
-                            minutes > 0 ? "behind" : "ahead of");
+        (void)admin_refused(a, "warning: this machine's clock is %s %s the store's",
+                            units_count(llabs(minutes), "minute").text, minutes > 0 ? "behind" : "ahead of");
     store_close(store);
     (void)admin_print(a, report, &view);
     status = admin_flush(a);

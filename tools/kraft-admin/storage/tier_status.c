@@ -155,9 +155,9 @@ static const struct entry *add_topic(struct survey *s, const struct entry *first
                            json_pack("{s:i, s:b}", "partitions", reported, "complete", reported >= expected));
     json_array_append_new(s->topics, row);
     if (reported < expected)
-        add_problem(s,
-                    arena_printf(&s->a->arena, SLICE_FMT ": no leader has reported %d of its %d partitions",
-                                 SLICE_ARG(first->topic), expected - reported, expected));
+        add_problem(s, arena_printf(&s->a->arena, SLICE_FMT ": no leader has reported %d of its %s",
+                                    SLICE_ARG(first->topic), expected - reported,
+                                    units_count(expected, "partition").text));
     return e;
 }
 

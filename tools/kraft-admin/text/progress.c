@@ -41,19 +41,28 @@ void progress_sample(struct progress *p, int64_t bytes)
     p->bytes = bytes > p->bytes ? bytes : p->bytes;
 }
 
-void progress_draw(struct progress *p, struct progress_counts counts)
+// A partition whose bytes are all copied still has to be switched over, so only the last one makes it 100.
+static int percent_done(struct progress_counts counts)
 {
+    if (counts.partitions >= counts.partitions_total)
+        return 100;
     double share = counts.bytes_total > 0 ? (double)counts.bytes / (double)counts.bytes_total
                                           : (double)counts.partitions / (double)counts.partitions_total;
+    return share < 0.99 ? (int)(100 * share) : 99;
+}
+
+void progress_draw(struct progress *p, struct progress_counts counts)
+{
+    int percent = percent_done(counts);
     struct strbuf line = {0};
     for (int cell = 0; p->terminal && cell < BAR_CELLS; cell++)
-        strbuf_printf(&line, "%s%c%s", cell == 0 ? "[" : "", cell + 1 <= share * BAR_CELLS ? '#' : '-',
-                      cell == BAR_CELLS - 1 ? "] " : "");
-    strbuf_printf(&line, "%3.0f%%  %s of %s  %s/s", 100 * share, units_bytes(counts.bytes).text,
+        strbuf_printf(&line, "%s%c%s", cell == 0 ? "[" : "",
+                      100 * (cell + 1) <= percent * BAR_CELLS ? '#' : '-', cell == BAR_CELLS - 1 ? "] " : "");
+    strbuf_printf(&line, "%3d%%  %s of %s  %s/s", percent, units_bytes(counts.bytes).text,
                   units_bytes(counts.bytes_total).text, units_bytes((int64_t)p->rate).text);
     if (counts.paused)
         strbuf_add_str(&line, "  paused");
-    else if (p->rate >= 1)
+    else if (p->rate >= 1 && counts.bytes < counts.bytes_total)
         strbuf_printf(
             &line, "  %s left",
             units_duration((int64_t)(1000.0 * (double)(counts.bytes_total - counts.bytes) / p->rate)).text);

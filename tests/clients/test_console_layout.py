@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The console on a phone and on a small laptop: nothing scrolls sideways, nothing is cut, and the content comes first."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+import kraft
+import monitoring
+import viewing
+import wire
+from browser import Browser
+from monitoring import AWKWARD, until
+
+pytestmark = [
+    pytest.mark.extended,
+    pytest.mark.timeout(600),
+    pytest.mark.skipif(not shutil.which("chromedriver"), reason="chromedriver is not installed; run deploy/setup.sh extended"),
+]
+
+TOPIC = "payments.eu-central-1.card-authorizations.dead-letters.v2"
+PHONE, LAPTOP, HEIGHT = 375, 1024, 700
+CUT = '[...document.querySelectorAll("#cards .name")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.textContent)'
+
+
+@pytest.fixture(scope="module")
+def node():
+    with kraft.Cluster() as cluster:
+        node = monitoring.single(cluster, viewing.ACTIONS_ON)
+        kraft.admin(node.address, "topics", "create", TOPIC, "-p", "24")
+        kraft.admin(node.address, "produce", TOPIC, input="a\nb\nc\n")
+        monitoring.commit([node], "billing", TOPIC, 0, 24)
+        monitoring.add_awkward_group([node], TOPIC)
+        with wire.Client(node.port) as client:
+            client.create_topics(["orders"])
+            yield node
+
+
+def show(page, node, fragment, content):
+    page.call("/url", url="about:blank")
+    page.call("/url", url=f"http://{kraft.HOST}:{node.http_port}/#{fragment}")
+    until(content, lambda: page.texts(content))
+
+
+@pytest.mark.parametrize("width", [PHONE, LAPTOP])
+def test_every_page_fits(node, background, width):
+    pictures = Path(kraft.BUILD, "test-logs")
+    pictures.mkdir(exist_ok=True)
+    pages = {
+        "overview": ("", "#table-disks td"),
+        "brokers": ("brokers", "td"),
+        "topics": ("topics", "td"),
+        "clients": ("clients", "td"),
+        "autopilot": ("autopilot", "td"),
+        "topic": (f"topic={TOPIC}", "#table-offsets td"),
+        "records": (f"topic={TOPIC}&tab=records", ".record"),
+        "group": ("group=billing", "#table-offsets td"),
+        "config": ("broker=1&tab=config", "td .long"),
+    }
+    with Browser(background) as page:
+        page.emulate(width, "light", HEIGHT)
+        for name, (fragment, content) in pages.items():
+            show(page, node, fragment, content)
+            page.screenshot(pictures / f"console-{name}-{width}.png")
+            assert page.fits(), name
+            assert page.evaluate(CUT) == [], name
+            assert page.evaluate('document.getElementById("totals").checkVisibility()') == (name == "overview")
+            if name == "records":
+                assert page.evaluate('document.querySelector(".record").getBoundingClientRect().bottom') < HEIGHT
+            if name == "topic" and width == PHONE:
+                assert page.evaluate("document.body.scrollHeight") < 5 * HEIGHT
+
+
+def test_a_group_has_facts_and_plain_hosts_and_units_are_words(node, background):
+    with Browser(background) as page:
+        show(page, node, "groups", "td")
+        page.evaluate("location.hash = hashOf({group: arguments[0]})", AWKWARD)
+        until("the member", lambda: page.texts('#table-members td[data-label="Host"]') == [kraft.HOST])
+        assert "1 member" in page.texts("#facts > span")
+        assert not page.texts("#table-groups")
+        for key, typed, sent in (
+            ("retention.ms", "7days", "604800000"),
+            ("retention.ms", "1 Hour 30 min", "5400000"),
+            ("retention.ms", "6M", "6M"),
+            ("retention.ms", "1 month", "1 month"),
+            ("retention.ms", "-1", "-1"),
+            ("retention.bytes", "2 gb", "2000000000"),
+            ("retention.bytes", "1.5KiB", "1536"),
+            ("retention.bytes", "10Mb", "10Mb"),
+        ):
+            assert page.evaluate("withoutUnit(...arguments)", key, typed) == sent
