@@ -21,15 +21,16 @@
 #include "net/world.h"
 
 #define LIBRARY "libmicrohttpd.so.12"
-#define HEAD_BYTES_MAX 8192           // request line and headers
-#define CONNECTION_BYTES 32768        // the library's buffers; it refuses a head that does not fit
-#define REQUEST_MS 5000               // to send a request, from the connect or the previous response
-#define RESPONSE_MS 10000             // to read a response
-#define UNSENT_BYTES_MAX (64u << 20)  // with more than this waiting for slow readers ...
-#define SMALL_BODY_BYTES (1u << 20)   // ... only smaller responses are sent
-#define CONTENT_BYTES_MAX (2u << 20)  // of a POST: a record of the default maximum size, in base64
-#define CONTENTS_BYTES_MAX (8u << 20) // of all that are in progress
-#define CLOSING_CONNECTIONS_MAX 16    // allowance for connections that were cut but are not closed yet
+#define HEAD_BYTES_MAX 8192             // request line and headers
+#define CONNECTION_BYTES 32768          // the library's buffers; it refuses a head that does not fit
+#define REQUEST_MS 5000                 // to send a request, from the connect or the previous response
+#define RESPONSE_MS 10000               // to read a response
+#define UNSENT_BYTES_MAX (64u << 20)    // with more than this waiting for slow readers ...
+#define SMALL_BODY_BYTES (1u << 20)     // ... only smaller responses are sent
+#define CONTENT_BYTES_MAX (2u << 20)    // of a POST: a record of the default maximum size, in base64
+#define CONTENTS_BYTES_MAX (8u << 20)   // with more than this received for the requests in progress ...
+#define SMALL_CONTENT_BYTES (64u << 10) // ... only smaller bodies are taken
+#define CLOSING_CONNECTIONS_MAX 16      // allowance for connections that were cut but are not closed yet
 
 // clang-format off
 #define FUNCTIONS(F) \
@@ -56,7 +57,7 @@ struct http_server {
     unsigned suspended;   // connections
     atomic_uint replying; // threads inside reply_cb
     _Atomic size_t unsent_bytes;
-    size_t content_bytes; // announced by the POST requests in progress
+    size_t content_bytes; // received for the POST requests in progress
     atomic_bool stopping;
 };
 
@@ -70,6 +71,7 @@ struct client {
     uint64_t deadline_ms; // does not apply while suspended
     size_t unsent_bytes;  // its share of the server's
     size_t content_bytes; // the same
+    size_t awaited_bytes; // of the body
     char address[INET6_ADDRSTRLEN];
     struct http_call call;
 };
@@ -106,15 +108,21 @@ static struct client *next_due(struct http_server *s)
     return first;
 }
 
+static void drop_content(struct client *c)
+{
+    c->server->content_bytes -= c->content_bytes;
+    c->content_bytes = 0;
+    strbuf_fini(&c->call.content);
+}
+
 static void await_request(struct client *c)
 {
     c->server->suspended -= c->state == CLIENT_SUSPENDED;
     c->server->unsent_bytes -= c->unsent_bytes;
     budget_add(c->call.budget, -(int64_t)c->unsent_bytes);
     c->unsent_bytes = 0;
-    c->server->content_bytes -= c->content_bytes;
-    c->content_bytes = 0;
-    strbuf_fini(&c->call.content);
+    c->awaited_bytes = 0;
+    drop_content(c);
     strbuf_fini(&c->call.body);
     c->call = (struct http_call){0};
     c->state = CLIENT_READING;
@@ -240,15 +248,31 @@ static enum MHD_Result parameter_cb(void *data, enum MHD_ValueKind kind, const c
 static void expect_content(struct client *c, const char *length)
 {
     unsigned long long bytes = length ? strtoull(length, NULL, 10) : 0;
-    if (header(c, "Transfer-Encoding") || bytes > CONTENT_BYTES_MAX) {
+    if (header(c, "Transfer-Encoding") || bytes > CONTENT_BYTES_MAX)
         set_refusal(&c->call, 413, "A body needs a Content-Length and may have 2 MiB.\n");
-    } else if (c->server->content_bytes + bytes > CONTENTS_BYTES_MAX) {
-        set_refusal(&c->call, 503, "Too many large requests are in progress. Try again later.\n");
-    } else {
-        c->content_bytes = (size_t)bytes;
-        c->server->content_bytes += c->content_bytes;
-    }
+    else
+        c->awaited_bytes = (size_t)bytes;
 }
+
+// The body of a refused call is read and dropped, because closing on unread bytes could lose the response.
+static void take_content(struct client *c, const char *piece, size_t size)
+{
+    c->awaited_bytes -= size;
+    if (c->call.status)
+        return;
+    if (c->content_bytes + size > SMALL_CONTENT_BYTES &&
+        c->server->content_bytes + size > CONTENTS_BYTES_MAX) {
+        drop_content(c);
+        set_refusal(&c->call, 503, "Too many large requests are in progress. Try again later.\n");
+        return;
+    }
+    strbuf_add(&c->call.content, piece, size);
+    c->content_bytes += size;
+    c->server->content_bytes += size;
+}
+
+// The refusal stays in the call until the request is read.
+static void keep_refusal_cb(struct http_call *call) {}
 
 // Fills the call from the head, or sets a refusal.
 static void read_head(struct client *c, const char *path, const char *method)
@@ -264,7 +288,7 @@ static void read_head(struct client *c, const char *path, const char *method)
                                  .authorization = header(c, "Authorization"),
                                  .viewer = header(c, "Kraft-Viewer"),
                                  .client = c->address,
-                                 .reply = reply_cb};
+                                 .reply = keep_refusal_cb};
     if (head && head->header_size > HEAD_BYTES_MAX)
         set_refusal(&c->call, 431, "The request is larger than 8 KiB.\n");
     else if (c->call.post && c->server->opts.posts)
@@ -292,20 +316,26 @@ static enum MHD_Result request_cb(void *data, struct MHD_Connection *connection,
     if (c->state == CLIENT_READING) {
         c->state = CLIENT_HEAD_READ;
         read_head(c, path, method);
-        return c->call.status ? respond(c) : MHD_YES;
+        if (c->call.status)
+            return respond(c);
+        bool admitted = s->opts.admit(s->opts.data, &c->call);
+        return admitted || c->awaited_bytes <= SMALL_CONTENT_BYTES ? MHD_YES : respond(c);
     }
     if (c->state == CLIENT_SUSPENDED) {
         s->suspended--;
         return respond(c);
     }
-    if (c->state != CLIENT_HEAD_READ || *body_size > c->content_bytes - c->call.content.len || s->stopping)
+    if (c->state != CLIENT_HEAD_READ || *body_size > c->awaited_bytes || s->stopping)
         return MHD_NO;
     if (*body_size > 0) {
-        strbuf_add(&c->call.content, body, *body_size);
+        take_content(c, body, *body_size);
         *body_size = 0;
         return MHD_YES;
     }
+    if (c->call.status)
+        return respond(c);
     c->state = CLIENT_SUSPENDED;
+    c->call.reply = reply_cb;
     c->call.others = s->suspended++;
     s->mhd.suspend_connection(connection);
     s->opts.handle(s->opts.data, &c->call);

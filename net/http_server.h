@@ -14,7 +14,10 @@ struct http_server_opts {
     struct node *node;
     const char *host; // "" = every address; of a name, only the first address is used
     uint16_t port;
-    void (*handle)(void *data, struct http_call *call); // on the server's thread; must not block
+    // Both run on the server's thread and must not block. `admit` sees the call before any of its body is
+    // kept, and replies at once if it returns false.
+    bool (*admit)(void *data, struct http_call *call);
+    void (*handle)(void *data, struct http_call *call);
     void *data;
     struct node_tls *tls; // NULL: plain HTTP
     bool posts;           // takes POST requests

@@ -214,17 +214,26 @@ static const struct route *find_route(const char *path)
     return NULL;
 }
 
-void monitor_handle(void *monitor, struct http_call *call)
+bool monitor_admit(void *monitor, struct http_call *call)
 {
-    struct monitor *m = monitor;
+    const struct monitor *m = monitor;
     const struct route *route = find_route(call->path);
     if (!route)
         reply_text(call, 404, "Not found. Try /, /metrics, /livez, /readyz, /startupz or /can-restart.\n");
     else if (!access_check(m->config, call, route->audience))
-        return;
+        return false;
     else if (call->post && route->handle != action_serve)
         reply_text(call, 405, "Only /api/v1/actions takes POST. Use GET.\n");
-    else if (route->probe)
+    else
+        return true;
+    return false;
+}
+
+void monitor_handle(void *monitor, struct http_call *call)
+{
+    struct monitor *m = monitor;
+    const struct route *route = find_route(call->path);
+    if (route->probe)
         probe_serve(m, route->probe, call);
     else if (call->others >= CALLS_MAX)
         reply_text(call, 503, "Too many requests are in progress. Try again later.\n");

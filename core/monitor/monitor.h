@@ -35,7 +35,10 @@ struct monitor_opts {
 };
 
 int monitor_create(const struct monitor_opts *opts, struct monitor **out, struct errmsg *msg);
-void monitor_handle(void *monitor, struct http_call *call); // any thread; always replies, within seconds
+// Both on any thread. The first needs only the request's head, and has replied if it returns false. The
+// second takes an admitted call and always replies, within seconds.
+bool monitor_admit(void *monitor, struct http_call *call);
+void monitor_handle(void *monitor, struct http_call *call);
 
 // These accept NULL.
 struct disk_stats *monitor_disk_stats(struct monitor *m); // for server_opts

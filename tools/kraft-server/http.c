@@ -106,6 +106,7 @@ int http_start(struct http *h, struct node *node, const struct server_config *co
     const struct http_server_opts server = {.node = node,
                                             .host = c->host,
                                             .port = c->port,
+                                            .admit = monitor_admit,
                                             .handle = monitor_handle,
                                             .data = h->monitor,
                                             .tls = c->tls ? tls->find(tls, HTTP_LISTENER_NAME) : NULL,
