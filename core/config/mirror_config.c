@@ -2,6 +2,7 @@
 // Sorts the keys kraft.mirror.NAME.KEY by their NAME.
 #include "core/config/mirror_config.h"
 
+#include "core/base/address.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 
@@ -25,6 +26,35 @@ static struct mirror_credentials *obtain(struct mirror_credentials **list, struc
     return *list;
 }
 
+// An entry of `hosts` is HOST, HOST:PORT, an IPv6 address or [IPv6]:PORT. Port 0 stands for any.
+static int read_host(struct slice text, struct slice *host, uint16_t *port, struct errmsg *msg)
+{
+    size_t colons = 0;
+    for (size_t i = 0; i < text.len; i++)
+        colons += text.data[i] == ':';
+    bool bracketed = text.len >= 2 && text.data[0] == '[';
+    bool ends_in_bracket = bracketed && text.data[text.len - 1] == ']';
+    *host = ends_in_bracket ? slice_of(text.data + 1, text.len - 2) : text;
+    *port = 0;
+    uint8_t address[16];
+    if (colons == 0 || address_parse(*host, address) != 0)
+        return 0;
+    int err = endpoint_parse_host_port(text, host, port, msg);
+    if (err == 0 && (*port == 0 || host->len == 0))
+        return err_set(msg, ERR_INVALID, "\"" SLICE_FMT "\" is no address; write HOST or HOST:PORT",
+                       SLICE_ARG(text));
+    return err;
+}
+
+static int check_hosts(struct slice list, struct errmsg *msg)
+{
+    int err = 0;
+    uint16_t port;
+    for (struct slice one, host; err == 0 && config_list_next(&list, &one);)
+        err = read_host(one, &host, &port, msg);
+    return err;
+}
+
 static int add(struct mirror_credentials **list, const struct config_entry *e, struct errmsg *msg)
 {
     const char *name = (const char *)e->key.data + PREFIX_BYTES, *dot = strchr(name, '.');
@@ -43,6 +73,8 @@ static int add(struct mirror_credentials **list, const struct config_entry *e, s
     int err = known ? config_check(known, e->value, msg) : 0;
     if (is_protocol && !security_protocol_parse(config_trim(e->value), &c->protocol))
         err = err_set(msg, ERR_INVALID, "use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL");
+    if (slice_equal_str(key, "hosts"))
+        err = check_hosts(e->value, msg);
     if (err != 0)
         err_prefix(msg, SLICE_FMT, SLICE_ARG(e->key));
     return err;
@@ -66,10 +98,12 @@ int mirror_config_read(const struct config_values *values, struct mirror_credent
     return err;
 }
 
-bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host)
+bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host, uint16_t port)
 {
+    struct slice name;
+    uint16_t only;
     for (struct slice list = config_values_get(&c->values, "hosts"), one; config_list_next(&list, &one);)
-        if (slice_equal(one, host))
+        if (read_host(one, &name, &only, NULL) == 0 && slice_equal(name, host) && (only == 0 || only == port))
             return true;
     return false;
 }

@@ -25,7 +25,7 @@ bool mirror_config_covers(struct slice key);
 // Collects and checks them. ERR_INVALID. Free the list in either case.
 int mirror_config_read(const struct config_values *values, struct mirror_credentials **out,
                        struct errmsg *msg);
-bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host);
+bool mirror_credentials_allow(const struct mirror_credentials *c, struct slice host, uint16_t port);
 void mirror_config_free(struct mirror_credentials *list);
 
 #endif

@@ -37,7 +37,7 @@ static struct refusal try_credential(struct trial *t, int16_t version)
     if (controller__seen(&t->credentials,
                          slice_str(arena_printf(t->c->arena, "%d " SLICE_FMT, mechanism, SLICE_ARG(user)))))
         return malformed(t->c);
-    controller_alter_scram(t->c, &in, &out, t->records);
+    controller_change_credentials(t->c, &in, &out, t->records);
     if (out.results->error_code == KE_RESOURCE_NOT_FOUND)
         return NO_REFUSAL;
     return (struct refusal){out.results->error_code, out.results->error_message};

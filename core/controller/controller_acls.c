@@ -6,7 +6,8 @@
 #include "core/controller/lockout.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/kraft_tags.h"
-#include "core/security/acl.h"
+#include "core/security/authorize.h"
+#include "core/security/authorizer.h"
 
 #define COMPARISONS_MAX 5000000 // per DeleteAcls request, which runs on the quorum's loop
 
@@ -29,6 +30,34 @@ static int each_candidate(const struct image *img, const struct image_acl *filte
         if (visit(acl, data))
             return 1;
     return 0;
+}
+
+// A new DENY hands out nothing.
+static bool guards_secrets(const struct controller *c, const struct metadata_record *record)
+{
+    if (record->type == METADATA_REMOVE_ACCESS_CONTROL_ENTRY)
+        return authorizer_acl_guards_secrets(
+            image_acl(c->image, record->body.remove_access_control_entry.id));
+    const struct kp_access_control_entry_record *r = &record->body.access_control_entry;
+    return r->permission_type == ACL_ALLOW &&
+           authorizer_acl_guards_secrets(
+               &(struct image_acl){.resource_type = r->resource_type, .operation = r->operation});
+}
+
+// Judges the records of a request. A refusal takes all of them back.
+static struct refusal check_changes(struct controller *c, bool forced, struct record_list *records)
+{
+    bool guarded = false;
+    for (uint32_t i = 0; i < records->count && !guarded; i++)
+        guarded = guards_secrets(c, &records->items[i]);
+    if (guarded && !authorize_explicit(c->caller, ACL_ALTER)) {
+        record_list_cut(records, 0);
+        return (struct refusal){
+            KE_CLUSTER_AUTHORIZATION_FAILED,
+            authorize_explicit_advice("Changing who may administer the cluster, its users or their tokens",
+                                      ACL_ALTER, c->arena)};
+    }
+    return forced ? NO_REFUSAL : lockout__change_acls(c, records);
 }
 
 // ---- create
@@ -131,7 +160,7 @@ void controller_create_acls(struct controller *c, const struct kp_create_acls_re
         out->results[i].error_message = no.text;
     }
     hmap_fini(&seen);
-    all = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_acls(c, records);
+    all = check_changes(c, kp_tag_has(&in->unknown_tags, KP_TAG_FORCE), records);
     for (int32_t i = 0; all.code != KE_NONE && i < in->creations_count; i++) {
         if (out->results[i].error_code != KE_NONE)
             continue;
@@ -212,8 +241,7 @@ void controller_delete_acls(struct controller *c, const struct kp_delete_acls_re
         d.result->error_message = no.text;
     }
     hmap_fini(&d.removed);
-    struct refusal all =
-        kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_acls(c, records);
+    struct refusal all = check_changes(c, kp_tag_has(&in->unknown_tags, KP_TAG_FORCE), records);
     for (int32_t i = 0; all.code != KE_NONE && i < in->filters_count; i++)
         if (out->filter_results[i].matching_acls_count > 0)
             out->filter_results[i] =

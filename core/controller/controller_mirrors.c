@@ -5,6 +5,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
+#include "core/security/authorize.h"
 
 #define SETTINGS_MAX 100 // of one request
 #define RECORDS_MAX                                                                                          \
@@ -183,6 +184,18 @@ static struct refusal delete_mirror(struct controller *c, const struct mirror *m
     return NO_REFUSAL;
 }
 
+// The settings decide what the brokers read with their stored login, and where they send it.
+static bool directs_stored_login(const struct controller *c, const request *in)
+{
+    struct mirror m;
+    if (in->action == MIRROR_CHANGE && mirror_find(c->image, in->name, &m) && m.credentials.len > 0)
+        return true;
+    for (int32_t i = 0; i < in->settings_count; i++)
+        if (slice_equal_str(in->settings[i].name, MIRROR_CREDENTIALS) && in->settings[i].value.len > 0)
+            return true;
+    return false;
+}
+
 static struct refusal alter(struct controller *c, const request *in, struct record_list *records)
 {
     struct mirror m;
@@ -193,6 +206,9 @@ static struct refusal alter(struct controller *c, const request *in, struct reco
     if (in->action < MIRROR_CREATE || in->action > MIRROR_DELETE ||
         (in->action > MIRROR_CHANGE && in->settings_count > 0))
         return controller__refuse(c, KE_INVALID_REQUEST, "The action is unknown or takes no settings.");
+    if (directs_stored_login(c, in) && !authorize_explicit(c->caller, ACL_ALTER))
+        return (struct refusal){KE_CLUSTER_AUTHORIZATION_FAILED,
+                                authorize_explicit_advice("A mirror with credentials", ACL_ALTER, c->arena)};
     if (in->action == MIRROR_CREATE)
         return create(c, in, records);
     if (!mirror_find(c->image, in->name, &m))

@@ -3,8 +3,10 @@
 #include "core/controller/controller_scram.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/controller_tokens.h"
 #include "core/controller/lockout.h"
 #include "core/protocol/kraft_tags.h"
+#include "core/security/authorize.h"
 #include "core/security/scram.h"
 
 #define SALT_BYTES_MAX 1024 // every login carries it
@@ -45,12 +47,23 @@ void controller_fail_scram(const alter_request *in, int16_t error, struct arena 
         out->results[i] = (user_result){.user = out->results[i].user, .error_code = error};
 }
 
+// A token must not outlast its end as a password, nor a deleted user return over its open connection.
+static bool is_own_login(const struct controller *c, struct slice name)
+{
+    return c->caller && !c->caller->token_authenticated && slice_equal(name, c->caller->principal_name) &&
+           (image_scram(c->image, SCRAM_SHA_256, name) || image_scram(c->image, SCRAM_SHA_512, name));
+}
+
 static struct refusal check_subject(struct controller *c, struct slice name, int8_t mechanism)
 {
     if (name.len == 0)
         return controller__refuse(c, KE_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
     if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512)
         return controller__refuse(c, KE_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
+    if (!is_own_login(c, name) && !authorize_explicit(c->caller, ACL_ALTER))
+        return (struct refusal){
+            KE_CLUSTER_AUTHORIZATION_FAILED,
+            authorize_explicit_advice("Changing any password but the one you have", ACL_ALTER, c->arena)};
     return NO_REFUSAL;
 }
 
@@ -138,8 +151,8 @@ static void set_result(user_result *result, struct refusal refusal)
     result->error_message = refusal.text;
 }
 
-void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
-                            struct record_list *records)
+void controller_change_credentials(struct controller *c, const alter_request *in, alter_response *out,
+                                   struct record_list *records)
 {
     bool forced = kp_tag_has(&in->unknown_tags, KP_TAG_FORCE);
     int32_t count = in->deletions_count + in->upsertions_count;
@@ -170,4 +183,38 @@ void controller_alter_scram(struct controller *c, const alter_request *in, alter
             set_result(results[i],
                        set_credential(c, &in->upsertions[i - in->deletions_count], forced, records));
     }
+}
+
+// A request changes at most one credential of a user, so the image tells whether the other remains.
+static void find_leavers(const struct controller *c, const struct record_list *records, struct hmap *leavers)
+{
+    for (uint32_t i = 0; i < records->count; i++) {
+        if (records->items[i].type != METADATA_REMOVE_USER_SCRAM_CREDENTIAL)
+            continue;
+        const struct kp_remove_user_scram_credential_record *r =
+            &records->items[i].body.remove_user_scram_credential;
+        if (!image_scram(c->image, r->mechanism == SCRAM_SHA_256 ? SCRAM_SHA_512 : SCRAM_SHA_256, r->name))
+            (void)hmap_put(leavers, r->name, leavers);
+    }
+}
+
+void controller_alter_scram(struct controller *c, const alter_request *in, alter_response *out,
+                            struct record_list *records)
+{
+    controller_change_credentials(c, in, out, records);
+    struct hmap leavers;
+    hmap_init_for_peers(&leavers, HMAP_SLICE);
+    find_leavers(c, records, &leavers);
+    bool fits = hmap_count(&leavers) == 0 || controller_end_tokens_of(c, &leavers, records);
+    hmap_fini(&leavers);
+    if (fits)
+        return;
+    record_list_cut(records, 0);
+    struct refusal no =
+        controller__refuse(c, KE_POLICY_VIOLATION,
+                           "Deleting a user ends its delegation tokens, and these are too many "
+                           "for one request. Delete fewer users, or expire some tokens first.");
+    for (int32_t i = 0; i < out->results_count; i++)
+        if (out->results[i].error_code == KE_NONE)
+            set_result(&out->results[i], no);
 }

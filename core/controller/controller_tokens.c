@@ -121,7 +121,7 @@ enum kafka_error controller_change_token(struct controller *c, const struct toke
     if (change->hmac.len != TOKEN_HMAC_BYTES || image_token_each(c->image, compare_hmac, &search) == 0)
         return KE_DELEGATION_TOKEN_NOT_FOUND;
     const struct image_token *t = search.found;
-    if (!token_is_renewer(t, change->principal))
+    if (!change->any_token && !token_is_renewer(t, change->principal))
         return KE_DELEGATION_TOKEN_OWNER_MISMATCH;
     if (!change->renew && change->period_ms < 0) {
         *expires = c->wall;
@@ -134,6 +134,31 @@ enum kafka_error controller_change_token(struct controller *c, const struct toke
                         t->max);
     set_expiry(c, t, *expires, records);
     return KE_NONE;
+}
+
+struct departure {
+    const struct hmap *users;
+    struct record_list *records;
+};
+
+static bool is_among(const struct hmap *users, struct slice principal)
+{
+    struct slice type;
+    return hmap_get(users, token_split_principal(principal, &type)) != NULL;
+}
+
+static int end_token(const struct image_token *t, void *data)
+{
+    const struct departure *d = data;
+    if (!is_among(d->users, t->owner) && !is_among(d->users, t->requester))
+        return 0;
+    remove_token(t, d->records);
+    return d->records->count > CONTROLLER_RECORDS_MAX;
+}
+
+bool controller_end_tokens_of(struct controller *c, const struct hmap *users, struct record_list *records)
+{
+    return image_token_each(c->image, end_token, &(struct departure){users, records}) == 0;
 }
 
 struct sweep {

@@ -3,6 +3,7 @@
 #ifndef KRAFT_CONTROLLER_CONTROLLER_TOKENS_H
 #define KRAFT_CONTROLLER_CONTROLLER_TOKENS_H
 
+#include "core/base/hmap.h"
 #include "core/controller/controller.h"
 #include "core/protocol/gen/errors.h"
 #include "core/security/delegation_token.h"
@@ -23,10 +24,15 @@ struct token_change {
     struct slice principal; // who asks
     struct slice hmac;      // names the token
     int64_t period_ms;      // from now to the new expiry. Negative: the longest renewal, or removal
+    bool any_token;         // who asks need not be the owner or a renewer
 };
 enum kafka_error controller_change_token(struct controller *c, const struct token_settings *settings,
                                          const struct token_change *change, time_ms *expires,
                                          struct record_list *records);
+
+// Removes the tokens that one of the users, a set of names, owns or has requested and so knows the password
+// of. False: they do not fit into the batch.
+bool controller_end_tokens_of(struct controller *c, const struct hmap *users, struct record_list *records);
 
 // Removes expired tokens. True: more are left than fit into one batch.
 bool controller_sweep_tokens(struct controller *c, struct record_list *records);

@@ -6,6 +6,7 @@
 
 #include "core/base/bytes.h"
 #include "core/config/check.h"
+#include "core/config/endpoint.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/private_state.h"
 #include "core/security/authorizer.h"
@@ -111,6 +112,30 @@ bool node_login_next(const struct controller *c, int32_t *cursor, struct node_lo
             return true;
     }
     return false;
+}
+
+// A broker of an older release reports none, and a new cluster's first broker is still to come.
+static bool brokers_are_known(const struct image *img, enum node_listener_kind listener)
+{
+    struct node_login login;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        if (!node_login_find(img, b->id, listener, &login) || login.user.len == 0)
+            return false;
+    return image_broker_next(img, NULL) != NULL;
+}
+
+enum node_standing node_standing_of(const struct image *img, enum node_listener_kind listener,
+                                    const struct request_context *caller)
+{
+    if (caller->security_protocol == SECURITY_PLAINTEXT)
+        return STANDING_NODE;
+    const struct image_config *section = private_state_section(img, SECTION);
+    struct node_login login;
+    for (int32_t i = 0; i < section->entries_count; i++)
+        if (read_entry(section->entries[i].key, section->entries[i].value, &login) &&
+            login.listener == listener && slice_equal(login.user, caller->principal_name))
+            return STANDING_NODE;
+    return brokers_are_known(img, listener) ? STANDING_STRANGER : STANDING_POSSIBLE;
 }
 
 static void set_entry(const struct image *img, node_id node, enum node_listener_kind listener,

@@ -46,6 +46,9 @@ bool node_login_find(const struct image *img, node_id node, enum node_listener_k
 // Steps through the logins of registered brokers and of voters, running or not. `cursor` starts at 0. A node
 // that has gone back to an older release is left out, because it may have changed its login since.
 bool node_login_next(const struct controller *c, int32_t *cursor, struct node_login *out);
+// Whether the caller on a listener of that kind is a node. Without logins, nobody can be told from one.
+enum node_standing node_standing_of(const struct image *img, enum node_listener_kind listener,
+                                    const struct request_context *caller);
 // Appends a record if the entry changes.
 void node_login_store(const struct image *img, const struct node_login *login, struct record_list *records);
 void node_logins_forget(const struct image *img, node_id node, struct record_list *records);

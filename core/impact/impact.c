@@ -410,7 +410,11 @@ static void assess(struct answer *a)
         break;
     case IMPACT_LOGIN:
         a->logins = 1;
-        say(a, "User", "can no longer log in with %s", c->mechanism);
+        if (c->amount > 0)
+            say(a, "User", "can no longer log in with %s, and loses %s", c->mechanism,
+                plural(c->amount, "delegation token").text);
+        else
+            say(a, "User", "can no longer log in with %s", c->mechanism);
         break;
     case IMPACT_ACLS:
     case IMPACT_QUOTAS:

@@ -66,8 +66,8 @@ struct impact_change {
     struct slice subject;          // the topic, group, user or file; null if there is no single one
     struct cleanup_change cleanup; // for IMPACT_CONFIGS
     struct impact_gap gap;         // for IMPACT_GIVE_UP
-    // The new number of replicas; the number of offsets, ACLs or quotas; the bytes that are set aside;
-    // the new value of the limit.
+    // The new number of replicas; the number of offsets, ACLs, quotas or tokens; the bytes that are set
+    // aside; the new value of the limit.
     int64_t amount;
     const char *mechanism;               // for IMPACT_LOGIN
     struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT

@@ -40,8 +40,10 @@ void audit_change(struct log_sink *log, const struct request_context *ctx, const
     va_start(args, fields_fmt);
     (void)vsnprintf(fields, sizeof fields, fields_fmt, args);
     va_end(args);
-    log_info(log, "audit", change, "by=%s:%s from=" SLICE_FMT " %s", AUDIT_TEXT(ctx->principal_type),
-             AUDIT_TEXT(ctx->principal_name), SLICE_ARG(ctx->client_host), fields);
+    bool named = ctx->forwarded && !slice_equal_str(ctx->forwarder, "ANONYMOUS");
+    log_info(log, "audit", change, "by=%s:%s from=" SLICE_FMT " %s%s%s", AUDIT_TEXT(ctx->principal_type),
+             AUDIT_TEXT(ctx->principal_name), SLICE_ARG(ctx->client_host), fields, named ? " via=User:" : "",
+             named ? AUDIT_TEXT(ctx->forwarder) : "");
 }
 
 static bool should_log(const struct request_context *ctx, bool allowed, uint32_t *suppressed)

@@ -14,7 +14,7 @@ struct audit_text {
 struct audit_text audit_quote(struct slice text);
 #define AUDIT_TEXT(slice) (audit_quote(slice).text) // valid until the end of the statement
 
-// Logs a change with the principal and host that asked for it.
+// Logs a change with the principal and host that asked for it, and the forwarding node's login if it has one.
 void audit_change(struct log_sink *log, const struct request_context *ctx, const char *change,
                   const char *fields_fmt, ...) __attribute__((format(printf, 4, 5)));
 

@@ -21,13 +21,26 @@ bool authorize_quiet(const struct request_context *ctx, enum acl_operation opera
     return !ctx->authorizer || authorizer_decide(ctx, operation, resource, name).allowed;
 }
 
-bool authorize_explicit(const struct request_context *ctx, enum acl_operation operation,
-                        enum acl_resource resource, struct slice name)
+bool authorize_explicit(const struct request_context *ctx, enum acl_operation operation)
 {
-    if (!ctx->authorizer)
-        return false;
-    struct acl_decision decision = authorizer_decide(ctx, operation, resource, name);
-    return decision.allowed && decision.rule != RULE_DEFAULT_ALLOW;
+    if (!ctx || !ctx->authorizer)
+        return true;
+    struct acl_decision decision = authorizer_decide_explicit(ctx, operation);
+    audit_decision(ctx, operation, ACL_CLUSTER, ACL_CLUSTER_NAME, &decision);
+    return decision.allowed;
+}
+
+bool authorize_explicit_quiet(const struct request_context *ctx, enum acl_operation operation)
+{
+    return !ctx->authorizer || authorizer_decide_explicit(ctx, operation).allowed;
+}
+
+struct slice authorize_explicit_advice(const char *deed, enum acl_operation operation, struct arena *arena)
+{
+    return slice_str(arena_printf(arena,
+                                  "%s needs an ACL for %s on the cluster, or a principal in super.users. "
+                                  "allow.everyone.if.no.acl.found hands out no identity and no secret.",
+                                  deed, acl_code_name(ACL_FIELD_OPERATION, (int)operation)));
 }
 
 bool authorize_any(const struct request_context *ctx, enum acl_operation operation,

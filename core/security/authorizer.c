@@ -21,7 +21,7 @@ const char *acl_rule_name(enum acl_rule rule)
     static const char *const names[] = {
         [RULE_SUPER_USER] = "SuperUser",     [RULE_NOT_LOADED] = "AclsNotLoaded",
         [RULE_MATCHING_ACL] = "MatchingAcl", [RULE_DEFAULT_ALLOW] = "DefaultAllow",
-        [RULE_DEFAULT_DENY] = "DefaultDeny",
+        [RULE_DEFAULT_DENY] = "DefaultDeny", [RULE_NEEDS_GRANT] = "NeedsGrant",
     };
     return names[rule];
 }
@@ -113,8 +113,15 @@ static void search_prefixes(struct search *s, struct slice name)
         search_pattern(s, ACL_PREFIXED, slice_of(name.data, length));
 }
 
-struct acl_decision authorizer_decide(const struct request_context *ctx, enum acl_operation operation,
-                                      enum acl_resource resource, struct slice name)
+static enum acl_rule default_rule(const struct search *s, bool guards_secrets)
+{
+    if (s->resource_has_acls || !s->ctx->authorizer->allow_if_no_acl)
+        return RULE_DEFAULT_DENY;
+    return guards_secrets && s->ctx->standing != STANDING_NODE ? RULE_NEEDS_GRANT : RULE_DEFAULT_ALLOW;
+}
+
+static struct acl_decision decide(const struct request_context *ctx, enum acl_operation operation,
+                                  enum acl_resource resource, struct slice name, bool guards_secrets)
 {
     if (ctx->super_user)
         return (struct acl_decision){true, RULE_SUPER_USER, NULL};
@@ -126,8 +133,34 @@ struct acl_decision authorizer_decide(const struct request_context *ctx, enum ac
     search_pattern(&s, ACL_LITERAL, WILDCARD);
     if (s.deny || s.allow)
         return (struct acl_decision){!s.deny, RULE_MATCHING_ACL, s.deny ? s.deny : s.allow};
-    bool allowed = !s.resource_has_acls && ctx->authorizer->allow_if_no_acl;
-    return (struct acl_decision){allowed, allowed ? RULE_DEFAULT_ALLOW : RULE_DEFAULT_DENY, NULL};
+    enum acl_rule rule = default_rule(&s, guards_secrets);
+    return (struct acl_decision){rule == RULE_DEFAULT_ALLOW, rule, NULL};
+}
+
+static bool is_identity(enum acl_resource resource)
+{
+    return resource == ACL_USER || resource == ACL_DELEGATION_TOKEN;
+}
+
+struct acl_decision authorizer_decide(const struct request_context *ctx, enum acl_operation operation,
+                                      enum acl_resource resource, struct slice name)
+{
+    bool poses_as_node = operation == ACL_CLUSTER_ACTION && ctx->standing == STANDING_STRANGER;
+    return decide(ctx, operation, resource, name, is_identity(resource) || poses_as_node);
+}
+
+struct acl_decision authorizer_decide_explicit(const struct request_context *ctx,
+                                               enum acl_operation operation)
+{
+    return decide(ctx, operation, ACL_CLUSTER, ACL_CLUSTER_NAME, true);
+}
+
+bool authorizer_acl_guards_secrets(const struct image_acl *acl)
+{
+    if (acl->resource_type != ACL_CLUSTER)
+        return is_identity((enum acl_resource)acl->resource_type);
+    return names_operation(acl, ACL_ALTER) || names_operation(acl, ACL_ALTER_CONFIGS) ||
+           names_operation(acl, ACL_CLUSTER_ACTION);
 }
 
 // Whether a DENY covers every name that `allow` covers.

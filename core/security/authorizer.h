@@ -1,5 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The rules of Kafka's StandardAuthorizer. Decisions take no lock, allocate nothing and run on any thread.
+//
+// Kraft adds one rule: allow.everyone.if.no.acl.found hands out no identity and no secret, except to the
+// nodes, which hold them all anyway. That covers
+// - every right on a user or a delegation token,
+// - CLUSTER_ACTION on a controller listener, which reads the metadata log and forwards in any name,
+// - the uses of other rights on the cluster for which the caller asks authorizer_decide_explicit,
+// - and among those uses, changing the ACLs that grant any of this.
 #ifndef KRAFT_SECURITY_AUTHORIZER_H
 #define KRAFT_SECURITY_AUTHORIZER_H
 
@@ -14,13 +21,21 @@ struct node;
 struct authorizer {
     struct slice super_users;            // super.users: principals separated by semicolons
     bool allow_if_no_acl;                // allow.everyone.if.no.acl.found
+    struct slice own_user;               // this node's SASL name on controller listeners; may be null
     struct log_sink *log;                // NULL: decisions are not logged
     mono_us (*clock)(struct node *node); // for the limits
     struct node *node;                   // for `clock`
     struct log_limit denials[AUTHORIZER_LOG_LIMITS];
 };
 
-enum acl_rule { RULE_SUPER_USER, RULE_NOT_LOADED, RULE_MATCHING_ACL, RULE_DEFAULT_ALLOW, RULE_DEFAULT_DENY };
+enum acl_rule {
+    RULE_SUPER_USER,
+    RULE_NOT_LOADED,
+    RULE_MATCHING_ACL,
+    RULE_DEFAULT_ALLOW,
+    RULE_DEFAULT_DENY,
+    RULE_NEEDS_GRANT, // the default would allow it, but an identity or a secret is at stake
+};
 const char *acl_rule_name(enum acl_rule rule); // as in Kafka's authorizer log
 
 struct acl_decision {
@@ -37,6 +52,11 @@ void authorizer_attach(struct authorizer *authorizer, const struct image *acls, 
 
 struct acl_decision authorizer_decide(const struct request_context *ctx, enum acl_operation operation,
                                       enum acl_resource resource, struct slice name);
+// For a use of a right on the cluster that hands out an identity or a secret.
+struct acl_decision authorizer_decide_explicit(const struct request_context *ctx,
+                                               enum acl_operation operation);
+// Whether the ACL allows or denies a right that can be used in that way.
+bool authorizer_acl_guards_secrets(const struct image_acl *acl);
 // Whether the operation is allowed on at least one resource of the type (KIP-679).
 struct acl_decision authorizer_decide_any(const struct request_context *ctx, enum acl_operation operation,
                                           enum acl_resource resource);

@@ -9,6 +9,14 @@
 struct authorizer;
 struct image;
 
+// Whether a caller is one of the cluster's nodes.
+enum node_standing {
+    STANDING_CLIENT,   // the question has not been asked
+    STANDING_STRANGER, // every node's login is known, and this is none of them
+    STANDING_POSSIBLE, // some node's login is not known
+    STANDING_NODE,
+};
+
 // Who asks. Kept by the connection; rebuilt for a request that came in an Envelope. The strings live as long
 // as the request.
 struct request_context {
@@ -19,8 +27,10 @@ struct request_context {
     int16_t security_protocol;   // SecurityProtocol id: 0 PLAINTEXT, 1 SSL, 2 SASL_PLAINTEXT, 3 SASL_SSL
     bool token_authenticated;    // authenticated by a delegation token
     bool forwarded;              // rebuilt from an Envelope
+    struct slice forwarder;      // then the name of the principal that sent it
 
     bool super_user;               // listed in super.users
+    enum node_standing standing;   // asked only on a controller listener, and not of a forwarded request
     struct authorizer *authorizer; // NULL: everything is allowed
     const struct image *acls;      // lives as long as the request; NULL: only super users are allowed
     const char *api_name;          // for the authorizer's log

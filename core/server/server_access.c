@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Whom the listeners admit: the authorizer, also for the quorum's connections, and quotas and connection
 // limits.
+#include "core/config/mirror_config.h"
 #include "core/metadata/acl_index.h"
+#include "core/security/delegation_token.h"
 #include "core/security/quota_usage.h"
 #include "core/server/api/security/access.h"
 #include "core/server/partition/image_configs.h"
@@ -27,10 +29,20 @@ void server_init_authorizer(struct server *s)
                  "nodes may be unable to reach each other until their principals are super users",
                  "key=super.users");
     if (s->config->authorizer && s->config->allow_if_no_acl && s->config->is_controller)
+        log_warn(
+            s->log, "config",
+            "the default does not cover other users' credentials and tokens, mirrors with credentials, key "
+            "stores, new nodes' logins and the ACLs for these; use a super user or an ACL",
+            "key=allow.everyone.if.no.acl.found");
+    for (const struct mirror_credentials *c = s->config->mirror_credentials; c; c = c->next)
+        if (!s->config->authorizer && c->protocol != SECURITY_PLAINTEXT)
+            log_warn(s->log, "config",
+                     "without an authorizer, every client can create a mirror with this login",
+                     "key=" MIRROR_KEY_PREFIX "%s", c->name);
+    if (!s->config->authorizer && token_settings_of(&s->config->values).secret.len > 0)
         log_warn(s->log, "config",
-                 "while the cluster resource has no ACL, whoever can log in on the controller listener "
-                 "counts as a node and can read secrets",
-                 "key=allow.everyone.if.no.acl.found");
+                 "without an authorizer, every user can get the delegation tokens of all others",
+                 "key=delegation.token.secret.key");
 }
 
 bool server_admits_peer(struct server *s, const struct request_context *peer)
@@ -41,7 +53,7 @@ bool server_admits_peer(struct server *s, const struct request_context *peer)
         return true;
     struct request_context ctx = *peer;
     ctx.api_name = "Raft";
-    authorizer_attach(&s->authorizer, controller_node_acls(s->controller), &ctx);
+    access_attach_on_controller(&s->authorizer, controller_node_acls(s->controller), &ctx);
     if (!authorize(&ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
         return false;
     if (!ctx.super_user && !s->peer_acls)

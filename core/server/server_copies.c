@@ -195,12 +195,12 @@ static void ask_broker(struct node_task *task)
         leave_broker(call, 0);
 }
 
-// The controller listener serves the whole log to whoever passes there. Clients may share the inter-broker
-// listener, so a node is recognized there by its login, if there are logins and an authorizer.
+// Clients may share the inter-broker listener, so a node is recognized there by its login, if there are
+// logins and an authorizer.
 static bool may_see_secrets(const struct server *s, const struct request *rq)
 {
-    if (rq->listener->controller ||
-        authorize_explicit(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (rq->ctx->authorizer ? authorize_explicit_quiet(rq->ctx, ACL_CLUSTER_ACTION)
+                            : rq->listener->controller)
         return true;
     return strcmp(rq->listener->name, s->config->inter_broker_listener) == 0 &&
            (!rq->listener->authorizer || slice_equal_str(rq->ctx->principal_name, "ANONYMOUS") ||

@@ -342,13 +342,21 @@ static struct scram_login scram_login_of(const struct peer_identity *identity)
     return (struct scram_login){(int8_t)own->mechanism, own->user, own->password};
 }
 
+// ACLs go by the nodes' principals, and so does ActForClient where callers have names.
+static bool names_matter(const struct server_config *c)
+{
+    return c->authorizer ||
+           (c->is_broker && c->http.actions &&
+            server_config_listener(c, c->inter_broker_listener)->security != SECURITY_PLAINTEXT);
+}
+
 void server_report_logins(struct server *s, struct node_loop *loop, struct controller_channel *channel)
 {
     s->login_reports = login_reports_create(
         &(struct login_reports_opts){.loop = loop,
                                      .channel = channel,
                                      .id = s->config->id,
-                                     .has_authorizer = s->config->authorizer,
+                                     .names_matter = names_matter(s->config),
                                      .logins = s->own_logins,
                                      .failing = &s->broker.failing_login,
                                      .to_brokers = s->config->is_broker ? &s->to_brokers : NULL});
@@ -359,6 +367,8 @@ void server_sasl_start(struct server *s)
     s->own_logins[TO_CONTROLLERS] = scram_login_of(s->sasl->to_controllers);
     s->own_logins[TO_BROKERS] = scram_login_of(s->sasl->to_brokers);
     s->broker.own_logins = s->own_logins;
+    if (s->sasl->to_controllers)
+        s->authorizer.own_user = slice_str(s->sasl->to_controllers->credentials.user);
     attach(&s->to_controllers, s->sasl->to_controllers);
     attach(&s->to_brokers, s->sasl->to_brokers);
     s->broker.mirror_security = s->sasl->to_sources;

@@ -8,6 +8,8 @@
 //
 // `access` says who may call it on a node with an authorizer:
 //   CLUSTER(OPERATION)  those with this right on the cluster; access.c checks it before the handler runs
+//   EXPLICIT(OPERATION) the same for an API that leads to an identity or a secret (authorizer.h):
+//                       a voter gets the log, and a cluster without brokers admits any login as its first
 //   BETWEEN_NODES       CLUSTER(CLUSTER_ACTION), with the privileges of the flag REQUEST_BETWEEN_NODES
 //   PER_RESOURCE        the handler calls authorize() for each resource that the request touches
 //   OPEN                everybody
@@ -20,7 +22,7 @@
 API(ACT_FOR_CLIENT, api_act_for_client, NONE, BETWEEN_NODES)
 API(ADD_OFFSETS_TO_TXN, api_add_offsets_to_txn, NONE, PER_RESOURCE)
 API(ADD_PARTITIONS_TO_TXN, api_add_partitions_to_txn, NONE, PER_RESOURCE)
-API(ADD_RAFT_VOTER, forward_handler, api_add_raft_voter, CLUSTER(ALTER))
+API(ADD_RAFT_VOTER, forward_handler, api_add_raft_voter, EXPLICIT(ALTER))
 API(ADOPT_STORE, forward_handler, api_adopt_store, CLUSTER(ALTER))
 API(ALLOCATE_PRODUCER_IDS, NONE, api_allocate_producer_ids, BETWEEN_NODES)
 API(ALTER_AUTOPILOT, forward_handler, api_alter_autopilot, CLUSTER(ALTER))
@@ -148,7 +150,7 @@ API(SYNC_GROUP, api_sync_group, NONE, PER_RESOURCE)
 API(TRANSFER_QUORUM_LEADER, forward_handler, api_transfer_quorum_leader, CLUSTER(ALTER))
 API(TXN_OFFSET_COMMIT, api_txn_offset_commit, NONE, PER_RESOURCE)
 API(TRY_ACCESS_CHANGES, api_try_access_changes_on_broker, api_try_access_changes, CLUSTER(ALTER))
-API(UNREGISTER_BROKER, forward_handler, api_unregister_broker, CLUSTER(ALTER))
+API(UNREGISTER_BROKER, forward_handler, api_unregister_broker, EXPLICIT(ALTER))
 API(UNREGISTER_CONTROLLER, forward_handler, api_unregister_controller, CLUSTER(ALTER))
 API(UPDATE_FEATURES, forward_handler, api_update_features, CLUSTER(ALTER))
 API(UPDATE_RAFT_VOTER, NONE, api_update_raft_voter, BETWEEN_NODES)

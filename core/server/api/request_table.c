@@ -13,6 +13,7 @@ _Static_assert(KP_API_SLOTS <= REQUEST_APIS_MAX, "the table has room for every k
                                    __VA_ARGS__},
 #define NONE NULL
 #define CLUSTER(right) .access = REQUEST_ACCESS_CLUSTER, .operation = ACL_##right
+#define EXPLICIT(right) .access = REQUEST_ACCESS_EXPLICIT, .operation = ACL_##right
 #define BETWEEN_NODES CLUSTER(CLUSTER_ACTION), .flags = REQUEST_BETWEEN_NODES
 #define PER_RESOURCE .access = REQUEST_ACCESS_PER_RESOURCE, .operation = ACL_DESCRIBE
 #define OPEN .access = REQUEST_ACCESS_OPEN

@@ -51,7 +51,7 @@ static int encode_report(struct channel_request *request, int16_t version, struc
     struct kp_report_logins_request_login logins[NODE_LISTENER_KINDS];
     struct kp_report_logins_request q = {.node_id = r->opts.id, .logins = logins};
     for (enum node_listener_kind k = 0; k <= last_listener(r); k++)
-        if (r->opts.has_authorizer || r->logins[k].mechanism != 0)
+        if (r->opts.names_matter || r->logins[k].mechanism != 0)
             logins[q.logins_count++] = r->logins[k];
     return kp_report_logins_request_encode(&q, out, version);
 }
@@ -176,7 +176,7 @@ void login_reports_image(struct login_reports *r, const struct image *image)
 struct login_reports *login_reports_create(const struct login_reports_opts *opts)
 {
     struct login_reports *r = mem_alloc(sizeof *r);
-    *r = (struct login_reports){.opts = *opts, .due = opts->has_authorizer, .pause.fire = pause_cb};
+    *r = (struct login_reports){.opts = *opts, .due = opts->names_matter, .pause.fire = pause_cb};
     arena_init(&r->arena);
     for (enum node_listener_kind k = 0; k < NODE_LISTENER_KINDS; k++)
         r->logins[k] = (struct kp_report_logins_request_login){
@@ -184,7 +184,7 @@ struct login_reports *login_reports_create(const struct login_reports_opts *opts
             .mechanism = opts->logins[k].mechanism,
             .user = slice_str(opts->logins[k].user ? opts->logins[k].user : ""),
             .host = SLICE_LIT(""),
-            .guard = opts->has_authorizer ? GUARD_UNKNOWN : GUARD_NONE};
+            .guard = opts->names_matter ? GUARD_UNKNOWN : GUARD_NONE};
     broker_client_init(&r->client, &(struct broker_client_opts){.loop = opts->loop,
                                                                 .client_id = "kraft-login",
                                                                 .security = opts->to_brokers,

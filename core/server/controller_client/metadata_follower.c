@@ -427,6 +427,15 @@ static bool learn_quorum_leader(struct metadata_follower *mf,
     return true;
 }
 
+static void log_refusal(const struct metadata_follower *mf, int16_t error)
+{
+    log_warn(
+        mf->opts.log, "metadata", "fetch was refused", "error=%s%s", kafka_error_name(error),
+        error == KE_CLUSTER_AUTHORIZATION_FAILED
+            ? " next=\"put this node's principal in super.users, or grant it ClusterAction on the cluster\""
+            : "");
+}
+
 static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_response_partition_data *p)
 {
     note_leader_term(mf, p);
@@ -437,7 +446,7 @@ static bool take_partition(struct metadata_follower *mf, const struct kp_fetch_r
     if (p->error_code != KE_NONE && learn_quorum_leader(mf, p))
         return true;
     if (p->error_code != KE_NONE) {
-        log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s", kafka_error_name(p->error_code));
+        log_refusal(mf, p->error_code);
         return false;
     }
     if (p->snapshot_id.end_offset > metadata_follower__end(mf)) {
@@ -505,8 +514,7 @@ static enum channel_verdict fetch_answer(struct channel_request *r, int err, con
             node_stop(mf->opts.node, "the controllers belong to another cluster than %s (cluster id %s)",
                       mf->path, mf->opts.cluster_id);
         else if (a->error_code != KE_NONE)
-            log_warn(mf->opts.log, "metadata", "fetch was refused", "error=%s",
-                     kafka_error_name(a->error_code));
+            log_refusal(mf, a->error_code);
         else if (a->responses_count == 1 && a->responses[0].partitions_count == 1) {
             deposed = is_deposed(mf, &a->responses[0].partitions[0]);
             good = !deposed && take_partition(mf, &a->responses[0].partitions[0]);

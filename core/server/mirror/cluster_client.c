@@ -227,9 +227,11 @@ static const char *take_credentials(struct cluster_client *c, struct slice name)
                             ".security.protocol in its file and restart it",
                             b->settings.id, SLICE_ARG(name));
     for (size_t i = 0; i < c->addresses_count; i++)
-        if (!mirror_credentials_allow(k, slice_str(c->addresses[i].at.host)))
-            return arena_printf(&c->arena, "broker %d does not list %s in " MIRROR_KEY_PREFIX "%s.hosts",
-                                b->settings.id, c->addresses[i].at.host, k->name);
+        if (!mirror_credentials_allow(k, slice_str(c->addresses[i].at.host), c->addresses[i].at.port))
+            return arena_printf(&c->arena,
+                                "broker %d does not list %s in " MIRROR_KEY_PREFIX
+                                "%s.hosts, alone or with the port %u",
+                                b->settings.id, c->addresses[i].at.host, k->name, c->addresses[i].at.port);
     c->brokers.opts.security = &b->mirror_security[index];
     return NULL;
 }

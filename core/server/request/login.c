@@ -108,6 +108,16 @@ static const struct image *image_of(const struct login *l)
     return credentials(l->listener, request_image(&view));
 }
 
+bool login_user_is_gone(const struct request *rq)
+{
+    const struct login *l = login_of(rq);
+    const struct image *image = request_image(rq);
+    if (!l || !l->user || l->token || !image || !sasl_is_scram(l->mechanism))
+        return false;
+    return !image_scram(image, SCRAM_SHA_256, slice_str(l->user)) &&
+           !image_scram(image, SCRAM_SHA_512, slice_str(l->user));
+}
+
 static bool has_valid_token(const struct login *l)
 {
     const struct image *image = image_of(l);

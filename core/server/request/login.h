@@ -40,6 +40,8 @@ bool login_refuse_interruption(struct request *rq);
 
 // For the handlers, on any listener.
 void login_note_versions(struct request *rq); // ApiVersions has succeeded
+// Whether the connection logged in with the SCRAM password of a user that has been deleted since.
+bool login_user_is_gone(const struct request *rq);
 void login_handshake(struct request *rq);
 void login_authenticate(struct request *rq);
 

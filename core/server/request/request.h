@@ -64,6 +64,7 @@ typedef request_handler *request_guard(struct request *rq, request_handler *hand
 // Who may call an API on a node with an authorizer.
 enum request_access {
     REQUEST_ACCESS_CLUSTER,      // those with a right on the cluster
+    REQUEST_ACCESS_EXPLICIT,     // the same, but not by allow.everyone.if.no.acl.found
     REQUEST_ACCESS_PER_RESOURCE, // the handler decides for each resource
     REQUEST_ACCESS_OPEN,         // everybody
 };

@@ -31,6 +31,7 @@ def node():
                 **consumers.SETTINGS,
                 **guarded.AUTHORIZER,
                 "allow.everyone.if.no.acl.found": "true",
+                "super.users": "User:ANONYMOUS",
                 "transaction.state.log.replication.factor": 1,
                 "transaction.state.log.min.isr": 1,
             },

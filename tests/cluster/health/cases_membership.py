@@ -47,6 +47,7 @@ def forced_acls_without_the_right_to_create(cluster, operator):
 def voter_that_only_an_acl_admits(cluster, operator):
     brokers = node_logins.start(cluster, OPEN, controllers=3, combined=True)
     follower = next(node for node in brokers.nodes if node.id != quorum.wait_leader(brokers[1]))
+    kraft.admin(follower.address, 'acls', 'add', '--principal', 'User:alice', '--operation', 'all', '--cluster')
     node_logins.restart(follower, node_logins.logins('alice', listeners=['controller']))
     assert operator.sees(follower).endswith('after a full restart: User:alice')
     operator.follows()

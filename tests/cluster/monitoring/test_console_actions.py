@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The console's actions on three brokers with logins and ACLs: what they change, and who cannot use them."""
 import base64
+import contextlib
+import http.client
 import json
 import time
 import types
@@ -213,7 +215,8 @@ def test_a_dry_run_shows_the_refusal_of_a_lock_out(cluster):
     node = sasl.single(cluster, {**guarded.AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true', 'super.users': 'User:root', 'sasl.enabled.mechanisms': 'PLAIN',
                                  'listener.name.users.plain.sasl.jaas.config': guarded.jaas(USERS)}, options=(), USERS='SASL_PLAINTEXT')
     monitoring.enable(node, viewing.ACTIONS_ON).start()
-    kraft.admin(node.address, 'acls', 'add', '--principal', 'User:ANONYMOUS', '--principal', 'User:bob', '--operation', 'all', '--cluster')
+    as_node = f'{kraft.HOST}:{node.controller_port}'
+    kraft.admin(as_node, 'acls', 'add', '--principal', 'User:ANONYMOUS', '--principal', 'User:bob', '--operation', 'all', '--cluster')
     viewer = Viewer(node)
     assert viewer.log_in('root', 'password') is None
     acl = {'principal': 'User:ANONYMOUS', 'resource_type': 'cluster', 'resource': 'kafka-cluster', 'operation': 'all'}
@@ -287,6 +290,38 @@ def test_bad_input_is_refused(site):
     assert monitoring.request(site.nodes[0].http_port, '/api/v1/actions', {'Content-Length': '3000000'}, 'POST').status == 413
     assert monitoring.request(site.nodes[0].http_port, '/api/v1/topics', method='POST').status == 405
     assert_unchanged(site)
+
+
+def test_bodies_that_are_only_announced_or_lack_the_token_stop_no_action(cluster):
+    node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'kraft.http.token': 'the-token-of-the-console'})
+    key = {'Authorization': 'Bearer the-token-of-the-console', 'Kraft-Viewer': 'anonymous'}
+
+    def announce(headers, size=2 << 20):
+        client = http.client.HTTPConnection(kraft.HOST, node.http_port, timeout=30)
+        client.request('POST', '/api/v1/actions', headers={**headers, 'Content-Length': size})
+        return client
+
+    def create(topic, padding, headers):
+        body = json.dumps({'action': 'create_topic', 'topic': topic}).encode() + b' ' * padding
+        with contextlib.closing(announce(headers, len(body))) as client:
+            client.send(body)
+            return client.getresponse().status
+    until('a first action', lambda: create('first', 0, key) == 200)
+    with contextlib.ExitStack() as stack:
+        strangers, _idle = ([stack.enter_context(contextlib.closing(announce(headers))) for _ in range(4)] for headers in ({}, key))
+        assert [client.getresponse().status for client in strangers] == [401] * 4
+        assert [create('large', 1 << 20, key), create('foreign', 0, {})] == [200, 401]
+
+    def statuses_of_a_crowd():
+        with contextlib.ExitStack() as stack:
+            crowd = [stack.enter_context(contextlib.closing(announce(key))) for _ in range(6)]
+            for client in crowd:
+                client.send(b' ' * ((2 << 20) - 1))
+            assert create('small', 0, key) != 503
+            for client in crowd:
+                client.send(b' ')
+            return [client.getresponse().status for client in crowd]
+    until('the limit on what has arrived', lambda: 503 in statuses_of_a_crowd())
 
 
 def act_for(client, user):

@@ -159,10 +159,10 @@ def test_raft_messages_need_a_login_and_cluster_action(node):
 
 
 def secured_quorum(cluster, logins):
-    """Three controllers and a broker that log in to the controllers under the given names. Only `node` is a super user there."""
+    """Three controllers and a broker that log in to the controllers under the given names. Of these, only `node` is a super user."""
     controllers, brokers = quorum.build(cluster)
     for server, login in zip(controllers + brokers, logins, strict=True):
-        server.extra = {**guarded.AUTHORIZER, 'super.users': 'User:node', 'sasl.enabled.mechanisms': 'PLAIN',
+        server.extra = {**guarded.AUTHORIZER, 'super.users': 'User:node;User:ANONYMOUS', 'sasl.enabled.mechanisms': 'PLAIN',
                         'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT',
                         'sasl.mechanism.controller.protocol': 'PLAIN', 'allow.everyone.if.no.acl.found': 'true',
                         'listener.name.controller.plain.sasl.jaas.config': guarded.jaas({*logins, 'nobody'}, login)}
@@ -190,8 +190,15 @@ def test_a_controller_serves_only_super_users_until_it_has_caught_up(cluster):
 
 def test_a_voter_that_loses_cluster_action_cannot_lead(cluster):
     controllers, broker = secured_quorum(cluster, ['node', 'node', 'voter', 'broker'])
-    for server in [*controllers, broker]:
+    for server in controllers:
         server.start()
+
+    def knows_the_voter(server):
+        with guarded.Connection(server.controller_port, 'node') as connection:
+            return 'User:voter' in json.dumps(connection.ask('DescribeProblems', 0, {}))
+    # The default admits no further login once the first broker has reported its own.
+    kraft.wait_for("the voter's report", lambda: any(knows_the_voter(server) for server in controllers), 30, 0.1)
+    broker.start()
 
     def voter_leads_after_transfer():
         kraft.admin(broker.address, 'quorum', 'transfer', '--to', '3', check=False)

@@ -69,6 +69,8 @@ static const char *reason(const struct acl_decision *decision, const struct acl_
         return "the ACL marked with * decides";
     case RULE_DEFAULT_ALLOW:
         return "the resource has no ACLs and allow.everyone.if.no.acl.found is true";
+    case RULE_NEEDS_GRANT:
+        return "allow.everyone.if.no.acl.found gives no right on users and delegation tokens";
     default:
         return acls->count > 0 ? "none of the resource's ACLs allows it" : "the resource has no ACLs";
     }

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin tokens: delegation tokens. They are named by id, so that no HMAC is on a command line.
+#include "tools/kraft-admin/access/tokens.h"
+
 #include <time.h>
 
 #include "core/base/base64.h"
@@ -12,6 +14,7 @@
 #include "core/protocol/gen/expire_delegation_token_response.h"
 #include "core/protocol/gen/renew_delegation_token_request.h"
 #include "core/protocol/gen/renew_delegation_token_response.h"
+#include "core/security/audit.h"
 #include "core/security/scan.h"
 #include "tools/kraft-admin/session/admin.h"
 
@@ -27,8 +30,10 @@ static int refusal(struct admin *a, const char *subject, int16_t error)
         {KE_DELEGATION_TOKEN_AUTH_DISABLED, "set delegation.token.secret.key to the same value on all nodes"},
         {KE_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
          "log in by SASL or with a certificate, and not with a token"},
-        {KE_DELEGATION_TOKEN_AUTHORIZATION_FAILED, "this needs the operation create-tokens on the owner"},
-        {KE_DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and its renewers may do this"},
+        {KE_DELEGATION_TOKEN_AUTHORIZATION_FAILED,
+         "this needs the operation create-tokens on the owner, from an ACL, or a super user"},
+        {KE_DELEGATION_TOKEN_OWNER_MISMATCH, "only the token's owner and its renewers may do this; from "
+                                             "Kraft 0.4.0 on, a super user can expire it"},
         {KE_DELEGATION_TOKEN_NOT_FOUND, "it was removed, or the nodes' delegation.token.secret.key differs"},
         {KE_INVALID_REQUEST, "the token has too many renewers, or its names are too long"},
         {KE_POLICY_VIOLATION, "there are too many tokens; expire some"},
@@ -222,6 +227,41 @@ static int tokens_expire(struct admin *a)
     int rc = admin_call(a, KP_API_EXPIRE_DELEGATION_TOKEN, &q, &r);
     return rc ? admin_failed(a, rc)
               : print_change(a, r.error_code, r.expiry_timestamp_ms, q.expiry_time_period_ms < 0);
+}
+
+void tokens_of_user(struct admin *a, struct slice user, struct kp_describe_delegation_token_response *out)
+{
+    struct kp_describe_delegation_token_request_describe_delegation_token_owner only = {
+        .principal_type = SLICE_LIT("User"), .principal_name = user};
+    struct kp_describe_delegation_token_request q = {.owners = &only, .owners_count = 1};
+    if (admin_call(a, KP_API_DESCRIBE_DELEGATION_TOKEN, &q, out) != 0 || out->error_code != KE_NONE)
+        out->tokens_count = 0;
+    int32_t kept = 0;
+    for (int32_t i = 0; i < out->tokens_count; i++) // the answer also has those that it may only renew
+        if (slice_equal(out->tokens[i].principal_name, user) ||
+            slice_equal(out->tokens[i].token_requester_principal_name, user))
+            out->tokens[kept++] = out->tokens[i];
+    out->tokens_count = kept;
+}
+
+void tokens_report_end(struct admin *a, const struct kp_describe_delegation_token_response *tokens)
+{
+    for (int32_t i = 0; i < tokens->tokens_count; i++) {
+        const described_token *t = &tokens->tokens[i];
+        struct kp_expire_delegation_token_request q = {.hmac = t->hmac, .expiry_time_period_ms = -1};
+        struct kp_expire_delegation_token_response r;
+        bool ended = admin_call(a, KP_API_EXPIRE_DELEGATION_TOKEN, &q, &r) == 0 &&
+                     (r.error_code == KE_NONE || r.error_code == KE_DELEGATION_TOKEN_NOT_FOUND);
+        if (ended)
+            (void)admin_refused(a, "note: the delegation token %s of %s has ended", AUDIT_TEXT(t->token_id),
+                                AUDIT_TEXT(t->principal_name));
+        else
+            (void)admin_refused(
+                a,
+                "warning: the delegation token %s of %s may still log in; use kraft-admin tokens "
+                "expire as one of its renewers, or as a super user once the controllers run Kraft 0.4.0",
+                AUDIT_TEXT(t->token_id), AUDIT_TEXT(t->principal_name));
+    }
 }
 
 static const struct args_option create_options[] = {

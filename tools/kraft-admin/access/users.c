@@ -13,6 +13,7 @@
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/access/force.h"
+#include "tools/kraft-admin/access/tokens.h"
 #include "tools/kraft-admin/access/trial.h"
 
 #define SALT_BYTES 24
@@ -22,6 +23,13 @@ static json_t *credential_row(struct slice user, int mechanism)
     bool known = mechanism == SCRAM_SHA_256 || mechanism == SCRAM_SHA_512;
     return json_pack("{s:o, s:s}", "user", admin_text(user), "mechanism",
                      known ? scram_mechanism_name((enum scram_mechanism)mechanism) : "UNKNOWN");
+}
+
+int32_t users_count_tokens(struct admin *a, struct slice user)
+{
+    struct kp_describe_delegation_token_response tokens;
+    tokens_of_user(a, user, &tokens);
+    return tokens.tokens_count;
 }
 
 // Prints the credentials that --user and --mechanism select.
@@ -48,9 +56,13 @@ static int print_credentials(struct admin *a, const struct view *view)
             bool selected = !args_flag(&a->args, "mechanism") || args_is(&a->args, "mechanism", mechanism);
             if (selected)
                 json_array_append(rows, row);
-            if (selected && args_flag(&a->args, "dry-run"))
-                impact_report_add(
-                    a, &(struct impact_change){IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism}, row);
+            if (selected && args_flag(&a->args, "dry-run")) {
+                bool is_last = (int32_t)json_array_size(rows) == r.results[i].credential_infos_count;
+                struct impact_change change = {IMPACT_LOGIN, r.results[i].user, .mechanism = mechanism,
+                                               .amount =
+                                                   is_last ? users_count_tokens(a, r.results[i].user) : 0};
+                impact_report_add(a, &change, row);
+            }
             json_decref(row);
         }
     }
@@ -136,6 +148,21 @@ int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism
     return status;
 }
 
+// The tokens that end if the credential is deleted.
+static void find_ending_tokens(struct admin *a, struct slice user, int mechanism,
+                               struct kp_describe_delegation_token_response *tokens)
+{
+    tokens_of_user(a, user, tokens);
+    if (tokens->tokens_count == 0)
+        return;
+    struct kp_describe_user_scram_credentials_request_user_name only = {.name = user};
+    struct kp_describe_user_scram_credentials_request q = {.users = &only, .users_count = 1};
+    struct kp_describe_user_scram_credentials_response r;
+    if (admin_call(a, KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, &q, &r) != 0 || r.results_count != 1 ||
+        r.results->credential_infos_count != 1 || r.results->credential_infos->mechanism != mechanism)
+        tokens->tokens_count = 0;
+}
+
 int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
                 int iterations, json_t *rows)
 {
@@ -144,15 +171,20 @@ int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechani
     int status = build_change(a, user, mechanism, password, iterations, &q);
     if (status != ADMIN_OK)
         return status;
+    struct kp_describe_delegation_token_response tokens = {0};
+    if (!password)
+        find_ending_tokens(a, user, (int)mechanism, &tokens);
     int rc = admin_call(a, KP_API_ALTER_USER_SCRAM_CREDENTIALS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
     if (r.results_count != 1)
         return admin_refused(a, "the response has no result for the user");
-    if (r.results[0].error_code == KE_NONE)
-        json_array_append_new(rows, credential_row(user, mechanism));
-    else if (r.results[0].error_code != KE_RESOURCE_NOT_FOUND)
+    if (r.results[0].error_code == KE_RESOURCE_NOT_FOUND)
+        return ADMIN_OK;
+    if (r.results[0].error_code != KE_NONE)
         return admin_refusal(a, user, r.results[0].error_code, r.results[0].error_message);
+    json_array_append_new(rows, credential_row(user, mechanism));
+    tokens_report_end(a, &tokens);
     return ADMIN_OK;
 }
 
@@ -323,7 +355,8 @@ const struct admin_verb users_verbs[] = {
       .options = delete_options,
       .flags = ADMIN_DELETES,
       .example = "kraft-admin users delete alice",
-      .details = "The user's ACLs remain, and its connections stay open until they must re-authenticate."},
+      .details = "The delegation tokens that the user owns or has requested end with its last credential. "
+                 "Its ACLs remain, and its connections stay open until they must re-authenticate."},
      users_delete},
     {.run = NULL},
 };

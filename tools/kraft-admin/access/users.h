@@ -15,6 +15,8 @@ int users_read_password(struct admin *a, const char *path, const char **out);
 // ADMIN_OK or an exit code.
 int users_alter(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
                 int iterations, json_t *rows);
+// The delegation tokens that end with the user's last credential, as far as the caller may see them.
+int32_t users_count_tokens(struct admin *a, struct slice user);
 // Adds that change to the trial (trial.h). ADMIN_OK or an exit code.
 int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
               int iterations);

@@ -26,6 +26,7 @@ struct credential {
     enum scram_mechanism mechanism;
     const char *password; // NULL: delete it
     int iterations;
+    bool is_last; // its deletion is that of the user
 };
 
 static const char *beside(struct admin *a, const char *file, const char *name)
@@ -142,10 +143,12 @@ static void add(struct apply *p, struct place place, const char *action, const s
     apply_add_change(p, action, "user", c->user,
                      arena_printf(arena, "%s%s", scram_mechanism_name(c->mechanism), detail));
     if (!c->password && p->assesses)
-        impact_report_add(p->a,
-                          &(struct impact_change){IMPACT_LOGIN, slice_str(c->user),
-                                                  .mechanism = scram_mechanism_name(c->mechanism)},
-                          NULL);
+        impact_report_add(
+            p->a,
+            &(struct impact_change){IMPACT_LOGIN, slice_str(c->user),
+                                    .mechanism = scram_mechanism_name(c->mechanism),
+                                    .amount = c->is_last ? users_count_tokens(p->a, slice_str(c->user)) : 0},
+            NULL);
     apply_add_step(p, (struct apply_step){.send = send_credential,
                                           .phase = c->password ? APPLY_FIRST : APPLY_REMOVE_USERS,
                                           .request = arena_dup(arena, c, sizeof *c),
@@ -157,7 +160,7 @@ static void compare_credential(struct apply *p, const struct user *u, enum scram
                                const listed_credential *now)
 {
     int iterations = u->iterations ? u->iterations : now ? now->iterations : SCRAM_ITERATIONS_MIN;
-    const struct credential c = {u->name, m, u->password, iterations};
+    const struct credential c = {u->name, m, u->password, iterations, false};
     struct slice salt = now ? kp_tag_get_scram_check(&now->unknown_tags).salt : SLICE_NULL;
     if (!u->password) {
         apply_locate(p, u->place);
@@ -210,9 +213,12 @@ static void plan_users(struct apply *p, void *entries, size_t count)
         if (!kept && own && strcmp(own, name) == 0)
             (void)apply_check(
                 p, admin_refused(p->a, "--prune would delete your own user; add %s to the file", name));
+        enum scram_mechanism last = find_credential(&r, name, SCRAM_SHA_512) ? SCRAM_SHA_512 : SCRAM_SHA_256;
         for (enum scram_mechanism m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
             if (!(kept & 1 << m) && find_credential(&r, name, m))
-                add(p, NOWHERE, "delete", &(struct credential){.user = name, .mechanism = m}, "", false);
+                add(p, NOWHERE, "delete",
+                    &(struct credential){.user = name, .mechanism = m, .is_last = !kept && m == last}, "",
+                    false);
     }
     json_decref(wanted);
 }

@@ -3,12 +3,15 @@
 //
 // The requests that follow meet the same handlers, ACLs, quotas and audit lines as the viewer's own would.
 // The caller can name any user, so the API is closed unless this broker has actions turned on, and then open
-// only to nodes: on their listener, and with a right that was granted and not just left open.
+// only to nodes: on their listener, with their login, and with a right that was granted and not just left
+// open. An audit line has both names.
 #include "core/base/address.h"
 #include "core/config/server_config.h"
+#include "core/controller/node_logins.h"
 #include "core/protocol/gen/act_for_client_request.h"
 #include "core/protocol/gen/act_for_client_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/security/audit.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/broker/broker.h"
@@ -22,11 +25,12 @@ static const char *obstacle(struct request *rq, const struct kp_act_for_client_r
         return "Set kraft.http.actions=true on every broker.";
     if (strcmp(rq->listener->name, config->inter_broker_listener) != 0)
         return "Only the inter-broker listener takes this request.";
-    if (rq->ctx->authorizer &&
-        !authorize_explicit(rq->ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (!authorize_explicit(rq->ctx, ACL_CLUSTER_ACTION))
         return "Make the nodes' principal a super user, or grant it ClusterAction on the cluster.";
     if (!rq->conn || rq->conn->delegation)
         return "The connection already belongs to a client.";
+    if (!request_image(rq) || node_standing_of(request_image(rq), TO_BROKERS, rq->ctx) == STANDING_STRANGER)
+        return "Only a login that a broker uses on this listener may act for a user.";
     if (in->user.len == 0 || address_parse(in->host, address) == 0)
         return "The request needs a user and an IP address.";
     return NULL;
@@ -38,9 +42,12 @@ void api_act_for_client(struct request *rq)
     if (!in)
         return;
     struct kp_act_for_client_response out = {.error_message = slice_str(obstacle(rq, in))};
-    if (slice_is_null(out.error_message))
+    if (slice_is_null(out.error_message)) {
+        audit_change(rq->loop->log, rq->ctx, "acting for user", "user=User:%s host=%s", AUDIT_TEXT(in->user),
+                     AUDIT_TEXT(in->host));
         request_delegate(rq, in->user, in->host);
-    else
+    } else {
         out.error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
+    }
     REQUEST_REPLY(rq, act_for_client_response, &out);
 }

@@ -56,6 +56,8 @@ void api_envelope(struct request *rq)
         return;
     struct request_context ctx = *rq->ctx;
     ctx.forwarded = true;
+    ctx.forwarder = rq->ctx->principal_name;
+    ctx.standing = STANDING_CLIENT;
     if (principal_deserialize(in->request_principal, &rq->arena, &ctx, NULL) != 0) {
         answer(rq, SLICE_NULL, KE_PRINCIPAL_DESERIALIZATION_FAILURE);
         return;

@@ -72,6 +72,30 @@ static alter_result result_for(const altered_resource *r, enum kafka_error error
         .error_code = (int16_t)error, .resource_type = r->resource_type, .resource_name = r->resource_name};
 }
 
+// Whoever names a node's trust store can issue any identity. The key may have a listener's prefix.
+static bool is_about_logins(struct slice key)
+{
+    return memmem(key.data, key.len, "ssl.", strlen("ssl.")) ||
+           memmem(key.data, key.len, "sasl.", strlen("sasl."));
+}
+
+static bool changes_logins(const struct request *rq, const altered_resource *r)
+{
+    if (r->resource_type != CONFIG_RESOURCE_BROKER)
+        return false;
+    for (int32_t i = 0; i < r->configs_count; i++)
+        if (is_about_logins(r->configs[i].name))
+            return true;
+    const struct image *image = request_image(rq);
+    const struct image_config *replaced = image && rq->api_key == KP_API_ALTER_CONFIGS
+                                              ? image_config(image, CONFIG_RESOURCE_BROKER, r->resource_name)
+                                              : NULL;
+    for (int32_t i = 0; replaced && i < replaced->entries_count; i++)
+        if (is_about_logins(replaced->entries[i].key))
+            return true;
+    return false;
+}
+
 // Returns false if the resource is for the active controller.
 static bool decide_locally(struct request *rq, const altered_resource *r, bool validate_only,
                            alter_result *out)
@@ -82,6 +106,12 @@ static bool decide_locally(struct request *rq, const altered_resource *r, bool v
         rq->api_key != KP_API_ALTER_CONFIGS) {
         out->error_code = (int16_t)config_loggers_alter(rq, r, validate_only, &out->error_message);
         return true;
+    }
+    if (out->error_code == KE_NONE && changes_logins(rq, r) &&
+        !authorize_explicit(rq->ctx, ACL_ALTER_CONFIGS)) {
+        out->error_code = KE_CLUSTER_AUTHORIZATION_FAILED;
+        out->error_message =
+            authorize_explicit_advice("Changing an ssl or sasl key", ACL_ALTER_CONFIGS, &rq->arena);
     }
     if (out->error_code == KE_NONE)
         out->error_code = cordon_check(rq, r, &out->error_message);

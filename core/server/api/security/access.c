@@ -2,6 +2,7 @@
 // The check that every request passes on a node with an authorizer.
 #include "core/server/api/security/access.h"
 
+#include "core/controller/node_logins.h"
 #include "core/security/authorize.h"
 #include "core/security/authorizer.h"
 #include "core/server/active/controller_node.h"
@@ -20,12 +21,26 @@ static void deny_whole_request(struct request *rq)
         return;
     }
     *code = KE_CLUSTER_AUTHORIZATION_FAILED;
-    if (message)
+    if (message && rq->api->access == REQUEST_ACCESS_EXPLICIT)
+        *message = authorize_explicit_advice(rq->ctx->api_name, rq->api->operation, &rq->arena);
+    else if (message)
         *message = slice_str(arena_printf(&rq->arena, "%s needs %s on the cluster.", rq->ctx->api_name,
                                           acl_code_name(ACL_FIELD_OPERATION, (int)rq->api->operation)));
     if (throttle_ms)
         *throttle_ms = rq->throttle_ms;
     request_reply_end(rq, kp_message_encode(type, out, request_reply_begin(rq), rq->version));
+}
+
+// Only the default asks for the standing.
+void access_attach_on_controller(struct authorizer *authorizer, const struct image *acls,
+                                 struct request_context *ctx)
+{
+    authorizer_attach(authorizer, acls, ctx);
+    if (!acls || !authorizer->allow_if_no_acl || ctx->super_user || ctx->forwarded)
+        return;
+    ctx->standing = slice_equal(ctx->principal_name, authorizer->own_user)
+                        ? STANDING_NODE
+                        : node_standing_of(acls, TO_CONTROLLERS, ctx);
 }
 
 // The context is a copy, because the request may outlive its connection or be read on another loop.
@@ -36,7 +51,17 @@ static void attach_acls(struct request *rq)
     request_hold_acls(rq, acls);
     struct request_context *ctx = request_keep_context(rq);
     ctx->api_name = rq->api->schema->name;
-    authorizer_attach(l->authorizer, acls, ctx);
+    if (l->controller)
+        access_attach_on_controller(l->authorizer, acls, ctx);
+    else
+        authorizer_attach(l->authorizer, acls, ctx);
+}
+
+static bool has_cluster_right(const struct request *rq)
+{
+    if (rq->api->access == REQUEST_ACCESS_EXPLICIT)
+        return authorize_explicit(rq->ctx, rq->api->operation);
+    return authorize(rq->ctx, rq->api->operation, ACL_CLUSTER, ACL_CLUSTER_NAME);
 }
 
 request_handler *access_guard(struct request *rq, request_handler *handler)
@@ -49,8 +74,7 @@ request_handler *access_guard(struct request *rq, request_handler *handler)
     if (!rq->acls)
         return authorize(rq->ctx, api->operation, ACL_CLUSTER, ACL_CLUSTER_NAME) ? handler : request_close;
     // A forwarded request comes through here again on the controller, which has the newest ACLs.
-    if (api->access == REQUEST_ACCESS_PER_RESOURCE || handler == forward_handler ||
-        authorize(rq->ctx, api->operation, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (api->access == REQUEST_ACCESS_PER_RESOURCE || handler == forward_handler || has_cluster_right(rq))
         return handler;
     return api->deny ? api->deny : deny_whole_request;
 }

@@ -10,5 +10,8 @@
 // request_listener.guard of a node with an authorizer. Gives the request its own context, with the ACLs of
 // this moment, and returns either `handler` or a handler that refuses the request.
 request_handler *access_guard(struct request *rq, request_handler *handler);
+// authorizer_attach for a caller on a controller listener, who may be a node.
+void access_attach_on_controller(struct authorizer *authorizer, const struct image *acls,
+                                 struct request_context *ctx);
 
 #endif

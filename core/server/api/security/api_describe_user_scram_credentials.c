@@ -89,7 +89,7 @@ void api_describe_user_scram_credentials(struct request *rq)
     struct slice check;
     if (!list_named(rq, &out, &check))
         return;
-    if (!slice_is_null(check) && !authorize_quiet(rq->ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME))
+    if (!slice_is_null(check) && !authorize_explicit_quiet(rq->ctx, ACL_ALTER))
         check = SLICE_NULL; // it tests passwords, so it is for those who could replace them
     bool named = out.results_count > 0;
     if (!named && image)

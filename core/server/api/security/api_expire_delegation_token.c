@@ -12,6 +12,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     const struct token_settings settings = token_request_settings(op->rq);
     const struct token_change change = {.renew = false,
                                         .principal = token_request_caller(op->rq),
+                                        .any_token = !op->rq->ctx->authorizer || op->rq->ctx->super_user,
                                         .hmac = in->hmac,
                                         .period_ms = in->expiry_time_period_ms};
     kp_expire_delegation_token_response_init(out);

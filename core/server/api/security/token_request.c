@@ -6,6 +6,7 @@
 #include "core/server/active/controller_node.h"
 #include "core/server/broker/broker.h"
 #include "core/server/controller_client/forward.h"
+#include "core/server/request/login.h"
 
 struct token_settings token_request_settings(const struct request *rq)
 {
@@ -45,7 +46,8 @@ bool token_request_admit(struct request *rq)
     bool anonymous =
         ctx->security_protocol == SECURITY_PLAINTEXT ||
         (ctx->security_protocol == SECURITY_SSL && slice_equal_str(ctx->principal_name, "ANONYMOUS"));
-    if (!ctx->token_authenticated && (!anonymous || ctx->forwarded)) // the broker has seen the connection
+    if (!ctx->token_authenticated && !login_user_is_gone(rq) &&
+        (!anonymous || ctx->forwarded)) // the broker has seen the connection
         return true;
     token_request_refuse(rq, KE_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     return false;
@@ -53,7 +55,9 @@ bool token_request_admit(struct request *rq)
 
 static void forwarded_cb(struct request *rq, int16_t error, struct slice answer, void *data)
 {
-    if (!slice_is_null(answer))
+    if (login_user_is_gone(rq)) // meanwhile, so a new token may have outlived the deletion
+        token_request_refuse(rq, KE_DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
+    else if (!slice_is_null(answer))
         request_reply_raw(rq, answer);
     else if (error == KE_UNSUPPORTED_VERSION) // the controller's release has no tokens
         token_request_refuse(rq, KE_UNSUPPORTED_VERSION);

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/config/mirror_config.h"
 #include "core/config/server_config.h"
 #include "tests/unit/test_group.h"
 
@@ -52,6 +53,28 @@ static void refused(const char *file, const char *expected)
     if (!strstr(message.text, expected)) {
         fail_msg("\"%s\" lacks \"%s\"", message.text, expected);
     }
+}
+
+#define MIRROR_HOSTS COMBINED "kraft.mirror.east.security.protocol=SSL\nkraft.mirror.east.hosts="
+
+static void the_hosts_of_a_mirror_may_have_ports(void **state)
+{
+    struct server_config *c = make(MIRROR_HOSTS "any, one:9092, ::1, [::2]:9092, [::3]\n", NULL, NULL);
+    assert_non_null(c);
+    static const struct {
+        const char *host;
+        bool usual_port, other_port;
+    } cases[] = {{"any", true, true},  {"one", true, false}, {"::1", true, true},
+                 {"::2", true, false}, {"::3", true, true},  {"none", false, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct slice host = slice_str(cases[i].host);
+        assert_int_equal(mirror_credentials_allow(c->mirror_credentials, host, 9092), cases[i].usual_port);
+        assert_int_equal(mirror_credentials_allow(c->mirror_credentials, host, 9093), cases[i].other_port);
+    }
+    server_config_free(c);
+    refused(MIRROR_HOSTS "one:0\n", "write HOST or HOST:PORT");
+    refused(MIRROR_HOSTS ":9092\n", "write HOST or HOST:PORT");
+    refused(MIRROR_HOSTS "any, one:70000\n", "kraft.mirror.east.hosts");
 }
 
 static void a_combined_node_from_a_usual_file(void **state)
@@ -310,6 +333,7 @@ TEST_GROUP("server_config")
         cmocka_unit_test(roles_and_listeners_must_fit),
         cmocka_unit_test(voters_must_fit),
         cmocka_unit_test(doors_are_not_left_open),
+        cmocka_unit_test(the_hosts_of_a_mirror_may_have_ports),
         cmocka_unit_test(times_must_fit),
         cmocka_unit_test(a_raised_timeout_turns_its_quick_path_off_unless_the_key_is_set),
     };

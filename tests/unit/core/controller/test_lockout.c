@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "core/config/endpoint.h"
 #include "core/controller/access_trial.h"
 #include "core/controller/controller_acls.h"
 #include "core/controller/controller_scram.h"
@@ -322,6 +323,45 @@ static void a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much(vo
     assert_int_equal(out.error_code, KE_MESSAGE_TOO_LARGE);
 }
 
+static void nobody_is_a_stranger_until_every_broker_has_reported(void **state)
+{
+    struct cluster *k = *state;
+    const struct request_context node = {.principal_name = USER, .security_protocol = SECURITY_SASL_SSL};
+    struct request_context guest = {.principal_name = SLICE_LIT("guest"), .security_protocol = SECURITY_SSL};
+    assert_int_equal(report(k, 1, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &node), STANDING_NODE);
+    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_POSSIBLE);
+    assert_int_equal(report(k, 2, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_STRANGER);
+    assert_int_equal(node_standing_of(k->img, TO_BROKERS, &node), STANDING_POSSIBLE);
+    guest.security_protocol = SECURITY_PLAINTEXT;
+    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_NODE);
+}
+
+static void add_tokens(struct cluster *k, int count)
+{
+    (void)cluster_op(k);
+    for (int i = 0; i < count; i++)
+        record_list_add(&k->records, METADATA_DELEGATION_TOKEN, 0)->body.delegation_token =
+            (struct kp_delegation_token_record){.owner = SLICE_LIT("User:a node"),
+                                                .requester = SLICE_LIT("User:b"),
+                                                .token_id = slice_str(arena_printf(&k->arena, "%d", i))};
+    cluster_commit(k);
+}
+
+static void a_user_goes_with_all_of_its_tokens_or_not_at_all(void **state)
+{
+    struct cluster *k = *state;
+    add_tokens(k, CONTROLLER_RECORDS_MAX - 1);
+    assert_int_equal(set_password(k, NULL, false), KE_NONE);
+    assert_null(image_token(k->img, SLICE_LIT("7")));
+    assert_int_equal(set_password(k, "secret", false), KE_NONE);
+    add_tokens(k, CONTROLLER_RECORDS_MAX);
+    assert_int_equal(set_password(k, NULL, false), KE_POLICY_VIOLATION);
+    assert_non_null(image_token(k->img, SLICE_LIT("7")));
+    assert_non_null(image_scram(k->img, SCRAM_SHA_256, USER));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 TEST_GROUP("lockout")
@@ -337,6 +377,8 @@ TEST_GROUP("lockout")
         TEST(super_users_and_rights_that_are_lacking_already_refuse_nothing),
         TEST(the_last_super_user_keeps_its_own_login),
         TEST(the_first_acl_may_leave_the_cluster_to_super_users_but_not_to_nobody),
+        TEST(nobody_is_a_stranger_until_every_broker_has_reported),
+        TEST(a_user_goes_with_all_of_its_tokens_or_not_at_all),
         TEST(one_broker_stays_open_to_the_caller),
         TEST(a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much),
     };

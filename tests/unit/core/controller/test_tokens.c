@@ -28,7 +28,7 @@ static time_ms change(struct cluster *k, struct slice id, bool renew, int64_t pe
     uint8_t hmac[TOKEN_HMAC_BYTES];
     time_ms expires = 0;
     assert_true(token_compute_hmac(usual.secret, id, hmac));
-    const struct token_change asked = {renew, SLICE_LIT("User:a"), {hmac, sizeof hmac}, period_ms};
+    const struct token_change asked = {renew, SLICE_LIT("User:a"), {hmac, sizeof hmac}, period_ms, false};
     enum kafka_error error = controller_change_token(cluster_op(k), &usual, &asked, &expires, &k->records);
     cluster_commit(k);
     return error == KE_NONE ? expires : -(time_ms)error;

@@ -193,6 +193,23 @@ static void names_cannot_forge_audit_fields(void **state)
     assert_non_null(strstr(AUDIT_TEXT(slice_of(zeros, sizeof zeros)), "\\x00...\""));
 }
 
+static void the_default_hands_identities_and_secrets_only_to_nodes(void **state)
+{
+    struct authorizer a = {.allow_if_no_acl = true};
+    struct image *image = image_empty();
+    struct request_context ctx = caller(&a, image, SLICE_LIT("User:a"), SLICE_LIT("10.0.0.1"));
+    for (ctx.standing = STANDING_CLIENT; ctx.standing <= STANDING_NODE; ctx.standing++) {
+        bool is_node = ctx.standing == STANDING_NODE;
+        assert_true(authorize(&ctx, ACL_ALTER, ACL_CLUSTER, ACL_CLUSTER_NAME));
+        assert_int_equal(authorize_explicit(&ctx, ACL_ALTER), is_node);
+        assert_int_equal(authorize(&ctx, ACL_CREATE_TOKENS, ACL_USER, SLICE_LIT("User:b")), is_node);
+        assert_int_equal(authorize(&ctx, ACL_DESCRIBE, ACL_DELEGATION_TOKEN, SLICE_LIT("id")), is_node);
+        assert_int_equal(authorize(&ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME),
+                         ctx.standing != STANDING_STRANGER);
+    }
+    image_unref(image);
+}
+
 // ---- Kafka's decisions
 
 static struct slice text_at(const json_t *row, size_t i)
@@ -216,7 +233,14 @@ static int count_differences(struct authorizer *a, const struct image *image, co
         struct slice name = text_at(q, 4);
         bool allowed = slice_is_null(name) ? authorize_any(&ctx, operation, resource)
                                            : authorize(&ctx, operation, resource, name);
-        differences += allowed != json_is_true(json_array_get(q, json_array_size(q) - 1));
+        bool expected = json_is_true(json_array_get(q, json_array_size(q) - 1));
+        if (resource == ACL_USER || resource == ACL_DELEGATION_TOKEN) { // here only Kafka's default allows
+            struct acl_decision d = slice_is_null(name) ? authorizer_decide_any(&ctx, operation, resource)
+                                                        : authorizer_decide(&ctx, operation, resource, name);
+            assert_int_not_equal(d.rule, RULE_DEFAULT_ALLOW);
+            allowed = allowed || d.rule == RULE_NEEDS_GRANT;
+        }
+        differences += allowed != expected;
     }
     return differences;
 }
@@ -276,6 +300,7 @@ TEST_GROUP("authorizer")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(decisions_equal_the_model_while_acls_come_and_go),
         cmocka_unit_test(only_super_users_pass_before_the_acls_are_loaded),
+        cmocka_unit_test(the_default_hands_identities_and_secrets_only_to_nodes),
         cmocka_unit_test(hosts_are_compared_as_addresses),
         cmocka_unit_test(a_flood_of_denials_is_counted_and_does_not_hide_other_users),
         cmocka_unit_test(names_cannot_forge_audit_fields),

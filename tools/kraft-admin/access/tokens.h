@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// What becomes of the delegation tokens of a user that kraft-admin deletes.
+#ifndef KRAFT_TOOLS_ADMIN_TOKENS_H
+#define KRAFT_TOOLS_ADMIN_TOKENS_H
+
+#include "core/protocol/gen/describe_delegation_token_response.h"
+#include "tools/kraft-admin/session/admin.h"
+
+// The tokens that the user owns or has requested, as far as the caller may see them. Never fails.
+void tokens_of_user(struct admin *a, struct slice user, struct kp_describe_delegation_token_response *out);
+// After the user's deletion, says of each whether it has ended. An older controller and Apache Kafka keep
+// them, so it tries to expire them first.
+void tokens_report_end(struct admin *a, const struct kp_describe_delegation_token_response *tokens);
+
+#endif
