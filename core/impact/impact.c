@@ -412,7 +412,7 @@ static void assess(struct answer *a)
         a->logins = 1;
         if (c->amount > 0)
             say(a, "User", "can no longer log in with %s, and loses %s", c->mechanism,
-                plural(c->amount, "delegation token").text);
+                units_count(c->amount, "delegation token").text);
         else
             say(a, "User", "can no longer log in with %s", c->mechanism);
         break;
