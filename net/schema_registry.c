@@ -61,12 +61,16 @@ static int explain(int err, long status, struct errmsg *msg)
     return status == 500 ? ERR_REFUSED : ERR_IO;
 }
 
-// A registry explains its 404 in JSON, unless it is too old to have GUIDs. A proxy that has lost the registry
-// does not, and that must not pass for a missing schema.
+// A registry explains its 404 in JSON with an error_code, unless it is too old to have GUIDs. A proxy that
+// has lost the registry answers with a page or with other members, and that must not pass for a missing
+// schema.
 static bool is_from_proxy(const struct registry_request *request, long status, const struct strbuf *body)
 {
-    return status == 404 && !strstr(request->url, "/schemas/guids/") &&
-           (body->len == 0 || body->data[strspn(body->data, " \t\r\n")] != '{');
+    if (status != 404 || strstr(request->url, "/schemas/guids/"))
+        return false;
+    if (body->len == 0 || body->data[strspn(body->data, " \t\r\n")] != '{')
+        return true;
+    return strchr(body->data, '"') && !strstr(body->data, "\"error_code\"");
 }
 
 static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)

@@ -24,6 +24,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def hiccup(self, kind):
         if kind == 'proxy':
             self.send_error(404)
+        elif kind == 'gateway':
+            self.reply(404, {'message': 'no route'})
         elif kind != 'hang up':
             self.reply(kind, {})
 
@@ -66,7 +68,7 @@ class Registry(http.server.ThreadingHTTPServer):
         self.schemas, self.asked, self.authorization, self.redirect = [], [], None, None
         self.texts = {}  # .proto files by subject, which are served unless the descriptor is asked for
         self.failures = {}  # HTTP statuses by path
-        self.hiccups = []  # for the next requests: an HTTP status, 'hang up', or 'proxy' for the 404 of a web server
+        self.hiccups = []  # for the next requests: an HTTP status, 'hang up', or 'proxy' and 'gateway' for a foreign 404 in HTML and JSON
         self.needs_subject = False  # an id is not found under a subject that does not have it
         self.answering = threading.Event()
         self.answering.set()

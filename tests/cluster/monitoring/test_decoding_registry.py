@@ -87,7 +87,7 @@ def test_a_key_that_is_wrong_or_has_no_effect_is_named(site, key, value, status)
     assert code == status and key in message
 
 
-@pytest.mark.parametrize('hiccups', [[408, 429, 500, 502, 503], [504, 'hang up', 'proxy']], ids=str)
+@pytest.mark.parametrize('hiccups', [[408, 429, 500, 502, 503], [504, 'hang up', 'proxy', 'gateway']], ids=str)
 def test_hiccups_are_retried(site, registry, hiccups):
     registry.hiccups = list(hiccups)
     assert consume(site, 'numbers', properties=QUICK) == (0, '1\n2\n', '')
@@ -120,6 +120,13 @@ def test_a_group_does_not_commit_past_an_outage(site, registry):
     assert consume(site, 'numbers', '--group', 'export', properties=QUICK)[:2] == (1, '1\n')
     registry.failures = {}
     assert consume(site, 'numbers', '--group', 'export')[:2] == (0, '1\n2\n')
+
+
+def test_a_new_group_keeps_its_start_through_an_outage(site, registry):
+    registry.failures = {'/schemas/ids/1': 503}
+    assert consume(site, 'numbers', '--group', 'new', properties=QUICK)[:2] == (1, '')
+    registry.failures = {}
+    assert run(site, 'numbers', '--group', 'new', '--exit-eof')[:2] == (0, '1\n2\n')
 
 
 def test_a_share_group_does_not_accept_past_an_outage(site, registry):

@@ -174,7 +174,8 @@ static int consume_generation(struct consume *c, bool *again)
     }
     handle_interrupts(note_interrupt);
     consumer->paused = false;
-    if (c->decoding.filter) // a new group keeps its start, even if nothing more is committed
+    // A new group keeps its start, even if a blind filter or a failed registry lets it commit nothing more.
+    if (consumer->select)
         status = commit(c);
     if (status == ADMIN_OK)
         status = consumer_run(consumer);
