@@ -69,6 +69,11 @@ static bool has_element(struct trial *t, const struct datum *array)
     return item != NULL;
 }
 
+static bool has_text(struct slice text, struct slice wanted)
+{
+    return !slice_is_null(text) && memmem(text.data, text.len, wanted.data, wanted.len) != NULL;
+}
+
 // Text contains text, an array an element, and an object a name.
 static bool contains(struct trial *t, const struct datum *d)
 {
@@ -86,12 +91,24 @@ static bool contains(struct trial *t, const struct datum *d)
     }
     if (d->kind == DATUM_STRING) {
         reach(t, REACH_COMPARED);
-        return memmem(d->text.data, d->text.len, wanted->text.data, wanted->text.len) != NULL;
+        return has_text(d->text, wanted->text);
     }
     bool has_name = datum_member(d, wanted->text) != NULL;
     c->lacked_name |= !has_name;
     reach(t, has_name ? REACH_COMPARED : REACH_MISSING);
     return has_name;
+}
+
+// In any name, text or exact number of the tree.
+static bool mentions(const struct datum *d, struct slice wanted)
+{
+    struct decimal_room room;
+    if (d->kind != DATUM_ARRAY && d->kind != DATUM_OBJECT)
+        return has_text(d->kind == DATUM_STRING ? d->text : meaning_exact_number(d, &room), wanted);
+    for (const struct datum *item = d->first; item; item = item->next)
+        if (item->kind != DATUM_ABSENT && (has_text(item->name, wanted) || mentions(item, wanted)))
+            return true;
+    return false;
 }
 
 static bool holds(struct trial *t, const struct datum *d)
@@ -212,11 +229,20 @@ struct evaluation {
 
 static bool holds_for_part(struct trial *t, struct evaluation *e, enum decoder_part part)
 {
-    const struct datum *tree = decoder_tree(e->decoder, part);
+    const struct condition *c = t->condition;
+    const struct datum *tree = decoder_tree(e->decoder, part), *wanted = &c->literal.value;
+    const struct decoded *whole = &e->decoder->parts[part];
+    // A whole key or value is searched for text, whether or not it happens to be an object.
+    if (tree && tree->kind == DATUM_OBJECT && !c->path.first && c->operation == CONTAINS &&
+        wanted->kind == DATUM_STRING) {
+        reach(t, REACH_COMPARED);
+        return (whole->format == FORMAT_TEXT && has_text(whole->bytes, wanted->text)) ||
+               mentions(tree, wanted->text);
+    }
     if (tree)
-        return holds_at(t, t->condition->path.first, tree);
+        return holds_at(t, c->path.first, tree);
     if (!e->result.undecoded || !e->result.undecoded->registry_failed)
-        e->result.undecoded = &e->decoder->parts[part];
+        e->result.undecoded = whole;
     reach(t, REACH_UNDECODED);
     return false;
 }

@@ -18,7 +18,7 @@ static void describe_missing(const struct condition *c, struct errmsg *out)
     if (c->lacked_name)
         (void)err_set(out, ERR_NOTFOUND,
                       SLICE_FMT " looks for a field of that name, which no record has; to search text, name "
-                                "its field or set the format to text",
+                                "its field or use value contains",
                       SLICE_ARG(text));
     else if (c->near_name[0])
         (void)err_set(out, ERR_NOTFOUND, "no record has " SLICE_FMT "; a similar name is %s", SLICE_ARG(path),
@@ -27,9 +27,10 @@ static void describe_missing(const struct condition *c, struct errmsg *out)
         (void)err_set(out, ERR_NOTFOUND, "no record has " SLICE_FMT, SLICE_ARG(path));
 }
 
+// A null shows that the field exists, but not that it ever has the name which `contains` looks for.
 static bool is_found(const struct condition *c)
 {
-    return c->records[REACH_NULL] > 0 || c->records[REACH_COMPARED] > 0;
+    return (c->records[REACH_NULL] > 0 && !c->lacked_name) || c->records[REACH_COMPARED] > 0;
 }
 
 bool field_filter_report(const struct field_filter *f, size_t index, struct condition_report *out)

@@ -155,7 +155,6 @@ void literal_prepare(struct literal *l, int64_t now_ms, struct arena *arena)
     if (written.len == 0 || strlen(text) != written.len)
         return;
     if (is_text) {
-        l->is_date = time_text_iso(written, &l->instant);
         l->is_instant = time_text_instant(text, now_ms, &l->instant);
         l->is_time_of_day = time_text_of_day(written, &l->time_of_day);
         l->is_duration = read_duration(text, &l->duration);
@@ -230,6 +229,15 @@ static struct slice text_of(const struct datum *d)
     return d->kind == DATUM_STRING ? d->text : SLICE_NULL;
 }
 
+static bool duration_of_text(struct slice written, time_ns *out)
+{
+    char text[COUNT_BYTES_MAX] = "";
+    if (written.len == 0 || written.len >= sizeof text)
+        return false;
+    memcpy(text, written.data, written.len);
+    return strlen(text) == written.len && read_duration(text, out);
+}
+
 static struct comparison compare_with_text(const struct literal *l, const struct datum *field, bool ordering)
 {
     struct time_value time = {.kind = MEANS_INSTANT};
@@ -240,10 +248,13 @@ static struct comparison compare_with_text(const struct literal *l, const struct
     struct slice text = text_of(field);
     if (slice_is_null(text))
         return unlike(field);
+    time_ns duration;
+    if (ordering && l->is_duration && duration_of_text(text, &duration))
+        return ordered(ORDER_OF(duration, l->duration));
     struct comparison as_text = ordered(order_of_sign(slice_compare(text, l->value.text)));
     if (is_time && !(ordering && begins_a_time(l->value.text, &time)))
         as_text.obstacle = literal_obstacle(field);
-    else if (l->is_date && ordering)
+    else if (l->is_instant && ordering)
         as_text.obstacle = "is text, but no time in ISO 8601";
     return as_text;
 }

@@ -15,7 +15,6 @@ struct literal {
     float rounded_single; // and for a float
     // Of text:
     bool is_instant, is_time_of_day, is_duration; // "2h" is both an age and a duration
-    bool is_date;                                 // an instant in ISO 8601
     time_ns instant, time_of_day, duration;
 };
 

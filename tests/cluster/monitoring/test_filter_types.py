@@ -33,7 +33,7 @@ def committed(node, group):
     ('value.score == "NaN"', [0], 0, None),
     ('value.total > 400', [0], 1, 'at offset 1 of partition 0, value.total is text'),
     ('value.stauts == "failed"', [], 0, 'no record has value.stauts; a similar name is status'),
-    ('value contains "failed"', [], 0, 'value contains "failed" looks for a field of that name')])
+    ('value contains "failed"', [0], 0, None)])
 def test_both_places_name_what_could_not_be_tested(node, condition, offsets, uncompared, note):
     page, done = Viewer(node).page('orders', filter=condition), consume(node, 'orders', '--filter', condition, '-f', '%o')
     assert [record['offset'] for record in page['records']] == [int(line) for line in done.stdout.split()] == offsets

@@ -336,13 +336,35 @@ static void what_does_not_fit_is_unequal_and_named(void **state)
     expect_remark("value.tags.name == 'a'", false, "value.tags is an array");
     expect_remark("value.to[0] == 'x'", false, "value.to is an object");
     expect_remark("value.stauts == 'failed'", false, "no record has value.stauts; a similar name is status");
-    expect_remark("value contains 'failed'", false, "looks for a field of that name");
+    expect_remark("value.to contains 'x'", false, "looks for a field of that name");
     expect_remark("headers.source == 'a'", false, "no record has headers.source");
     FAIL("value.none > 1", "value.none.deeper == 1", "value.tags contains 'b'", "value[*] == 6");
     given_text("{'total': 450,}");
     expect_remark("value.total > 400", false, "its JSON is invalid");
     given_text("total=450");
     expect_remark("value.total > 400", false, "value is text");
+}
+
+static void a_whole_value_is_searched_for_text(void **state)
+{
+    given_text("{'status': 'has failed', 'lines': [{'sku': 'caf\\u00e9', 'id': 4711}]}");
+    HOLD("value contains 'failed'", "value contains 'sku'", "value contains 'café'",
+         "value contains ': 4711'");
+    FAIL("value contains 'paid'", "!(value contains 'failed')");
+    given_message("google.protobuf.StringValue", SLICE_LIT("\x0a\6failed"));
+    HOLD("value contains 'ail'");
+    given_message("google.protobuf.Int32Value", SLICE_LIT("\x08\x2a"));
+    HOLD("value contains '42'");
+    given_message("google.protobuf.Int32Value", SLICE_NULL);
+    FAIL("value contains 'f'");
+}
+
+static void text_is_not_sorted_against_an_age_or_a_duration(void **state)
+{
+    given_text("{'took': '9.5s', 'at': 'Thu, 1 Jan 2026'}");
+    HOLD("value.took < '10s' && value.took > '900ms' && value.took == '9.5s'");
+    expect_remark("value.at < '2h'", false, "no time in ISO 8601");
+    expect_remark("value.at > 'now'", false, "no time in ISO 8601");
 }
 
 static void a_filter_is_blind_until_each_condition_has_had_a_value(void **state)
@@ -357,6 +379,9 @@ static void a_filter_is_blind_until_each_condition_has_had_a_value(void **state)
     assert_false(is_blind_after(f, "{'kind': 'a', 'total': 1}"));
     assert_false(is_blind_after(parse("value.error != null && value.error.code == 5"), "{}"));
     assert_false(is_blind_after(parse("value.error != 5"), "{}"));
+    f = parse("value.to contains 'x'");
+    assert_false(is_blind_after(f, "{'to': null}"));
+    assert_true(is_blind_after(f, "{'to': {'city': 'x'}}"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -374,6 +399,8 @@ TEST_GROUP("filter_types")
                                        TEST(wrappers_stand_for_their_values),
                                        TEST(json_of_python_is_read),
                                        TEST(what_does_not_fit_is_unequal_and_named),
+                                       TEST(a_whole_value_is_searched_for_text),
+                                       TEST(text_is_not_sorted_against_an_age_or_a_duration),
                                        TEST(a_filter_is_blind_until_each_condition_has_had_a_value)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
