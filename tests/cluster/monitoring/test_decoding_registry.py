@@ -40,11 +40,11 @@ def fill(site, topic, *values, key=None):
     brokers.produce(topic, viewing.batch([(key, value, []) for value in values]))
 
 
-def run(site, *arguments, properties=()):
+def run(site, *arguments, properties=(), decode=('--decode',)):
     """Runs consume with a profile that names the registry."""
     keys = {'schema.registry.url': site.registry.url, **dict(properties)}
     site.profile.write_text(''.join(f'{key}={value}\n' for key, value in keys.items()))
-    done = kraft.admin(site.node.address, 'consume', *arguments, '--command-config', site.profile, check=False)
+    done = kraft.admin(site.node.address, 'consume', *arguments, *decode, '--command-config', site.profile, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -65,8 +65,15 @@ def record(name, **fields):
 
 def test_a_profile_names_the_registry_and_the_option_overrides_it(site):
     assert consume(site, 'numbers') == (0, '1\n2\n', '')
-    assert consume(site, 'numbers', '--schema-registry', 'none') == (0, '\0\0\0\0\1\2\n\0\0\0\0\2\4\n', '')
     assert consume(site, 'numbers', '--schema-registry', site.registry.url, properties={'schema.registry.url': 'wrong'}) == (0, '1\n2\n', '')
+
+
+def test_a_profile_alone_leaves_the_bytes_as_they_are(site):
+    whole, first, second = ('numbers', '--from-beginning', '--exit-eof'), '\0\0\0\0\1\2\n', '\0\0\0\0\2\4\n'
+    code, printed, message = run(site, *whole, decode=())
+    assert (code, printed) == (0, first + second) and 'schema.registry.url has no effect without --decode' in message
+    assert run(site, *whole, '--schema-registry', 'none', decode=()) == (0, first + second, '')
+    assert run(site, *whole, '--filter', 'value == 2', decode=()) == (0, second, '')
 
 
 @pytest.mark.parametrize('properties', [

@@ -452,7 +452,8 @@ static const struct args_option consume_options[] = {
     {"decode", NULL,
      "print binary keys and values as JSON where their format is recognized, and else as hex"},
     {"schema-registry", "URL",
-     "decode, with the Avro, Protobuf and JSON schemas of this registry (default: the client property "
+     "decode, with the Avro, Protobuf and JSON schemas of this registry (default for --decode and --filter: "
+     "the client property "
      "schema.registry.url; none ignores that)"},
     {"key-format", FORMAT_CHOICES, "decode, and read keys as this (default: auto)"},
     {"value-format", FORMAT_CHOICES, "the same for values"},

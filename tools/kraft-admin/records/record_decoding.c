@@ -25,8 +25,8 @@ int record_decoding_open(struct record_decoding *d, struct admin *a)
     }
     if (filter && !(d->filter = field_filter_parse(slice_str(filter), group_wall_ms(), &d->arena, &a->err)))
         return admin_usage(a, "--filter is wrong %s", a->err.text);
-    int status = registry_properties_open(a, &d->decoder.registry);
-    d->shows |= d->decoder.registry != NULL;
+    int status = registry_properties_open(a, d->shows || d->filter, &d->decoder.registry);
+    d->shows |= d->decoder.registry && args_flag(&a->args, "schema-registry");
     return status;
 }
 

@@ -98,13 +98,19 @@ static int create(struct admin *a, struct slice urls, struct config_values *sett
     return ADMIN_OK;
 }
 
-int registry_properties_open(struct admin *a, struct registry **out)
+int registry_properties_open(struct admin *a, bool decodes, struct registry **out)
 {
     const char *option = args_value(&a->args, "schema-registry");
     struct slice urls =
         option ? slice_str(option) : config_trim(config_values_get(admin_properties(a), PREFIX "url"));
     if (option ? strcmp(option, "none") == 0 : urls.len == 0)
         return ADMIN_OK;
+    if (!option && !decodes) {
+        (void)admin_refused(
+            a, "warning: the client property " PREFIX
+               "url has no effect without --decode or --filter; --schema-registry none silences this");
+        return ADMIN_OK;
+    }
     struct config_values settings;
     config_values_init(&settings);
     collect_settings(admin_properties(a), &settings);

@@ -14,6 +14,7 @@
         "schema.registry.ssl.ca.location", "schema.registry.ssl.ca.pem", "schema.registry.ssl.certificate.*"
 
 // ADMIN_OK, or an exit code after a message. *out stays NULL if no registry is named. The caller frees it.
-int registry_properties_open(struct admin *a, struct registry **out);
+// The one in the client properties is used only if the command `decodes`, so that a pipe keeps its bytes.
+int registry_properties_open(struct admin *a, bool decodes, struct registry **out);
 
 #endif
