@@ -101,7 +101,7 @@ def jaas(users, login='nobody'):
 class Node:
     """A combined node. Its usual ports serve a super user, and `ports` are SASL listeners for the other users."""
 
-    def __init__(self, cluster, users):
+    def __init__(self, cluster, users, extra=None):
         names, ports = ('PLAINTEXT', 'CONTROLLER', 'USERS', 'PEERS'), kraft.free_ports(4)
         self.ports = {'broker': ports[2], 'controller': ports[3]}
         self.server = cluster.single(port=ports[0], controller_port=ports[1], extra={
@@ -110,7 +110,7 @@ class Node:
             'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT,PEERS:SASL_PLAINTEXT',
             'sasl.enabled.mechanisms': 'PLAIN', 'listener.name.users.plain.sasl.jaas.config': jaas(users),
             'listener.name.peers.plain.sasl.jaas.config': jaas(users), 'group.initial.rebalance.delay.ms': 0,
-            'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1})
+            'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1, **(extra or {})})
 
     def connect(self, user, listener='broker'):
         return Connection(self.ports[listener], user)

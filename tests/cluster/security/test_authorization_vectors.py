@@ -28,20 +28,23 @@ class Replay:
     def __init__(self, cluster, rights):
         setup = read('denied')[0]
         cluster.cluster_id = setup['cluster_id']
-        self.node = node = guarded.Node(cluster, ['nobody', *rights])
+        self.node = node = guarded.Node(cluster, ['nobody', 'admin', *rights], {'delegation.token.secret.key': 'the-key'})
         self.ids = {setup[topic]: node.create_topic(topic) for topic in ('orders', 'secret')}
         kraft.admin(node.server.address, 'produce', '--topic', 'orders', '--idempotent', input='one\n')
         node.create_group('g', 'orders', 'secret')
         node.create_transactional_id('tx')
         node.succeed('ConsumerGroupHeartbeat', 1, {'groupId': 'cg', 'memberId': 'member', 'rebalanceTimeoutMs': 300000,
                                                    'subscribedTopicNames': ['secret'], 'topicPartitions': []})
+        recorded = max((row['request'].get('hmac', '') for row in read('denied') if 'api' in row), key=len)
+        with node.connect('admin') as admin:
+            self.ids[recorded] = admin.ask('CreateDelegationToken', 3, {'maxLifetimeMs': -1})['hmac']
         for user, right in rights.items():
             operation, resource, name = right.lower().replace('_', '-').split()
             node.allow(user, operation, f'--{resource}', *([] if resource == 'cluster' else [name]))
         self.served = {listener: node.served(listener) for listener in node.ports}
 
     def rows(self, name):
-        """The rows for served APIs, with this node's topic ids. Addresses in them lead to a port that this test holds."""
+        """The rows for served APIs, with this node's topic ids and token. Addresses in them lead to a port that this test holds."""
         def localize(value):
             value = {k: self.ids.get(v, v) if isinstance(v, str) else v for k, v in value.items()}
             return {**value, 'host': kraft.HOST, 'port': held.getsockname()[1]} if 'port' in value else value
