@@ -170,7 +170,8 @@ def test_groups_by_several_names_and_patterns(node):
     assert len(answer(node, "groups delete --regex bil.*")) == 3
 
 
-def test_a_denial_comes_at_once_and_names_the_operation(node):
+def test_a_denial_comes_at_once_and_names_the_operation(cluster):
+    node = cluster.single(extra={**consumers.SETTINGS, **guarded.AUTHORIZER, "allow.everyone.if.no.acl.found": "true"})
     create(node, "salaries")
     run(node, "acls add --principal User:boss --operation all --topic salaries")
     kraft.wait_for("the ACL", lambda: "salaries" not in topics(node))
