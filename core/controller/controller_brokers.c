@@ -377,7 +377,7 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
     }
     if (!old || !uuid_equal(old->incarnation, in->incarnation_id)) {
         retire_predecessor(c, in, old, records);
-        if (records->count + FORMER_DIRS_RECORDS_MAX + 1 >= CONTROLLER_RECORDS_MAX) {
+        if (records->count + FORMER_DIRS_RECORDS_MAX + 2 >= CONTROLLER_RECORDS_MAX) {
             out->error_code = KE_REQUEST_TIMED_OUT; // more may be left: asked again, the next ones follow
             return;
         }
@@ -385,6 +385,8 @@ void controller_register_broker(struct controller *c, const struct kp_broker_reg
                            records);
     }
     bool promises_hold = controller__promises_hold(in, old);
+    if (release_can(release_asking(in), CAPABILITY_LOGIN_REPORTS))
+        node_login_note_caller(c, in->broker_id, records);
     registration_record(c, in, old, records);
     out->broker_epoch = records->items[records->count - 1].body.register_broker.broker_epoch;
     struct controller_session *session = controller_session_of(c->sessions, in->broker_id, out->broker_epoch);
@@ -458,6 +460,7 @@ void controller_register_controller(struct controller *c, const struct kp_contro
         r->end_points[i].security_protocol = in->listeners[i].security_protocol;
     }
     COPY_FEATURES(c, r, in);
+    node_login_note_caller(c, in->controller_id, records);
 }
 
 void controller_unregister_controller(struct controller *c, const struct kp_unregister_controller_request *in,

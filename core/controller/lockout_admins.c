@@ -154,9 +154,24 @@ struct refusal lockout__check_own_login(struct controller *c, const struct image
                               s.super && c->opts->authorizer ? "super user" : "administrator");
 }
 
+// With the cluster's last ACL gone, the default allows ALTER, but does not let anybody grant it again.
+static bool loses_last_grant(const struct controller *c, const struct image *before)
+{
+    return c->caller && c->caller->standing != STANDING_NODE &&
+           caller_may_alter(c, before).rule == RULE_MATCHING_ACL &&
+           caller_may_alter(c, c->image).rule == RULE_DEFAULT_ALLOW &&
+           !has_super_user(&(struct search){c, SLICE_NULL, false});
+}
+
 // The first ACLs of an open cluster may leave it to the super users. A DENY for all others is a mistake.
 struct refusal lockout__check_own_right(struct controller *c, const struct image *before)
 {
+    if (loses_last_grant(c, before))
+        return controller__refuse(
+            c, KE_POLICY_VIOLATION,
+            "This would remove the last ACL of the cluster. There is no super user, so no "
+            "user could manage logins or grant ALTER again. Keep your ACL, set "
+            "super.users first, " LOCKOUT_HOW_TO_FORCE);
     if (lockout__caller_may_alter(c) || !caller_may_alter(c, before).allowed)
         return NO_REFUSAL;
     struct search s = {c, SLICE_NULL, false};

@@ -91,6 +91,11 @@ bool node_login_find(const struct image *img, node_id node, enum node_listener_k
     return !slice_is_null(value) && read_entry(key, value, out);
 }
 
+static bool reports_logins(const struct image_controller *voter)
+{
+    return release_can(release_of(voter->features, voter->features_count), CAPABILITY_LOGIN_REPORTS);
+}
+
 static bool is_in_use(const struct controller *c, const struct node_login *login)
 {
     const struct image_broker *broker = image_broker(c->image, login->node);
@@ -99,8 +104,7 @@ static bool is_in_use(const struct controller *c, const struct node_login *login
     if (login->listener == TO_BROKERS || !controller_is_voter(c, login->node))
         return false;
     const struct image_controller *voter = image_controller(c->image, login->node);
-    return !voter ||
-           release_can(release_of(voter->features, voter->features_count), CAPABILITY_LOGIN_REPORTS);
+    return !voter || reports_logins(voter);
 }
 
 bool node_login_next(const struct controller *c, int32_t *cursor, struct node_login *out)
@@ -114,18 +118,28 @@ bool node_login_next(const struct controller *c, int32_t *cursor, struct node_lo
     return false;
 }
 
-// A broker of an older release reports none, and a new cluster's first broker is still to come.
-static bool brokers_are_known(const struct image *img, enum node_listener_kind listener)
+static bool has_name(const struct image *img, node_id node, enum node_listener_kind listener)
 {
     struct node_login login;
+    return node_login_find(img, node, listener, &login) && login.user.len > 0;
+}
+
+// A node of an older release reports no login, and may have changed the one that it reported before it went
+// back. A new cluster's first broker is still to come.
+static bool nodes_are_known(const struct image *img, const struct controller_voters *voters,
+                            enum node_listener_kind listener)
+{
     for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
-        if (!node_login_find(img, b->id, listener, &login) || login.user.len == 0)
+        if (!release_broker_can(b, CAPABILITY_LOGIN_REPORTS) || !has_name(img, b->id, listener))
+            return false;
+    for (const struct image_controller *v = NULL; voters && (v = image_controller_next(img, v)) != NULL;)
+        if (!(reports_logins(v) && has_name(img, v->id, listener)) && voters->has(voters->data, v->id))
             return false;
     return image_broker_next(img, NULL) != NULL;
 }
 
-enum node_standing node_standing_of(const struct image *img, enum node_listener_kind listener,
-                                    const struct request_context *caller)
+enum node_standing node_standing_of(const struct image *img, const struct controller_voters *voters,
+                                    enum node_listener_kind listener, const struct request_context *caller)
 {
     if (caller->security_protocol == SECURITY_PLAINTEXT)
         return STANDING_NODE;
@@ -135,7 +149,7 @@ enum node_standing node_standing_of(const struct image *img, enum node_listener_
         if (read_entry(section->entries[i].key, section->entries[i].value, &login) &&
             login.listener == listener && slice_equal(login.user, caller->principal_name))
             return STANDING_NODE;
-    return brokers_are_known(img, listener) ? STANDING_STRANGER : STANDING_POSSIBLE;
+    return nodes_are_known(img, voters, listener) ? STANDING_STRANGER : STANDING_POSSIBLE;
 }
 
 static void set_entry(const struct image *img, node_id node, enum node_listener_kind listener,
@@ -174,6 +188,23 @@ static bool can_be_stored(const struct node_login *login)
     struct slice host = login->host;
     return login->user.len <= USER_BYTES_MAX && host.len <= HOST_BYTES_MAX &&
            scan_until(&host, ' ').len == login->host.len;
+}
+
+void node_login_note_caller(const struct controller *c, node_id node, struct record_list *records)
+{
+    if (!c->caller || !c->caller->authorizer || !c->caller->authorizer->allow_if_no_acl)
+        return;
+    struct node_login old;
+    if (node_login_find(c->image, node, TO_CONTROLLERS, &old) &&
+        slice_equal(old.user, c->caller->principal_name))
+        return;
+    const struct node_login login = {.node = node,
+                                     .listener = TO_CONTROLLERS,
+                                     .guard = GUARD_NONE,
+                                     .host = c->caller->client_host,
+                                     .user = c->caller->principal_name};
+    if (can_be_stored(&login))
+        node_login_store(c->image, &login, records);
 }
 
 // A broker learns its principal only once it serves. Until then, what it reported last time stands.

@@ -47,10 +47,14 @@ bool node_login_find(const struct image *img, node_id node, enum node_listener_k
 // that has gone back to an older release is left out, because it may have changed its login since.
 bool node_login_next(const struct controller *c, int32_t *cursor, struct node_login *out);
 // Whether the caller on a listener of that kind is a node. Without logins, nobody can be told from one.
-enum node_standing node_standing_of(const struct image *img, enum node_listener_kind listener,
-                                    const struct request_context *caller);
+// `voters` is NULL if only brokers count.
+enum node_standing node_standing_of(const struct image *img, const struct controller_voters *voters,
+                                    enum node_listener_kind listener, const struct request_context *caller);
 // Appends a record if the entry changes.
 void node_login_store(const struct image *img, const struct node_login *login, struct record_list *records);
+// For a registration: stores the caller's name in at most one record, so that the default goes on admitting
+// the node until its report arrives.
+void node_login_note_caller(const struct controller *c, node_id node, struct record_list *records);
 void node_logins_forget(const struct image *img, node_id node, struct record_list *records);
 
 // ReportLogins, which came from `sender`.

@@ -53,7 +53,7 @@ bool server_admits_peer(struct server *s, const struct request_context *peer)
         return true;
     struct request_context ctx = *peer;
     ctx.api_name = "Raft";
-    access_attach_on_controller(&s->authorizer, controller_node_acls(s->controller), &ctx);
+    access_attach_on_controller(&s->authorizer, s->controller, controller_node_acls(s->controller), &ctx);
     if (!authorize(&ctx, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
         return false;
     if (!ctx.super_user && !s->peer_acls)

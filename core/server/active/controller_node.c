@@ -33,6 +33,11 @@ static bool is_voter(void *quorum, node_id id)
     return found;
 }
 
+struct controller_voters controller_node_voters(struct controller_node *cn)
+{
+    return (struct controller_voters){is_voter, cn->quorum};
+}
+
 // ---- operations -----------------------------------------------------------------------------------------
 static void op_finish(struct controller_op *op)
 {
@@ -355,7 +360,7 @@ void controller_node_context(struct controller_node *cn, struct arena *arena, st
                                .wall = node_wall(cn->opts.node),
                                .kraft_version = quorum_kraft_version(cn->quorum),
                                .random = {random_next, cn->opts.node},
-                               .voters = {is_voter, cn->quorum},
+                               .voters = controller_node_voters(cn),
                                .arena = arena};
 }
 

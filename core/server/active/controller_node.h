@@ -124,6 +124,7 @@ struct image *
 controller_node_image(struct controller_node *cn); // newest committed image; borrowed for this turn
 // The image to authorize by, borrowed; NULL until this node has caught up with the quorum once.
 const struct image *controller_node_acls(struct controller_node *cn);
+struct controller_voters controller_node_voters(struct controller_node *cn);
 const struct controller_opts *controller_node_opts_of(struct controller_node *cn);
 const struct server_config *controller_node_config(struct controller_node *cn);
 bool controller_node_is_serving(

@@ -225,6 +225,15 @@ def test_an_acl_or_the_nodes_login_opens_all_of_it(own_site, tmp_path):
     own_site.do("ops", "quorum backup", tmp_path / "copy", listener="CONTROLLER")
 
 
+def test_without_a_super_user_the_last_grant_is_protected(cluster):
+    node = cluster.single(extra=OPEN)
+    grant = "--principal", "User:ANONYMOUS", "--cluster", "--operation", "all"
+    kraft.admin(f"{kraft.HOST}:{node.controller_port}", "acls", "add", *grant)
+    kraft.wait_for("the ACL", lambda: guarded.acls(node, "list"))
+    assert "the last ACL of the cluster" in kraft.admin(node.address, "acls", "remove", *grant, check=False).stderr
+    kraft.admin(node.address, "acls", "remove", *grant, "--force")
+
+
 def test_a_super_user_ends_any_token(site):
     token = site.token("guest")
     assert "only the token's owner" in site.refusal("root", "tokens renew", "--id", token["id"])

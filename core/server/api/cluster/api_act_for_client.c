@@ -29,7 +29,8 @@ static const char *obstacle(struct request *rq, const struct kp_act_for_client_r
         return "Make the nodes' principal a super user, or grant it ClusterAction on the cluster.";
     if (!rq->conn || rq->conn->delegation)
         return "The connection already belongs to a client.";
-    if (!request_image(rq) || node_standing_of(request_image(rq), TO_BROKERS, rq->ctx) == STANDING_STRANGER)
+    if (!request_image(rq) ||
+        node_standing_of(request_image(rq), NULL, TO_BROKERS, rq->ctx) == STANDING_STRANGER)
         return "Only a login that a broker uses on this listener may act for a user.";
     if (in->user.len == 0 || address_parse(in->host, address) == 0)
         return "The request needs a user and an IP address.";

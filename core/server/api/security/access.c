@@ -32,15 +32,16 @@ static void deny_whole_request(struct request *rq)
 }
 
 // Only the default asks for the standing.
-void access_attach_on_controller(struct authorizer *authorizer, const struct image *acls,
-                                 struct request_context *ctx)
+void access_attach_on_controller(struct authorizer *authorizer, struct controller_node *node,
+                                 const struct image *acls, struct request_context *ctx)
 {
     authorizer_attach(authorizer, acls, ctx);
     if (!acls || !authorizer->allow_if_no_acl || ctx->super_user || ctx->forwarded)
         return;
+    const struct controller_voters voters = controller_node_voters(node);
     ctx->standing = slice_equal(ctx->principal_name, authorizer->own_user)
                         ? STANDING_NODE
-                        : node_standing_of(acls, TO_CONTROLLERS, ctx);
+                        : node_standing_of(acls, &voters, TO_CONTROLLERS, ctx);
 }
 
 // The context is a copy, because the request may outlive its connection or be read on another loop.
@@ -52,7 +53,7 @@ static void attach_acls(struct request *rq)
     struct request_context *ctx = request_keep_context(rq);
     ctx->api_name = rq->api->schema->name;
     if (l->controller)
-        access_attach_on_controller(l->authorizer, acls, ctx);
+        access_attach_on_controller(l->authorizer, l->controller_node, acls, ctx);
     else
         authorizer_attach(l->authorizer, acls, ctx);
 }

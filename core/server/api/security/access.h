@@ -11,7 +11,7 @@
 // this moment, and returns either `handler` or a handler that refuses the request.
 request_handler *access_guard(struct request *rq, request_handler *handler);
 // authorizer_attach for a caller on a controller listener, who may be a node.
-void access_attach_on_controller(struct authorizer *authorizer, const struct image *acls,
-                                 struct request_context *ctx);
+void access_attach_on_controller(struct authorizer *authorizer, struct controller_node *node,
+                                 const struct image *acls, struct request_context *ctx);
 
 #endif

@@ -14,6 +14,8 @@
 #include "core/controller/private_state.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/apis.h"
+#include "core/protocol/gen/controller_registration_request.h"
+#include "core/protocol/gen/controller_registration_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/security/authorizer.h"
@@ -329,13 +331,71 @@ static void nobody_is_a_stranger_until_every_broker_has_reported(void **state)
     const struct request_context node = {.principal_name = USER, .security_protocol = SECURITY_SASL_SSL};
     struct request_context guest = {.principal_name = SLICE_LIT("guest"), .security_protocol = SECURITY_SSL};
     assert_int_equal(report(k, 1, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
-    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &node), STANDING_NODE);
-    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_POSSIBLE);
+    assert_int_equal(node_standing_of(k->img, NULL, TO_CONTROLLERS, &node), STANDING_NODE);
+    assert_int_equal(node_standing_of(k->img, NULL, TO_CONTROLLERS, &guest), STANDING_POSSIBLE);
     assert_int_equal(report(k, 2, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
-    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_STRANGER);
-    assert_int_equal(node_standing_of(k->img, TO_BROKERS, &node), STANDING_POSSIBLE);
+    assert_int_equal(node_standing_of(k->img, NULL, TO_CONTROLLERS, &guest), STANDING_STRANGER);
+    assert_int_equal(node_standing_of(k->img, NULL, TO_BROKERS, &node), STANDING_POSSIBLE);
     guest.security_protocol = SECURITY_PLAINTEXT;
-    assert_int_equal(node_standing_of(k->img, TO_CONTROLLERS, &guest), STANDING_NODE);
+    assert_int_equal(node_standing_of(k->img, NULL, TO_CONTROLLERS, &guest), STANDING_NODE);
+}
+
+static enum node_standing standing_of(const struct cluster *k, const char *name)
+{
+    const struct request_context caller = {.principal_name = slice_str(name),
+                                           .security_protocol = SECURITY_SSL};
+    return node_standing_of(k->img, &(struct controller_voters){.has = is_voter}, TO_CONTROLLERS, &caller);
+}
+
+static void call_by_default(struct cluster *k, const char *name)
+{
+    static struct authorizer open = {.allow_if_no_acl = true};
+    static struct request_context caller;
+    caller = (struct request_context){
+        .principal_name = slice_str(name), .client_host = SLICE_LIT("10.0.0.1"), .authorizer = &open};
+    k->c.caller = &caller;
+}
+
+static void register_controller(struct cluster *k, node_id id, int16_t release)
+{
+    struct kp_controller_registration_request_feature feature = {.name = SLICE_LIT(FEATURE_RELEASE),
+                                                                 .max_supported_version = release};
+    const struct kp_controller_registration_request in = {
+        .controller_id = id, .incarnation_id = uuid_number(7), .features = &feature, .features_count = 1};
+    struct kp_controller_registration_response out;
+    controller_register_controller(cluster_op(k), &in, &out, &k->records);
+    assert_int_equal(out.error_code, KE_NONE);
+    cluster_commit(k);
+}
+
+static void a_voter_that_is_upgraded_after_the_brokers_keeps_its_place(void **state)
+{
+    struct cluster *k = *state;
+    for (node_id id = 1; id <= 2; id++)
+        assert_int_equal(report(k, id, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    register_controller(k, NOT_REGISTERED, RELEASE_HAND_OVER);
+    assert_int_equal(standing_of(k, "voter"), STANDING_STRANGER);
+    register_controller(k, VOTER, RELEASE_HAND_OVER);
+    assert_int_equal(standing_of(k, "voter"), STANDING_POSSIBLE);
+    call_by_default(k, "voter");
+    register_controller(k, VOTER, RELEASE_0_4);
+    assert_int_equal(standing_of(k, "voter"), STANDING_NODE);
+    assert_int_equal(standing_of(k, "guest"), STANDING_STRANGER);
+}
+
+static void a_broker_that_went_back_may_return_with_another_login(void **state)
+{
+    struct cluster *k = *state;
+    for (node_id id = 1; id <= 3; id++)
+        assert_int_equal(report(k, id, with_password(k, TO_CONTROLLERS, "secret")), KE_NONE);
+    struct kp_broker_registration_request *older = cluster_registration(k, 3, 103, NULL);
+    older->features[older->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+    assert_int_equal(cluster_register(k, older), KE_NONE);
+    assert_int_equal(standing_of(k, "renamed"), STANDING_POSSIBLE);
+    call_by_default(k, "renamed");
+    assert_int_equal(cluster_register(k, cluster_registration(k, 3, 103, NULL)), KE_NONE);
+    assert_int_equal(standing_of(k, "renamed"), STANDING_NODE);
+    assert_int_equal(standing_of(k, "guest"), STANDING_STRANGER);
 }
 
 static void add_tokens(struct cluster *k, int count)
@@ -378,6 +438,8 @@ TEST_GROUP("lockout")
         TEST(the_last_super_user_keeps_its_own_login),
         TEST(the_first_acl_may_leave_the_cluster_to_super_users_but_not_to_nobody),
         TEST(nobody_is_a_stranger_until_every_broker_has_reported),
+        TEST(a_voter_that_is_upgraded_after_the_brokers_keeps_its_place),
+        TEST(a_broker_that_went_back_may_return_with_another_login),
         TEST(a_user_goes_with_all_of_its_tokens_or_not_at_all),
         TEST(one_broker_stays_open_to_the_caller),
         TEST(a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much),
