@@ -2,6 +2,8 @@
 // Implements struct registry_system on libcurl. The stores are read for each request, so they can be renewed.
 #include "net/schema_registry.h"
 
+#include <stdlib.h>
+
 #include "net/http_client.h"
 #include "net/http_session.h"
 #include "net/tls/keystore.h"
@@ -9,6 +11,7 @@
 
 #define CONNECT_MS 3000
 #define READ_MS 7000
+#define JSON_SPACE " \t\r\n"
 
 // libcurl takes PEM. Adds nothing if there is no such store.
 static int convert_store(const struct tls_settings *s, bool is_keys, struct strbuf *pem, struct errmsg *msg)
@@ -54,26 +57,26 @@ static int explain(int err, long status, struct errmsg *msg)
             msg, status == 403 ? ERR_REFUSED : ERR_LOGIN,
             "the registry refuses access (HTTP status %ld): check basic.auth.user.info or bearer.auth.token",
             status);
-    if (status == 422 || (status == 200 && err == ERR_TOO_LARGE))
-        return err_set(msg, ERR_INVALID, "the registry cannot deliver it, or it is over %u MiB",
-                       SCHEMA_RESPONSE_BYTES_MAX >> 20);
+    if (status == 200 && err == ERR_TOO_LARGE)
+        return err_set(msg, ERR_INVALID, "it is over %u MiB", SCHEMA_RESPONSE_BYTES_MAX >> 20);
     err_prefix(msg, "the registry cannot be asked");
-    return status == 500 ? ERR_REFUSED : ERR_IO;
+    return status == 422 || status == 500 ? ERR_REFUSED : ERR_IO;
 }
 
-// A registry explains its 404 in JSON with an error_code, unless it is too old to have GUIDs. A proxy that
-// has lost the registry answers with a page or with other members, and that must not pass for a missing
-// schema.
-static bool is_from_proxy(const struct registry_request *request, long status, const struct strbuf *body)
+// 0 if the body is no JSON object with such a number.
+static long error_code_of(const struct strbuf *body)
 {
-    if (status != 404 || strstr(request->url, "/schemas/guids/"))
-        return false;
-    if (body->len == 0 || body->data[strspn(body->data, " \t\r\n")] != '{')
-        return true;
-    return strchr(body->data, '"') && !strstr(body->data, "\"error_code\"");
+    static const char name[] = "\"error_code\"";
+    const char *at =
+        body->len > 0 && body->data[strspn(body->data, JSON_SPACE)] == '{' ? strstr(body->data, name) : NULL;
+    if (!at)
+        return 0;
+    at += strlen(name);
+    return strtol(at + strspn(at, JSON_SPACE ":"), NULL, 10);
 }
 
-static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)
+static int fetch(const struct registry_request *request, struct strbuf *out, bool *foreign,
+                 struct errmsg *msg)
 {
     struct tls_settings tls;
     struct strbuf authorities = {0}, identity = {0};
@@ -98,12 +101,37 @@ static int get(const struct registry_request *request, struct strbuf *out, struc
     strbuf_fini(&authorities);
     strbuf_fini(&identity);
     tls_settings_fini(&tls);
-    if (is_from_proxy(request, status, out)) {
+    // A registry says what it lacks with a code from 40401 on. No other 404 may pass for a missing schema.
+    *foreign = status == 404 && error_code_of(out) / 100 != 404;
+    if (*foreign) {
         *request->transient = true;
         return err_set(msg, ERR_REFUSED,
                        "the HTTP status 404 does not come from a schema registry: check its URL");
     }
     return err ? explain(out->len > SCHEMA_RESPONSE_BYTES_MAX ? ERR_TOO_LARGE : err, status, msg) : 0;
+}
+
+// A registry that is too old for GUIDs answers their path as a proxy would, but it does answer for an id.
+static int get(const struct registry_request *request, struct strbuf *out, struct errmsg *msg)
+{
+    bool foreign = false;
+    int err = fetch(request, out, &foreign, msg);
+    const char *path = strstr(request->url, "/schemas/guids/");
+    if (!foreign || !path)
+        return err;
+    struct strbuf url = {0};
+    strbuf_printf(&url, "%.*s/schemas/ids/%d", (int)(path - request->url), request->url, INT32_MAX);
+    struct registry_request probe = *request;
+    probe.url = url.data;
+    strbuf_clear(out);
+    err = fetch(&probe, out, &foreign, msg);
+    strbuf_fini(&url);
+    if (err != ERR_NOTFOUND)
+        return err ? err : err_set(msg, ERR_REFUSED, "the registry has no GUIDs: check its URL");
+    // A proxy may have found the registry again in between.
+    strbuf_clear(out);
+    err = fetch(request, out, &foreign, msg);
+    return foreign ? explain(err, 404, msg) : err;
 }
 
 static bool is_set_cb(const void *canceled)

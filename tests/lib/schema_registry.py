@@ -26,6 +26,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_error(404)
         elif kind == 'gateway':
             self.reply(404, {'message': 'no route'})
+        elif kind == 'wrong path':
+            self.reply(404, {'error_code': 404, 'message': 'HTTP 404 Not Found'})
         elif kind != 'hang up':
             self.reply(kind, {})
 
@@ -68,7 +70,7 @@ class Registry(http.server.ThreadingHTTPServer):
         self.schemas, self.asked, self.authorization, self.redirect = [], [], None, None
         self.texts = {}  # .proto files by subject, which are served unless the descriptor is asked for
         self.failures = {}  # HTTP statuses by path
-        self.hiccups = []  # for the next requests: an HTTP status, 'hang up', or 'proxy' and 'gateway' for a foreign 404 in HTML and JSON
+        self.hiccups = []  # for the next requests: an HTTP status, 'hang up', or 'proxy', 'gateway' and 'wrong path' for a foreign 404
         self.needs_subject = False  # an id is not found under a subject that does not have it
         self.answering = threading.Event()
         self.answering.set()

@@ -114,6 +114,25 @@ def test_an_outage_fails_the_command(site, registry, hiccup, requests, reason):
     assert (code, printed, 9 - len(registry.hiccups)) == (1, '', requests) and reason in message
 
 
+@pytest.mark.parametrize('answer', ['gateway', 'wrong path', 400, 404, 410, 422])
+def test_only_the_registry_can_say_that_a_schema_is_missing(site, registry, answer):
+    group = ('--group', f'foreign {answer}', '--filter', 'value > 0')
+    registry.hiccups = [answer] * 9
+    assert consume(site, 'numbers', *group, properties={**QUICK, 'max.retries': 1})[:2] == (1, '')
+    registry.hiccups = []
+    assert consume(site, 'numbers', *group)[:2] == (0, '1\n2\n')
+
+
+def test_a_registry_without_guids_is_told_from_a_proxy(site, registry):
+    fill(site, 'guid', b'\1' + b'\xff' * 20)
+    registry.hiccups = ['gateway'] * 9
+    assert consume(site, 'guid', properties={**QUICK, 'max.retries': 1})[:2] == (1, '')
+    registry.hiccups = []
+    assert consume(site, 'guid')[0] == 0
+    registry.failures = {path.partition('?')[0]: 404 for path in registry.asked if '/guids/' in path}
+    assert registry.failures and consume(site, 'guid')[0] == 0
+
+
 def test_only_what_is_printed_needs_the_registry(site, registry):
     fill(site, 'keyed', b'plain', key=registry.avro('int') + b'\2')
     registry.failures = {'/schemas/ids/1': 403}
