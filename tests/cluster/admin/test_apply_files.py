@@ -76,7 +76,7 @@ def test_documents_files_and_folders_add_up_and_are_pruned_as_one(folder):
 
 @pytest.mark.parametrize('name, text', [
     ('b.yaml.txt', topic('b')), ('b', topic('b')), ('.b.yaml', topic('b')), ('.gitops/b.yaml', topic('b')), ('b.yaml', ''), ('b.yaml', '---\n# b\n'),
-    ('b.yaml', KAFKA_USER), ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
+    ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'), ('b.yaml', KAFKA_USER), ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
     ('b.yaml', f'{{kind: List, items: [{KAFKA_USER}]}}')])
 def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     folder.changes('-', text=topic('b'))
@@ -87,6 +87,16 @@ def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     done = folder.apply('.', '--prune', 'configs')
     assert done.returncode == 0 and name.split('/')[0] in done.stderr and 'warning: skipped' in done.stderr
     assert folder.topics() == ['a', 'b']
+
+
+def test_a_section_without_a_value_prevents_pruning_its_kind(folder):
+    folder.changes('-', text=topic('b'))
+    folder.write('a.yaml', topic('a') + 'acls:\n')
+    folder.write('b.yaml', 'quotas: []\ntopics:\n')
+    assert 'b.yaml:2: --prune could delete what belongs here' in folder.refusal('.', '--prune', 'topics')
+    assert folder.changes('-', text='topics:') == [] and folder.topics() == ['b']
+    folder.changes('a.yaml', '--prune', 'topics')
+    assert folder.topics() == ['a']
 
 
 def test_a_file_that_cannot_be_read_stops_the_run(folder):

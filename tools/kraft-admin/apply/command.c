@@ -50,6 +50,11 @@ static void choose_pruning(struct apply *p, const bool *asked, const struct sour
         bool present = read->entries[section].present;
         p->prune[k] = present && (asked[k] || asked[APPLY_KINDS]);
         deletes |= p->prune[k] && k != APPLY_CONFIGS;
+        if (p->prune[k] && k != APPLY_CONFIGS && read->blank[k].file && !read->skipped.file)
+            apply_error(
+                p, read->blank[k],
+                "--prune could delete what belongs here, because %s has no value; '%s: []' stands for none",
+                kinds[k], kinds[k]);
         if (!present && asked[k])
             apply_error(p, NOWHERE, "--prune %s needs the section %s in the file; '%s: []' stands for none",
                         kinds[k], kinds[section], kinds[section]);
@@ -248,12 +253,13 @@ static const struct args_option apply_options[] = {
     {"check", NULL, "a dry run that exits with 4 if the cluster differs"},
     FORCE_OPTION,
     {"prune", "KINDS",
-     "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas"},
+     "also delete what the file does not list: all, or a list of topics, configs, users, acls and quotas; "
+     "repeatable"},
     {"yes", NULL, "do not ask at a terminal"},
     {0},
 };
 static const struct args_option export_options[] = {
-    {"only", "KINDS", "a list of topics, users, acls and quotas (default: all)"},
+    {"only", "KINDS", "a list of topics, users, acls and quotas; repeatable (default: all)"},
     {0},
 };
 

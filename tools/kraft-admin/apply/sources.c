@@ -28,6 +28,9 @@ static void read_sections(struct apply *p, struct sources *s, const struct node 
 {
     (void)apply_check_keys(p, document, (const char *[]){"topics", "users", "acls", "quotas", NULL});
     for (int kind = 0; kind < APPLY_SECTIONS; kind++) {
+        for (const struct node *n = document->type == NODE_MAP ? document->first : NULL; n; n = n->next)
+            if (n->type == NODE_NULL && strcmp(n->key, apply_sections[kind]->name) == 0)
+                s->blank[kind] = n->place;
         const struct node *list = document_get(document, apply_sections[kind]->name);
         if (!list)
             continue;
@@ -39,6 +42,17 @@ static void read_sections(struct apply *p, struct sources *s, const struct node 
         for (const struct node *n = list->first; n && apply_reads_on(p); n = n->next)
             read_entry(p, s, kind, n);
     }
+}
+
+// Keys without any value, as a failed template leaves them. {} is not blank.
+static bool is_blank(const struct node *document)
+{
+    if (document->type != NODE_MAP || !document->first)
+        return false;
+    for (const struct node *n = document->first; n; n = n->next)
+        if (n->type != NODE_NULL)
+            return false;
+    return true;
 }
 
 // With a section, it is ours, and its other keys are mistakes.
@@ -90,9 +104,13 @@ void sources_read(struct apply *p, struct sources *out)
     bool has_document = false;
     for (const struct apply_file *f = files; f; f = f->next) {
         has_file |= f->is_read;
-        has_document |= f->documents != NULL;
-        for (const struct node *n = f->documents; n && apply_reads_on(p); n = n->next)
+        for (const struct node *n = f->documents; n && apply_reads_on(p); n = n->next) {
             read_document(p, out, n, false);
+            if (is_blank(n))
+                skip(p, out, n->place, "its sections have no value; [] stands for none");
+            else
+                has_document = true;
+        }
     }
     if (p->status != ADMIN_OK) // which files hold passwords is not known
         return;
