@@ -66,7 +66,9 @@ static bool has_decoded(const struct field_filter *f, enum root root)
 static bool is_blind(const struct field_filter *f, const struct condition *c)
 {
     const int64_t *records = c->records;
-    if (records[REACH_COMPARED] > 0 || (condition_tests_presence(c) && records[REACH_MISSING] > 0))
+    // Only a comparison with null says that the field may be rare. A field alone may be mistyped.
+    bool expects_absence = condition_tests_presence(c) && c->operation != IS_SET;
+    if (records[REACH_COMPARED] > 0 || (expects_absence && records[REACH_MISSING] > 0))
         return false;
     if (records[REACH_UNDECODED] > 0 && !has_decoded(f, c->root))
         return true;

@@ -238,6 +238,20 @@ static bool duration_of_text(struct slice written, time_ns *out)
     return strlen(text) == written.len && read_duration(text, out);
 }
 
+// Why text that is a time has no order against the literal. NULL: it is no time, or they have an order.
+static const char *why_unordered(const struct literal *l, struct slice text)
+{
+    struct time_value time = {.kind = MEANS_INSTANT};
+    if (l->value.text.len == 0)
+        return NULL;
+    if (time_text_iso(text, &time.value) && !begins_a_time(l->value.text, &time))
+        return "is a time; compare it with one such as \"2025-03-31T14:00+02:00\" or an age such as \"2h\"";
+    time.kind = MEANS_TIME_OF_DAY;
+    if (time_text_of_day(text, &time.value) && !l->is_time_of_day && !begins_a_time(l->value.text, &time))
+        return "is a time of day; compare it with one such as \"14:00\"";
+    return NULL;
+}
+
 static struct comparison compare_with_text(const struct literal *l, const struct datum *field, bool ordering)
 {
     struct time_value time = {.kind = MEANS_INSTANT};
@@ -248,6 +262,9 @@ static struct comparison compare_with_text(const struct literal *l, const struct
     struct slice text = text_of(field);
     if (slice_is_null(text))
         return unlike(field);
+    const char *obstacle = ordering && !is_time ? why_unordered(l, text) : NULL;
+    if (obstacle)
+        return (struct comparison){ORDER_NONE, obstacle};
     time_ns duration;
     if (ordering && l->is_duration && duration_of_text(text, &duration))
         return ordered(ORDER_OF(duration, l->duration));

@@ -23,7 +23,7 @@ enum order { ORDER_NONE, ORDER_BELOW, ORDER_EQUAL, ORDER_ABOVE }; // of the fiel
 struct comparison {
     enum order order;
     // Why the two do not compare, as the end of a sentence about the field: "is text". NULL: they do.
-    // Text and numbers still have their plain order then.
+    // Text and numbers may still have their plain order then.
     const char *obstacle;
 };
 

@@ -365,6 +365,12 @@ static void text_is_not_sorted_against_an_age_or_a_duration(void **state)
     HOLD("value.took < '10s' && value.took > '900ms' && value.took == '9.5s'");
     expect_remark("value.at < '2h'", false, "no time in ISO 8601");
     expect_remark("value.at > 'now'", false, "no time in ISO 8601");
+    given_text("{'at': '2026-01-01T12:00:00Z', 'opens': '09:30'}");
+    HOLD("value.at > '2025' && value.at < '2026-02' && value.at > '' && value.at != 'never'",
+         "value.opens < '10:00'");
+    expect_remark("value.at < 'yesterday'", false, "value.at is a time; compare it");
+    expect_remark("value.at > '2025/06/01'", false, "value.at is a time; compare it");
+    expect_remark("value.opens < '2pm'", false, "value.opens is a time of day");
 }
 
 static void a_filter_is_blind_until_each_condition_has_had_a_value(void **state)
@@ -379,6 +385,9 @@ static void a_filter_is_blind_until_each_condition_has_had_a_value(void **state)
     assert_false(is_blind_after(f, "{'kind': 'a', 'total': 1}"));
     assert_false(is_blind_after(parse("value.error != null && value.error.code == 5"), "{}"));
     assert_false(is_blind_after(parse("value.error != 5"), "{}"));
+    f = parse("value.urgent");
+    assert_true(is_blind_after(f, "{'late': true}"));
+    assert_false(is_blind_after(f, "{'urgent': false}"));
     f = parse("value.to contains 'x'");
     assert_false(is_blind_after(f, "{'to': null}"));
     assert_true(is_blind_after(f, "{'to': {'city': 'x'}}"));
