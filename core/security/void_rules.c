@@ -286,3 +286,8 @@ void void_rules_check_quota(struct slice type, struct slice name, struct void_fi
         add_flaw(out, "user", name,
                  slice_equal_str(name, "default") ? if_pattern : user_flaw(name, if_pattern));
 }
+
+void void_rules_check_user(const char *field, struct slice name, struct void_findings *out)
+{
+    add_flaw(out, field, name, user_flaw(name, "is taken literally, not as a pattern. Name each user"));
+}

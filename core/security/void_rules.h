@@ -24,5 +24,7 @@ struct void_findings {
 void void_rules_check_acls(const struct image_acl *acls, size_t count, struct void_findings *out);
 // One part of a quota's entity. `type` is a QUOTA_ENTITY_*, and a null `name` is the default.
 void void_rules_check_quota(struct slice type, struct slice name, struct void_findings *out);
+// A name, without the type, that is to log in or stand for a login. `field` is its noun, such as "renewer".
+void void_rules_check_user(const char *field, struct slice name, struct void_findings *out);
 
 #endif

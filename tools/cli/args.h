@@ -15,7 +15,7 @@
 struct args_option {
     const char *name;  // without dashes; "config,c" also accepts -c
     const char *value; // placeholder such as "FILE", or the allowed values as "a|b"; NULL for a flag
-    const char *help;  // wrapped when printed
+    const char *help;  // wrapped when printed; without the word "repeatable", the option takes one value
 };
 
 struct args_command {
@@ -29,7 +29,7 @@ struct args_command {
     // Options that may be given as operands, in upper case as the usage line shows them: "TOPIC PARTITION",
     // "[GROUP]", "TOPIC...". Only one with dots takes several values. May be NULL.
     const char *positional;
-    bool refuses_repeats; // two values for an option that takes one are an error; otherwise the last counts
+    bool refuses_repeats; // two values for a positional or decisive option are an error, not a warning
     bool operands_repeat; // dots in `positional` apply only to operands; of the options, the last counts
     unsigned flags;       // for the program's own use
 };
@@ -57,8 +57,8 @@ struct args_program {
     const struct args_option *options;          // accepted before and after any command; may be NULL
     const char *footer;                         // ends every help page
     const char *const
-        *letters;              // "topic,t": -t in every command that has --topic; ends with NULL; may be NULL
-    const char *const *single; // take one value unless `positional` has dots; ends with NULL; may be NULL
+        *letters; // "topic,t": -t in every command that has --topic; ends with NULL; may be NULL
+    const char *const *decisive;         // options for `refuses_repeats`; ends with NULL; may be NULL
     const struct args_section *sections; // ends with {0}; may be NULL
     const struct args_alias *aliases;    // ends with {0}; may be NULL
     // Passes the possible values of an option to completion_offer. May be NULL.
@@ -91,9 +91,6 @@ char args_letter(const struct args_program *program, const struct args_option *o
 // Adds an option of the command as if it had been typed last. False if the command lacks it or there is no
 // room.
 bool args_add(struct args *a, const char *name, const char *value);
-
-// Drops all values of an option but the last, with a warning if any of them differs from it.
-void args_keep_last(struct args *a, const char *name);
 
 bool args_flag(const struct args *a, const char *name);
 const char *args_value(const struct args *a, const char *name);           // the last one; NULL if absent

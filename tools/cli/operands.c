@@ -24,37 +24,63 @@ static const char *first_value(const struct args *a, const struct args_option *o
     return NULL;
 }
 
-static int count_values(const struct args *a, const struct args_option *o)
+// By its help, so that the parser and --help cannot disagree.
+static bool is_repeatable(const struct args_option *o)
 {
-    int count = 0;
-    for (int i = 0; i < a->options_count; i++)
-        count += a->options[i].option == o;
-    return count;
+    return strstr(o->help, "repeatable") != NULL;
 }
 
-static void keep_last(struct args *a, const struct args_option *o)
+static bool is_decisive(const struct args *a, const struct args_option *o)
 {
-    const char *first = first_value(a, o), *last = first;
+    for (const char *const *name = a->program->decisive; name && *name; name++)
+        if (find_option(a->command, *name, strlen(*name)) == o)
+            return true;
+    return false;
+}
+
+// Drops all values but the last. Scripts rely on a later value overriding an earlier one, but a user may have
+// meant both, so values that differ get a warning, or an error if `refuses`.
+static bool reduce_to_one(struct args *a, const struct args_option *o, bool refuses)
+{
+    int last = -1;
+    for (int i = 0; i < a->options_count; i++)
+        if (a->options[i].option == o)
+            last = i;
+    if (last < 0)
+        return true;
+    const char *value = a->options[last].value ? a->options[last].value : "";
     bool differs = false;
-    int left = count_values(a, o), kept = 0;
+    int kept = 0;
     for (int i = 0; i < a->options_count; i++) {
-        bool ours = a->options[i].option == o;
-        if (first && ours) {
-            last = a->options[i].value;
-            differs |= strcmp(first, last) != 0;
-        }
-        if (!ours || --left == 0)
-            a->options[kept++] = a->options[i];
+        const struct args_given given = a->options[i];
+        if (given.option != o || i == last)
+            a->options[kept++] = given;
+        else
+            differs |= strcmp(given.value ? given.value : "", value) != 0;
     }
     a->options_count = kept;
+    int name_len = (int)strcspn(o->name, ",");
+    if (differs && refuses) {
+        (void)snprintf(a->error, sizeof a->error, "give only one --%.*s; it applies to the whole command",
+                       name_len, o->name);
+        return false;
+    }
+    bool shown = *value && !strchr(value, '@'); // a URL may have a password
     if (differs)
-        (void)fprintf(stderr, "%s %s: warning: --%.*s takes one value; using only the last, %s\n",
-                      a->program->name, a->command->name, (int)strcspn(o->name, ","), o->name, last);
+        (void)fprintf(stderr, "%s%s%s: warning: --%.*s takes one value; using only the last%s%s\n",
+                      a->program->name, *a->command->name ? " " : "", a->command->name, name_len, o->name,
+                      shown ? ", " : "", shown ? value : "");
+    return true;
 }
 
-void args_keep_last(struct args *a, const char *name)
+// `repeating` has dots in the command's `positional`, and may be NULL.
+static bool reduce_table(struct args *a, const struct args_option *table, const struct args_option *repeating)
 {
-    keep_last(a, find_option(a->command, name, strlen(name)));
+    for (const struct args_option *o = table; o && o->name; o++)
+        if (o->value && o != repeating && !is_repeatable(o) &&
+            !reduce_to_one(a, o, a->command->refuses_repeats && is_decisive(a, o)))
+            return false;
+    return true;
 }
 
 bool args_add(struct args *a, const char *name, const char *value)
@@ -64,17 +90,6 @@ bool args_add(struct args *a, const char *name, const char *value)
         return false;
     a->options[a->options_count++] = (struct args_given){o, value};
     return true;
-}
-
-// Scripts rely on a later value overriding an earlier one, but a user may have meant both.
-static bool reduce_to_one(struct args *a, const struct args_option *o)
-{
-    if (!a->command->refuses_repeats || count_values(a, o) < 2) {
-        keep_last(a, o);
-        return true;
-    }
-    (void)snprintf(a->error, sizeof a->error, "give only one --%.*s", (int)strcspn(o->name, ","), o->name);
-    return false;
 }
 
 static bool take_word(struct args *a, const struct args_option *o)
@@ -98,19 +113,15 @@ bool operands_assign(struct args *a)
         at += len;
         bool repeats = at[strspn(at, "]")] == '.';
         if (repeats && a->command->operands_repeat)
-            keep_last(a, o);
+            (void)reduce_to_one(a, o, false);
         while (a->words_count > 0 && (repeats || !first_value(a, o)))
             if (!take_word(a, o))
                 return false;
         if (repeats)
             repeating = o;
-        else if (!reduce_to_one(a, o))
+        else if (!reduce_to_one(a, o, a->command->refuses_repeats))
             return false;
     }
-    for (const char *const *name = a->program->single; name && *name; name++) {
-        const struct args_option *o = find_option(a->command, *name, strlen(*name));
-        if (o && o != repeating && !reduce_to_one(a, o))
-            return false;
-    }
-    return true;
+    return reduce_table(a, a->command->options, repeating) && reduce_table(a, a->command->unlisted, NULL) &&
+           reduce_table(a, a->program->options, NULL);
 }

@@ -5,8 +5,8 @@
 
 #include "tools/cli/args.h"
 
-// Moves words to the options, and leaves those that fit nowhere. Sets a->error and returns false if there are
-// too many, or if the command refuses a repeated option.
+// Moves words to the options, and leaves those that fit nowhere. Leaves one value of each option that is
+// not repeatable. Sets a->error and returns false if there are too many, or if the command refuses a repeat.
 bool operands_assign(struct args *a);
 
 #endif

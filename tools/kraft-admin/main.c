@@ -103,7 +103,10 @@ static const char *const letters[] = {"compression,z",
                                       "wait,w",
                                       "yes,y",
                                       NULL};
-static const char *const single[] = {"broker", "client", "ip", "partition", "user", NULL};
+// They say what is changed, who gets access or which records are skipped.
+static const char *const decisive[] = {"broker",    "by-duration", "credentials", "owner",
+                                       "partition", "pattern",     "permission",  "shift-by",
+                                       "to",        "to-datetime", "to-offset",   NULL};
 
 static const struct args_section sections[] = {
     {"Cluster", "health,cluster,diagnostics,profiles"},
@@ -180,7 +183,7 @@ int main(int argc, char **argv)
         .commands = commands,
         .options = common_options,
         .letters = letters,
-        .single = single,
+        .decisive = decisive,
         .sections = sections,
         .aliases = aliases,
         .complete = admin_complete,

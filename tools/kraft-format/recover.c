@@ -396,7 +396,7 @@ static int run_restore(struct args *args)
 static const struct args_option recover_options[] = {
     SURVEY_OPTIONS,
     {"from", "PATH", "a stopped node's directory, or its file from 'kraft-format export'; repeatable"},
-    {"without", "IDS", "go on although these nodes cannot be compared"},
+    {"without", "IDS", "go on although these nodes cannot be compared; repeatable"},
     {"source", "ID", "use this node's copy, where the copies disagree"},
     {0},
 };
@@ -405,7 +405,7 @@ static const struct args_option restore_options[] = {
     {"backup", "PATH", "a file of 'kraft-admin quorum backup', a snapshot, or a metadata log (required)"},
     SURVEY_OPTIONS,
     {"from", "FILE", "a stopped broker's file from 'kraft-format export'; repeatable"},
-    {"without", "IDS", "go on although these nodes cannot be compared"},
+    {"without", "IDS", "go on although these nodes cannot be compared; repeatable"},
     {"ignore-newer", NULL, "use the backup although a node has newer metadata"},
     {0},
 };

@@ -43,6 +43,12 @@ def test_both_places_name_what_could_not_be_tested(node, condition, offsets, unc
     assert all(note in text and text in done.stderr for text in notes)
 
 
+def test_all_filters_must_hold(node):
+    filters = ('--filter', 'offset == 0 || offset == 1', '--filter', 'value.status == "paid"')
+    assert consume(node, 'orders', *filters, '-f', '%o').stdout == '1\n'
+    assert consume(node, 'orders', *filters, '--filter', 'key) || (value', check=False).returncode == 2
+
+
 def test_a_time_that_is_none_is_refused(node):
     assert Viewer(node).refusal('records', topic='orders', partition=0, filter='timestamp > "yesterday"') == 'bad_filter'
     done = consume(node, 'orders', '--filter', 'timestamp > "yesterday"', check=False)
@@ -50,7 +56,7 @@ def test_a_time_that_is_none_is_refused(node):
 
 
 def test_a_corrected_filter_gets_the_records_of_its_group(node):
-    for wrong in ('value.stauts == "failed"', 'value.status == "failed" && value.status > 1'):
+    for wrong in ('value.stauts == "failed"', 'value.stauts', 'value.status == "failed" && value.status > 1'):
         assert HELD in consume(node, 'orders', '--group', 'typo', '--filter', wrong).stderr
         assert committed(node, 'typo') == [0]
     done = consume(node, 'orders', '--group', 'typo', '--filter', 'value.status == "failed"', '-f', '%o')

@@ -13,8 +13,9 @@
 #include "tests/unit/test_group.h"
 
 static const struct args_option options[] = {
-    {"topic", "NAME", ""}, {"partition", "N", ""},    {"idle", "MS", ""}, {"timeout", "SECONDS", ""},
-    {"size", "BYTES", ""}, {"wait", "[SECONDS]", ""}, {"yes", NULL, ""},  {0},
+    {"topic", "NAME", ""},      {"partition", "N", ""},        {"idle", "MS", ""},
+    {"timeout", "SECONDS", ""}, {"size", "BYTES", ""},         {"wait", "[SECONDS]", ""},
+    {"yes", NULL, ""},          {"tag", "NAME", "repeatable"}, {0},
 };
 static const struct args_command delete = {
     .name = "topics delete", .purpose = "", .options = options, .positional = "TOPIC..."};
@@ -29,7 +30,7 @@ static const struct args_program program = {
     .commands = (const struct args_command *const[]){&delete, &explain, &move, NULL},
     .options = (const struct args_option[]){{"output,o", "table|json", ""}, {0}},
     .letters = (const char *const[]){"topic,t", "partition,p", "wait,w", "yes,y", NULL},
-    .single = (const char *const[]){"partition", "topic", NULL},
+    .decisive = (const char *const[]){"partition", NULL},
 };
 
 static struct args args;
@@ -80,6 +81,8 @@ static void the_last_value_counts_unless_the_command_refuses_repeats(void **stat
     assert_string_equal(parsed("topics delete a b -p 1 -p 2"), "partition=2 topic=a topic=b");
     assert_int_equal(parse("move --topic a --topic b"), ARGS_USAGE);
     assert_int_equal(parse("move a -p 1 -p 2"), ARGS_USAGE);
+    assert_string_equal(parsed("move a -p 1 -p 1 --idle 1 --idle 2"), "partition=1 idle=2 topic=a");
+    assert_string_equal(parsed("move a --tag x --tag y -w 5 -w"), "tag=x tag=y wait= topic=a");
     assert_int_equal(parse("explain --topic a --topic a -o json -o table"), ARGS_RUN);
     assert_true(args_is(&args, "output", "table"));
 }

@@ -259,19 +259,19 @@ static int acls_remove(struct admin *a)
 
 // clang-format off
 #define SUBJECT_OPTIONS \
-    {"topic", "NAME", "a topic; '*' stands for all topics"}, \
-    {"group", "NAME", "a consumer or share group"}, \
-    {"transactional-id", "NAME", "a transactional id"}, \
+    {"topic", "NAME", "a topic; '*' stands for all topics; repeatable"}, \
+    {"group", "NAME", "a consumer or share group; repeatable"}, \
+    {"transactional-id", "NAME", "a transactional id; repeatable"}, \
     {"cluster", NULL, "the cluster"}, \
-    {"delegation-token", "ID", "a delegation token"}, \
-    {"user-principal", "User:NAME", "the owner of delegation tokens"}, \
-    {"principal", "User:NAME", "a principal; 'User:*' stands for everyone"}, \
+    {"delegation-token", "ID", "a delegation token; repeatable"}, \
+    {"user-principal", "User:NAME", "the owner of delegation tokens; repeatable"}, \
+    {"principal", "User:NAME", "a principal; 'User:*' stands for everyone; repeatable"}, \
     {"operation", "NAME", "read, write, create, delete, alter, describe, describe-configs, alter-configs, " \
                           "cluster-action, idempotent-write, two-phase-commit, create-tokens, " \
-                          "describe-tokens or all"}
+                          "describe-tokens or all; repeatable"}
 #define FILTER_OPTIONS \
     SUBJECT_OPTIONS, \
-    {"host", "ADDRESS", "only ACLs with exactly this host"}, \
+    {"host", "ADDRESS", "only ACLs with exactly this host; repeatable"}, \
     {"permission", "allow|deny", "only ACLs with this permission"}
 // clang-format on
 #define REPEATABLE "Resources, principals, hosts and operations can be repeated; all combinations are used."
@@ -284,7 +284,7 @@ static const struct args_option list_options[] = {
 };
 static const struct args_option add_options[] = {
     SUBJECT_OPTIONS,
-    {"host", "ADDRESS", "the client's IP address or a CIDR block (default: all hosts)"},
+    {"host", "ADDRESS", "the client's IP address or a CIDR block (default: all hosts); repeatable"},
     {"permission", "allow|deny", "deny overrides allow (default: allow)"},
     {"pattern", "literal|prefixed", "how names are compared (default: literal)"},
     FORCE_OPTION,
@@ -301,7 +301,7 @@ static const struct args_option remove_options[] = {
 };
 static const struct args_option explain_options[] = {
     SUBJECT_OPTIONS,
-    {"host", "ADDRESS", "the client's IP address (default: one that no ACL names)"},
+    {"host", "ADDRESS", "the client's IP address (default: one that no ACL names); repeatable"},
     {0},
 };
 
@@ -315,6 +315,7 @@ const struct admin_verb acls_verbs[] = {
     {{.name = "acls add",
       .purpose = "allow or deny operations",
       .options = add_options,
+      .refuses_repeats = true,
       .details = REPEATABLE,
       .example =
           "kraft-admin acls add --principal User:alice --operation read --topic orders --group billing"},
@@ -322,6 +323,7 @@ const struct admin_verb acls_verbs[] = {
     {{.name = "acls remove",
       .purpose = "remove the ACLs that match a filter",
       .options = remove_options,
+      .refuses_repeats = true,
       .flags = ADMIN_DELETES,
       .details = REPEATABLE,
       .example = "kraft-admin acls remove --principal User:alice --dry-run"},

@@ -157,20 +157,38 @@ int quotas_send(struct admin *a, quota_alteration *change, bool validate_only)
     return ADMIN_OK;
 }
 
-static int alter(struct admin *a, quota_alteration *change, const struct view *view)
+static bool has_quota(const struct kp_describe_client_quotas_response *r, struct slice key)
+{
+    for (int32_t i = 0; r->entries_count > 0 && i < r->entries[0].values_count; i++)
+        if (slice_equal(r->entries[0].values[i].key, key))
+            return true;
+    return false;
+}
+
+// Reports only the removals of what `before` has, unless that is NULL. All are sent, since a broker may lag.
+static int alter(struct admin *a, quota_alteration *change,
+                 const struct kp_describe_client_quotas_response *before, const struct view *view)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
     int status = quotas_send(a, change, dry_run);
     if (status != ADMIN_OK)
         return status;
     json_t *rows = json_array();
-    for (int32_t i = 0; i < change->ops_count; i++)
+    for (int32_t i = 0; i < change->ops_count; i++) {
+        if (before && !has_quota(before, change->ops[i].key)) {
+            (void)admin_refused(
+                a, "warning: this entity has no " SLICE_FMT " to remove; see kraft-admin quotas list",
+                SLICE_ARG(change->ops[i].key));
+            continue;
+        }
         json_array_append_new(rows,
                               json_pack("{s:o, s:o?, s:b}", "quota", admin_text(change->ops[i].key), "value",
                                         change->ops[i].remove ? NULL : quotas_number(change->ops[i].value),
                                         "dry_run", dry_run));
-    if (dry_run && change->ops[0].remove)
-        impact_report_add(a, &(struct impact_change){IMPACT_QUOTAS, .amount = change->ops_count}, NULL);
+    }
+    int32_t count = (int32_t)json_array_size(rows);
+    if (dry_run && change->ops[0].remove && count > 0)
+        impact_report_add(a, &(struct impact_change){IMPACT_QUOTAS, .amount = count}, NULL);
     return admin_print(a, rows, view);
 }
 
@@ -209,7 +227,8 @@ static int quotas_set(struct admin *a)
         if (!quotas_parse_setting(text, &change.ops[change.ops_count++]))
             return admin_usage(a, "--quota takes KEY=NUMBER, such as producer_byte_rate=10M, not %s", text);
     quotas_warn_if_void(a, &change);
-    return change.ops_count > 0 ? alter(a, &change, &view) : admin_usage(a, "--quota KEY=VALUE is needed");
+    return change.ops_count > 0 ? alter(a, &change, NULL, &view)
+                                : admin_usage(a, "--quota KEY=VALUE is needed");
 }
 
 static int quotas_remove(struct admin *a)
@@ -218,17 +237,24 @@ static int quotas_remove(struct admin *a)
     quota_alteration change;
     struct kp_describe_client_quotas_response r = {0};
     int status = read_entity(a, true, &change), next = 0;
-    if (status == ADMIN_OK && !args_flag(&a->args, "quota"))
-        status = describe(a, &change, true, &r);
     if (status != ADMIN_OK)
+        return status;
+    // Named quotas can be removed without the right to list them.
+    bool named = args_flag(&a->args, "quota");
+    bool muted = a->muted;
+    a->muted |= named;
+    status = describe(a, &change, true, &r);
+    a->muted = muted;
+    if (status != ADMIN_OK && !named)
         return status;
     for (const char *key; (key = args_each(&a->args, "quota", &next)) != NULL;)
         change.ops[change.ops_count++].key = slice_str(key);
-    for (int32_t i = 0; r.entries_count > 0 && i < r.entries[0].values_count && i < ARGS_OPTIONS_MAX; i++)
+    for (int32_t i = 0;
+         !named && r.entries_count > 0 && i < r.entries[0].values_count && i < ARGS_OPTIONS_MAX; i++)
         change.ops[change.ops_count++].key = r.entries[0].values[i].key;
     for (int32_t i = 0; i < change.ops_count; i++)
         change.ops[i].remove = true;
-    return change.ops_count > 0 ? alter(a, &change, &view)
+    return change.ops_count > 0 ? alter(a, &change, status == ADMIN_OK ? &r : NULL, &view)
                                 : admin_refused(a, "this entity has no quotas; see kraft-admin quotas list");
 }
 

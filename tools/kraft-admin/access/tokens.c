@@ -16,6 +16,7 @@
 #include "core/protocol/gen/renew_delegation_token_response.h"
 #include "core/security/audit.h"
 #include "core/security/scan.h"
+#include "tools/kraft-admin/access/users.h"
 #include "tools/kraft-admin/session/admin.h"
 
 typedef struct kp_describe_delegation_token_response_described_delegation_token described_token;
@@ -118,10 +119,13 @@ static int tokens_create(struct admin *a)
             SLICE_LIT("User");
         t.renewers[t.renewers_count].principal_name = renewers[t.renewers_count].principal_name =
             user_name(name);
+        users_warn_if_void(a, "renewer", user_name(name));
     }
     q.renewers_count = t.renewers_count;
     if (args_flag(&a->args, "owner") && q.owner_principal_name.len == 0)
         return admin_usage(a, "--owner is empty");
+    if (args_flag(&a->args, "owner"))
+        users_warn_if_void(a, "owner", q.owner_principal_name);
     if (read_duration(a, "max-life", &q.max_lifetime_ms) != ADMIN_OK)
         return ADMIN_USAGE;
     struct kp_create_delegation_token_response r;
@@ -266,7 +270,7 @@ void tokens_report_end(struct admin *a, const struct kp_describe_delegation_toke
 
 static const struct args_option create_options[] = {
     {"owner", "NAME", "the user that the token logs in as (default: you)"},
-    {"renewer", "NAME", "another user who may renew or expire it; may be repeated"},
+    {"renewer", "NAME", "another user who may renew or expire it; repeatable"},
     {"max-life", "DURATION", "how long it can be renewed (default: the cluster's limit)"},
     {0},
 };
@@ -299,6 +303,7 @@ const struct admin_verb tokens_verbs[] = {
     {{.name = "tokens create",
       .purpose = "create a delegation token and print its login",
       .options = create_options,
+      .refuses_repeats = true,
       .example = "kraft-admin tokens create --renewer scheduler --max-life 2d"},
      tokens_create},
     {{.name = "tokens renew",

@@ -10,6 +10,7 @@
 #include "core/protocol/gen/alter_user_scram_credentials_response.h"
 #include "core/protocol/gen/describe_user_scram_credentials_request.h"
 #include "core/protocol/gen/describe_user_scram_credentials_response.h"
+#include "core/security/void_rules.h"
 #include "tools/cli/named_file.h"
 #include "tools/kraft-admin/session/impact_report.h"
 #include "tools/kraft-admin/access/force.h"
@@ -280,6 +281,14 @@ bool users_name_is_valid(const char *name)
     return *name == '\0';
 }
 
+void users_warn_if_void(struct admin *a, const char *field, struct slice name)
+{
+    struct void_findings found = {0};
+    void_rules_check_user(field, name, &found);
+    for (int i = 0; i < found.count; i++)
+        (void)admin_refused(a, "warning: %s", found.sentences[i]);
+}
+
 static int users_set(struct admin *a)
 {
     const char *user = admin_need(a, "user"), *password = "";
@@ -291,6 +300,7 @@ static int users_set(struct admin *a)
     if (!args_number(&a->args, "iterations", SCRAM_ITERATIONS_MIN, SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN,
                      &iterations))
         return admin_usage(a, "%s", a->args.error);
+    users_warn_if_void(a, "user", slice_str(user));
     int status = read_password(a, &password);
     if (status)
         return status;

@@ -20,5 +20,7 @@ int32_t users_count_tokens(struct admin *a, struct slice user);
 // Adds that change to the trial (trial.h). ADMIN_OK or an exit code.
 int users_try(struct admin *a, struct slice user, enum scram_mechanism mechanism, const char *password,
               int iterations);
+// Warns of a name that is unlikely to be the one that logs in. `field` is its noun, such as "renewer".
+void users_warn_if_void(struct admin *a, const char *field, struct slice name);
 
 #endif

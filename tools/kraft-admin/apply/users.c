@@ -85,6 +85,9 @@ static void read_user(struct apply *p, const struct node *map, void *entry)
     }
     if (u->password && !users_name_is_valid(u->name))
         apply_error(p, map->place, "a SCRAM user name must be ASCII");
+    apply_locate(p, map->place);
+    users_warn_if_void(p->a, "user", slice_str(u->name));
+    (void)apply_check(p, ADMIN_OK);
     apply_declare(p, map->place, "user", u->name);
 }
 

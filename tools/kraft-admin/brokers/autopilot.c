@@ -222,7 +222,7 @@ static const struct args_option show_options[] = {{"all", NULL, "list every move
 static const struct args_option mode_options[] = {
     {"mode", "advise|heal|balance", "advise moves nothing; heal repairs; balance also evens out the brokers"},
     {0}};
-static const struct args_option pin_options[] = {{"topic", "NAME", "the topic; may be repeated"}, {0}};
+static const struct args_option pin_options[] = {{"topic", "NAME", "the topic; repeatable"}, {0}};
 
 const struct admin_verb autopilot_verbs[] = {
     {{.name = "autopilot",

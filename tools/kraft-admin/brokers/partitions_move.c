@@ -142,8 +142,8 @@ static int move(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "the topic (required)"},
     {"partition", "N", "the partition (required)"},
-    {"to", "IDS", "its new brokers, the preferred leader first, such as 4,2,3"},
-    {"from", "IDS", "replace only the replicas on these brokers by those of --to"},
+    {"to", "IDS", "its new brokers, the preferred leader first, such as 4,2,3; repeatable"},
+    {"from", "IDS", "replace only the replicas on these brokers by those of --to; repeatable"},
     {"change-factor", NULL, "allow --to to name more or fewer brokers than the partition has"},
     {"broker", "ID", "move this broker's replica to --directory"},
     {"directory", "PATH", "another log directory of that broker; the present one cancels such a move"},

@@ -226,7 +226,7 @@ static const struct args_option describe_options[] = {
 };
 static const struct args_option reset_options[] = {
     {"group", "ID", "the group (required); it must have no members"},
-    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; repeatable"},
     {"all-topics", NULL,
      "all partitions that the group has offsets for, except a streams group's repartition topics"},
     {"to", "WHERE", "to start, end, a date or @SECONDS; without --topic, in all topics"},
@@ -251,7 +251,7 @@ static const struct args_option alter_options[] = {
     {0},
 };
 static const struct args_option delete_options[] = {
-    {"group", "ID", "the group (required); may be repeated"},
+    {"group", "ID", "the group (required); repeatable"},
     NAMES_REGEX_OPTION,
     {"dry-run", NULL, "show what would be deleted, and delete nothing"},
     ADMIN_YES_OPTION,
@@ -259,14 +259,14 @@ static const struct args_option delete_options[] = {
 };
 static const struct args_option delete_offsets_options[] = {
     {"group", "ID", "the group (required)"},
-    {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); may be repeated"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions (required); repeatable"},
     {"dry-run", NULL, "show what would be deleted, and delete nothing"},
     ADMIN_YES_OPTION,
     {0},
 };
 static const struct args_option remove_members_options[] = {
     {"group", "ID", "the group (required)"},
-    {"member", "ID", "a member id or group.instance.id; may be repeated"},
+    {"member", "ID", "a member id or group.instance.id; repeatable"},
     {"all", NULL, "all members"},
     {0},
 };

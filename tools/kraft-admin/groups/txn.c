@@ -216,7 +216,7 @@ static const struct args_option describe_options[] = {
     {0},
 };
 static const struct args_option blockers_options[] = {
-    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; may be repeated (default: all)"},
+    {"topic", "NAME[:P,P]", "a topic, or some of its partitions; repeatable (default: all)"},
     {"older-than", "DURATION", "only transactions that have been open for 30s, 5m, 1h..."},
     {0},
 };
@@ -227,7 +227,7 @@ static const struct args_option commit_options[] = {
 };
 static const struct args_option abort_options[] = {
     {"transactional-id", "ID", "abort this id's open transaction and fence its producer"},
-    {"topic", "NAME[:P,P]", "where to abort a hanging transaction; may be repeated"},
+    {"topic", "NAME[:P,P]", "where to abort a hanging transaction; repeatable"},
     {"producer-id", "N", "the producer of the hanging transaction, from txn blockers"},
     {0},
 };

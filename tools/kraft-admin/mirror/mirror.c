@@ -45,11 +45,8 @@ static int read_option(struct admin *a, const struct setting_option *o, struct s
     struct errmsg why;
     const char *value = args_each(&a->args, o->option, &next);
     value = value ? value : "true";
-    for (const char *more; (more = args_each(&a->args, o->option, &next));) {
-        if (!o->joint)
-            return admin_usage(a, "give only one --%s", o->option);
+    for (const char *more; o->joint && (more = args_each(&a->args, o->option, &next));)
         value = arena_printf(&a->arena, "%s%s%s", value, o->joint, more);
-    }
     if (strcmp(o->setting, MIRROR_THROTTLE) == 0) {
         if (!units_parse_rate(value, &rate))
             return admin_usage(a, "--throttle takes bytes per second, such as 50MB");
@@ -203,10 +200,10 @@ static int delete_mirror(struct admin *a)
 }
 
 #define SETTING_OPTIONS                                                                                      \
-    MIRROR_NAME_OPTION, {"source", "HOST:PORT", "brokers of the source, separated by commas"},               \
-        {"topics", "PATTERN", "topics to copy: a regular expression that matches whole names"},              \
-        {"exclude", "PATTERN", "topics to leave out"},                                                       \
-        {"groups", "PATTERN", "groups whose offsets to copy (default: all; '' for none)"},                   \
+    MIRROR_NAME_OPTION, {"source", "HOST:PORT", "brokers of the source, separated by commas; repeatable"},   \
+        {"topics", "PATTERN", "topics to copy: a regular expression that matches whole names; repeatable"},  \
+        {"exclude", "PATTERN", "topics to leave out; repeatable"},                                           \
+        {"groups", "PATTERN", "groups whose offsets to copy (default: all; '' for none); repeatable"},       \
         {"acls", NULL, "also copy ACLs"},                                                                    \
         {"credentials", "NAME", "connect with the keys kraft.mirror.NAME.* of the brokers' config files"},   \
         {"throttle", "RATE", "most bytes per second that each broker copies, such as 50MB"},                 \

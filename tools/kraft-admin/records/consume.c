@@ -457,7 +457,7 @@ static const struct args_option consume_options[] = {
      "schema.registry.url; none ignores that)"},
     {"key-format", FORMAT_CHOICES, "decode, and read keys as this (default: auto)"},
     {"value-format", FORMAT_CHOICES, "the same for values"},
-    {"filter", "CONDITION", "print only the records for which this holds"},
+    {"filter", "CONDITION", "print only the records for which this holds; repeatable, and all must hold"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},
     {"header-separator", "TEXT", "printed between headers (default: a comma)"},
     {"record-separator", "TEXT", "printed after each record (default: a line feed)"},

@@ -8,10 +8,27 @@
 #define WARNINGS_MAX 20
 #define TREE_BYTES_MAX (128 << 20)
 
+// Each is parsed alone first, so that a parenthesis cannot reach into the next.
+static bool read_filters(struct record_decoding *d)
+{
+    struct admin *a = d->a;
+    const char *all = NULL;
+    int next = 0;
+    for (const char *text = NULL; (text = args_each(&a->args, "filter", &next));) {
+        d->filter = field_filter_parse(slice_str(text), group_wall_ms(), &d->arena, &a->err);
+        bool is_first = all == NULL;
+        all = arena_printf(&d->arena, "%s%s(%s)", is_first ? "" : all, is_first ? "" : " && ", text);
+        if (d->filter && !is_first)
+            d->filter = field_filter_parse(slice_str(all), group_wall_ms(), &d->arena, &a->err);
+        if (!d->filter)
+            return false;
+    }
+    return true;
+}
+
 int record_decoding_open(struct record_decoding *d, struct admin *a)
 {
     static const char *const format_options[DECODER_PARTS] = {"key-format", "value-format"};
-    const char *filter = args_value(&a->args, "filter");
     *d = (struct record_decoding){
         .a = a,
         .decoder = {.no_registry = "give --schema-registry", .waits = true, .bytes_max = TREE_BYTES_MAX},
@@ -23,7 +40,7 @@ int record_decoding_open(struct record_decoding *d, struct admin *a)
             return admin_usage(a, "--%s takes " FORMAT_CHOICES, format_options[part]);
         d->shows |= name != NULL;
     }
-    if (filter && !(d->filter = field_filter_parse(slice_str(filter), group_wall_ms(), &d->arena, &a->err)))
+    if (!read_filters(d))
         return admin_usage(a, "--filter is wrong %s", a->err.text);
     int status = registry_properties_open(a, d->shows || d->filter, &d->decoder.registry);
     d->shows |= d->decoder.registry && args_flag(&a->args, "schema-registry");

@@ -169,7 +169,7 @@ static int log_dirs_remove(struct admin *a)
 
 static const struct args_option options[] = {
     {"broker", "ID", "the broker (required)"},
-    {"name", "NAME", "an item as log-dirs lists it; may be repeated"},
+    {"name", "NAME", "an item as log-dirs lists it; repeatable"},
     {"reason", "REASON",
      "all items with this reason: replaced, unconfirmed, committed, recovery, damaged, found or stray"},
     {"all", NULL, "everything that is set aside"},

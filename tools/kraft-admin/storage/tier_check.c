@@ -104,7 +104,7 @@ static int tier_check(struct admin *a)
 
 static const struct args_option options[] = {
     {"config", "FILE", "a broker's properties; KAFKA_ and KRAFT_ variables apply as in the broker"},
-    {"override", "KEY=VALUE", "replaces a key of the file; may be repeated"},
+    {"override", "KEY=VALUE", "replaces a key of the file; repeatable"},
     {0},
 };
 

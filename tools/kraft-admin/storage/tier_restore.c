@@ -384,7 +384,7 @@ static const struct args_option restore_options[] = {
     {"from-cluster", "ID", "the cluster that stored it, if the store has several topics of that name"},
     {"topic-id", "ID", "its topic id, likewise"},
     {"replication-factor", "N", "replicas of each partition (default: as in the source)"},
-    {"config", "KEY=VALUE", "replaces a config of the source; may be repeated"},
+    {"config", "KEY=VALUE", "replaces a config of the source; repeatable"},
     {"dry-run", NULL, "only check the source and show what would be restored"},
     {0},
 };

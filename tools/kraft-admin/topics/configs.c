@@ -169,7 +169,6 @@ static bool resource_of(struct admin *a, int8_t *type, const char **name)
                  {"client-metrics", CONFIG_RESOURCE_CLIENT_METRICS}};
     int found = 0;
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
-        args_keep_last(&a->args, kinds[i].option);
         if (args_value(&a->args, kinds[i].option)) {
             *type = kinds[i].type;
             *name = args_value(&a->args, kinds[i].option);
