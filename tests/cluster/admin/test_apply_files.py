@@ -76,7 +76,8 @@ def test_documents_files_and_folders_add_up_and_are_pruned_as_one(folder):
 
 @pytest.mark.parametrize('name, text', [
     ('b.yaml.txt', topic('b')), ('b', topic('b')), ('.b.yaml', topic('b')), ('.gitops/b.yaml', topic('b')), ('b.yaml', ''), ('b.yaml', '---\n# b\n'),
-    ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'), ('b.yaml', KAFKA_USER), ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
+    ('b.yaml', 'topics:\n'), ('b.yaml', 'acls: ~\nusers:\n'), ('b.yaml', KAFKA_USER),
+    ('b.yaml', '{apiVersion: cluster.redpanda.com/v1alpha2, kind: Topic, metadata: {name: b}}'),
     ('b.yaml', f'{{kind: List, items: [{KAFKA_USER}]}}')])
 def test_what_is_skipped_is_named_and_prevents_pruning(folder, name, text):
     folder.changes('-', text=topic('b'))
