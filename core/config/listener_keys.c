@@ -10,6 +10,8 @@
 
 #define PREFIX "listener.name."
 #define MECHANISMS "plain,scram-sha-256,scram-sha-512,oauthbearer,gssapi"
+#define OTHER_KEYS_OF_LISTENERS                                                                              \
+    "connections.max.reauth.ms,max.connection.creation.rate,max.connections,principal.builder.class"
 
 static struct slice after(struct slice text, size_t len)
 {
@@ -58,6 +60,18 @@ static bool is_listed(struct slice list, struct slice name)
     return false;
 }
 
+static bool starts_with(const char *name, const char *prefix)
+{
+    return strncmp(name, prefix, strlen(prefix)) == 0;
+}
+
+static bool can_be_overridden(const char *name)
+{
+    return starts_with(name, "ssl.") ||
+           (starts_with(name, "sasl.") && !starts_with(name, "sasl.mechanism.")) ||
+           is_listed(SLICE_LIT(OTHER_KEYS_OF_LISTENERS), slice_str(name));
+}
+
 const char *listener_key_why_unused(const struct config_values *v, struct slice key)
 {
     const struct config_key *known = config_find(CONFIG_KIND_BROKER, key);
@@ -70,6 +84,8 @@ const char *listener_key_why_unused(const struct config_values *v, struct slice 
     strbuf_fini(&names);
     if (!has_listener)
         return "this node has no such listener";
+    if (!can_be_overridden(known->name))
+        return "this key is set for the whole node; remove the listener's prefix";
     rest = after(rest, listener.len + 1);
     if (slice_equal_str(rest, known->name))
         return strcmp(known->name, "sasl.jaas.config") == 0

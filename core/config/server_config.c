@@ -571,6 +571,15 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
     warn_if_set(c, w, "client.quota.callback.class",
                 "names a Java plug-in, which Kraft cannot load: its quotas are NOT enforced. Set them with "
                 "'kraft-admin quotas set' instead");
+    bool allows = false;
+    if (!c->authorizer) {
+        static const char open[] =
+            "has no effect without authorizer.class.name: every client may do everything";
+        warn_if_set(c, w, "super.users", open);
+        warn_if_set(c, w, "allow.everyone.if.no.acl.found", open);
+    } else if (!config_read_bool(config__text(c, "allow.everyone.if.no.acl.found"), &allows)) {
+        warn_if_set(c, w, "allow.everyone.if.no.acl.found", "is neither true nor false, and counts as false");
+    }
     if (c->is_broker && !store_config_is_enabled(&c->values)) {
         static const char off[] =
             "and the other keys of the store have no effect without remote.log.storage.system.enable=true";

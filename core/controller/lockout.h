@@ -40,6 +40,8 @@ struct refusal lockout__change_configs(struct controller *c, struct record_list 
 
 // ---- lockout_admins.c. An administrator is a user who has ALTER on the cluster.
 
+// Whether there is neither a super user nor an ACL that makes somebody an administrator.
+bool lockout_nobody_can_grant(const struct controller *c);
 bool lockout__caller_may_alter(const struct controller *c);
 // Refuses if the credential is the caller's login, and no other administrator can take over.
 struct refusal lockout__check_own_login(struct controller *c, const struct image_scram *deleted);

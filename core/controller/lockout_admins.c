@@ -88,11 +88,17 @@ static int visit_credential(const struct image_scram *credential, void *data)
     return is_successor(s, credential->user, s->c->caller->client_host);
 }
 
-// The principal of an ACL, from a host of that ACL.
-static bool acls_name_successor(const struct search *s)
+static bool is_administrator(const struct search *s, struct slice user, struct slice host)
+{
+    return may_alter(s->c, s->c->image, user, host).allowed;
+}
+
+// Tries the principal of each ACL that allows ALTER, from a host of that ACL.
+static bool acls_name(const struct search *s, enum acl_pattern pattern,
+                      bool (*fits)(const struct search *s, struct slice user, struct slice host))
 {
     const struct acl_key key = {
-        .resource_type = ACL_CLUSTER, .pattern_type = ACL_LITERAL, .name = ACL_CLUSTER_NAME};
+        .resource_type = ACL_CLUSTER, .pattern_type = (int8_t)pattern, .name = ACL_CLUSTER_NAME};
     const struct pmap *acls = acl_index_find(s->c->image, &key);
     if (!acls)
         return false;
@@ -103,7 +109,7 @@ static bool acls_name_successor(const struct search *s)
         struct slice host = acl->host;
         if (acl->permission == ACL_ALLOW && (acl->operation == ACL_ALTER || acl->operation == ACL_ALL) &&
             (++tried > CANDIDATES_MAX ||
-             is_successor(s, acl_principal_parse(acl->principal).name, scan_until(&host, '/'))))
+             fits(s, acl_principal_parse(acl->principal).name, scan_until(&host, '/'))))
             return true;
     }
     return false;
@@ -111,7 +117,7 @@ static bool acls_name_successor(const struct search *s)
 
 static bool has_successor(struct search *s)
 {
-    return image_scram_each(s->c->image, visit_credential, s) != 0 || acls_name_successor(s);
+    return image_scram_each(s->c->image, visit_credential, s) != 0 || acls_name(s, ACL_LITERAL, is_successor);
 }
 
 // For a caller who is no super user, any super user will do, even the nodes' own: somebody keeps its secret.
@@ -119,11 +125,18 @@ static bool has_super_user(const struct search *s)
 {
     struct slice list = s->c->opts->authorizer ? s->c->opts->authorizer->super_users : SLICE_NULL;
     for (struct slice text; authorizer_next_super_user(&list, &text);) {
-        struct slice user = acl_principal_parse(text).name;
-        if (s->super ? is_person_with_login(s, user) : user.len > 0)
+        struct acl_principal p = acl_principal_parse(text);
+        if (slice_equal_str(p.type, "User") && (s->super ? is_person_with_login(s, p.name) : p.name.len > 0))
             return true;
     }
     return false;
+}
+
+bool lockout_nobody_can_grant(const struct controller *c)
+{
+    const struct search s = {c, SLICE_NULL, false};
+    return c->opts->authorizer && !has_super_user(&s) && !acls_name(&s, ACL_LITERAL, is_administrator) &&
+           !acls_name(&s, ACL_PREFIXED, is_administrator);
 }
 
 // ---- the two losses

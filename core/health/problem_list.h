@@ -203,6 +203,10 @@ PROBLEM(BROKER_RIGHT_MISSING, "broker_right_missing", WARNING, "brokers",
     "broker {node} lacks a right for part of its work", "{count} logins of brokers lack a right for part of their work",
     "use kraft-admin acls add or remove to allow that operation, or put the principal in super.users on "
     "every node; 'kraft-admin acls list' has the rules")
+PROBLEM(NO_ADMINISTRATOR, "no_administrator", WARNING, "quorum",
+    "no user can grant rights on the cluster or manage other users",
+    "no user can grant rights on the cluster or manage other users",
+    "put an administrator in super.users on every node, and restart them one by one")
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")

@@ -423,6 +423,7 @@ static void assess(struct answer *a)
                           units_count(c->amount, c->kind == IMPACT_ACLS ? "ACL" : "quota").text,
                           c->subject.len > 0 ? " of " : "",
                           SLICE_ARG(c->subject.len > 0 ? c->subject : SLICE_LIT("")));
+        acl_removal_describe(&c->acls, &a->text);
         break;
     case IMPACT_SET_ASIDE:
         a->lost.bytes = c->amount > 0 ? (double)c->amount : 0;

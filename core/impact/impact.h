@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "core/base/types.h"
+#include "core/impact/acl_removal.h"
 #include "core/impact/cleanup_change.h"
 
 #define IMPACT_UNKNOWN INT64_MIN
@@ -70,6 +71,7 @@ struct impact_change {
     // aside; the new value of the limit.
     int64_t amount;
     const char *mechanism;               // for IMPACT_LOGIN
+    struct acl_removal acls;             // for IMPACT_ACLS
     struct impact_cutoffs cutoffs;       // for IMPACT_CUTOFF_LIMIT
     struct impact_partition *partitions; // those of the topic that the change covers
     int32_t partitions_count;

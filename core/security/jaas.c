@@ -141,7 +141,9 @@ static int parse_option(struct parser *p, struct jaas_entry *entry)
     struct jaas_option **link = &entry->options;
     while (*link && strcmp((*link)->key, key) != 0)
         link = &(*link)->next;
-    if (!*link)
+    if (*link)
+        (*link)->replaces |= strcmp((*link)->value, value) != 0;
+    else
         *link = arena_zalloc(p->arena, sizeof **link);
     (*link)->key = key;
     (*link)->value = value;

@@ -11,6 +11,7 @@
 struct jaas_option {
     const char *key, *value;
     struct jaas_option *next;
+    bool replaces; // an earlier, different value in the same entry
 };
 
 struct jaas_entry {

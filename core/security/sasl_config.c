@@ -157,8 +157,8 @@ static void merge_entry(const struct sasl_config *c, struct jaas_entry *first, c
     for (const struct jaas_option *o = later->options; o; o = o->next) {
         const char *value = jaas_option(first, o->key);
         if (!value)
-            first->options =
-                arena_dup(c->arena, &(struct jaas_option){o->key, o->value, first->options}, sizeof *o);
+            first->options = arena_dup(
+                c->arena, &(struct jaas_option){o->key, o->value, first->options, o->replaces}, sizeof *o);
         else if (strcmp(value, o->value) != 0)
             settings_review_warn(c->review, "the second JAAS option %s in the section %s has no effect",
                                  AUDIT_TEXT(slice_str(o->key)), first->section);
@@ -211,7 +211,8 @@ static int read_jaas_file(const struct sasl_config *c, const char *path, struct 
         *out = find_entry(c, entries, section);
     if (!*out)
         return 0;
-    settings_review_mark_used(c->review, path, *out);
+    bool borrowed = strcmp((*out)->module, mechanisms[c->mechanism].module) != 0;
+    settings_review_mark_used(c->review, path, *out, borrowed ? mechanisms[c->mechanism].options : NULL);
     return jaas_expand(*out, c->system->property, c->arena, msg);
 }
 

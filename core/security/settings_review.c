@@ -12,6 +12,7 @@
 
 #define WARNINGS_MAX 100 // the last one says that there are more
 #define WARNING_BYTES 800
+#define FLAG_OPTIONS "tokenauth,useKeyTab,useTicketCache"
 
 // Those of ZooKeeper, of Java's own GSS-API, and of programs that often share a file with Kafka.
 #define FOREIGN_SECTIONS                                                                                     \
@@ -71,6 +72,13 @@ void settings_review_options(struct settings_review *r, const struct jaas_entry 
 {
     size_t count = 0;
     for (const struct jaas_option *o = entry->options; r && o && count < WARNINGS_MAX; o = o->next) {
+        if (o->replaces)
+            settings_review_warn(
+                r, "the JAAS option %s in %s is repeated, and only its last value has an effect",
+                AUDIT_TEXT(slice_str(o->key)), place);
+        if (is_listed(o->key, FLAG_OPTIONS) && !config_read_bool(slice_str(o->value), &(bool){false}))
+            settings_review_warn(r, "the JAAS option %s in %s is neither true nor false, and has no effect",
+                                 o->key, place);
         if (is_listed(o->key, known))
             continue;
         settings_review_warn(r, "the JAAS option %s in %s has no effect%s", AUDIT_TEXT(slice_str(o->key)),
@@ -90,12 +98,19 @@ static struct review_note **find_use(struct settings_review *r, const char *path
     return link;
 }
 
-void settings_review_mark_used(struct settings_review *r, const char *path, const struct jaas_entry *entry)
+void settings_review_mark_used(struct settings_review *r, const char *path, const struct jaas_entry *entry,
+                               const char *only)
 {
     const char *text = NULL;
     struct review_note **link = r ? find_use(r, path, entry, &text) : NULL;
-    if (link && !*link)
+    if (!link)
+        return;
+    if (!*link) {
         *link = new_note(r, text);
+        (*link)->only = only;
+    } else if ((*link)->only) {
+        (*link)->only = only ? arena_printf(r->arena, "%s,%s", (*link)->only, only) : NULL;
+    }
 }
 
 // NULL if the section is for another program.
@@ -119,7 +134,12 @@ void settings_review_unused(struct settings_review *r, const char *path, const s
 {
     for (const struct jaas_entry *e = entries; r && e; e = e->next) {
         const char *text = NULL, *why = why_unused(e->section, of_node), *dot = strrchr(e->module, '.');
-        if (why && !*find_use(r, path, e, &text))
+        const struct review_note *use = *find_use(r, path, e, &text);
+        if (use && use->only)
+            settings_review_options(
+                r, e, use->only,
+                arena_printf(r->arena, "the section %s of %s", AUDIT_TEXT(slice_str(e->section)), path));
+        if (why && !use)
             settings_review_warn(r, "the entry %s in the section %s of %s has no effect: %s",
                                  AUDIT_TEXT(slice_str(dot ? dot + 1 : e->module)),
                                  AUDIT_TEXT(slice_str(e->section)), path, why);

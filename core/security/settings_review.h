@@ -10,6 +10,7 @@
 
 struct review_note {
     const char *text;
+    const char *only; // of a used entry: the options that are read; NULL: all of its module
     struct review_note *next;
 };
 
@@ -26,7 +27,9 @@ void settings_review_warn(struct settings_review *r, const char *fmt, ...)
 // `place` says where the entry is.
 void settings_review_options(struct settings_review *r, const struct jaas_entry *entry, const char *known,
                              const char *place);
-void settings_review_mark_used(struct settings_review *r, const char *path, const struct jaas_entry *entry);
+// `only` lists the options that a mechanism reads in another module's entry. It is NULL for its own.
+void settings_review_mark_used(struct settings_review *r, const char *path, const struct jaas_entry *entry,
+                               const char *only);
 // Warns of a file's entries that were not used, unless they are for another program.
 void settings_review_unused(struct settings_review *r, const char *path, const struct jaas_entry *entries,
                             bool of_node);

@@ -10,6 +10,7 @@
 #include "core/metadata/acl_index.h"
 #include "core/metadata/topic_name.h"
 #include "core/security/acl.h"
+#include "core/security/authorizer.h"
 #include "core/security/quota.h"
 
 #define SHOWN_BYTES_MAX 120
@@ -270,6 +271,14 @@ void void_rules_check_acls(const struct image_acl *acls, size_t count, struct vo
         add_flaw(out, "host", acl->host, address_flaw(acl->host));
     }
     check_operations(acls, count, out);
+}
+
+void void_rules_check_super_users(struct slice list, struct void_findings *out)
+{
+    for (struct slice text; authorizer_next_super_user(&list, &text);)
+        if (text.len > 0)
+            add_flaw(out, "principal", text,
+                     principal_flaw(text, "is taken literally, not as a pattern. Name each user"));
 }
 
 void void_rules_check_quota(struct slice type, struct slice name, struct void_findings *out)

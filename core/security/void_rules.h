@@ -22,6 +22,7 @@ struct void_findings {
 // `acls` are the combinations of one command or entry. An operation that does not exist for one of their
 // resources is harmless if it exists for another, and that resource has another operation.
 void void_rules_check_acls(const struct image_acl *acls, size_t count, struct void_findings *out);
+void void_rules_check_super_users(struct slice list, struct void_findings *out); // the text of super.users
 // One part of a quota's entity. `type` is a QUOTA_ENTITY_*, and a null `name` is the default.
 void void_rules_check_quota(struct slice type, struct slice name, struct void_findings *out);
 // A name, without the type, that is to log in or stand for a login. `field` is its noun, such as "renewer".

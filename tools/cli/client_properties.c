@@ -8,6 +8,7 @@
 #include "core/base/mem.h"
 #include "core/base/unicode.h"
 #include "core/config/check.h"
+#include "core/security/audit.h"
 #include "tools/cli/client_keys.h"
 #include "tools/cli/load_config.h"
 
@@ -219,6 +220,10 @@ int client_properties_load(const char *path, struct config_values *values, struc
     int rc = read_file(path, values, msg);
     if (rc != 0 || (rc = config_providers_resolve(values, msg)) != 0)
         return rc;
+    for (size_t i = 0; i < values->count; i++)
+        if (config_has_reference(values->items[i]->value))
+            settings_review_warn(review, "the client property %s " CONFIG_REFERENCE_ADVICE,
+                                 AUDIT_TEXT(values->items[i]->key));
     client_keys_review(values, review);
     return client_properties_translate(values, review, msg);
 }

@@ -3,6 +3,7 @@
 //
 // A provider is chosen by config.providers.ALIAS.class or, without that key, by its alias. A reference that
 // cannot be resolved is an error. Substituted text is not expanded again.
+#include <ctype.h>
 #include <limits.h>
 #include <regex.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 #include "core/base/unicode.h"
 #include "core/config/check.h"
 #include "core/config/key.h"
+#include "core/config/mirror_config.h"
 #include "tools/cli/load_config.h"
 
 #define CLASS_PREFIX "org.apache.kafka.common.config.provider."
@@ -158,13 +160,32 @@ static int resolve_entry(struct config_values *values, const struct config_entry
     return rc;
 }
 
+// Of the keys that no broker has, those of a mirror's login and of librdkafka's.
+static bool takes_references(struct slice key)
+{
+    return config_find(CONFIG_KIND_BROKER, key) || mirror_config_covers(key) ||
+           slice_equal_str(key, "sasl.username") || slice_equal_str(key, "sasl.password");
+}
+
 int config_providers_resolve(struct config_values *values, struct errmsg *msg)
 {
     for (size_t i = 0; i < values->count; i++) {
         const struct config_entry *e = values->items[i];
-        if (strstr((const char *)e->value.data, "${") && config_find(CONFIG_KIND_BROKER, e->key) &&
+        if (strstr((const char *)e->value.data, "${") && takes_references(e->key) &&
             resolve_entry(values, e, msg))
             return ERR_INVALID;
     }
     return 0;
+}
+
+// The rules that map principals may have ${1}.
+bool config_has_reference(struct slice value)
+{
+    bool open = false;
+    for (size_t i = 2; i < value.len; i++) {
+        if (open && value.data[i] == '}')
+            return true;
+        open |= value.data[i - 2] == '$' && value.data[i - 1] == '{' && !isdigit(value.data[i]);
+    }
+    return false;
 }

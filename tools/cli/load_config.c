@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "core/security/audit.h"
+#include "core/security/void_rules.h"
 #include "tools/cli/named_file.h"
 
 #define FILE_BYTES_MAX (8u << 20)
@@ -68,6 +70,30 @@ static void set_host_name(struct server_config *c, const struct config_warn *w)
     freeaddrinfo(found);
 }
 
+static void warn_of_references(const struct config_values *values, const struct config_warn *w)
+{
+    for (size_t i = 0; i < values->count; i++) {
+        struct errmsg text;
+        if (!config_has_reference(values->items[i]->value))
+            continue;
+        (void)err_set(&text, ERR_INVALID, "%s " CONFIG_REFERENCE_ADVICE, AUDIT_TEXT(values->items[i]->key));
+        w->warn(w->data, text.text);
+    }
+}
+
+static void warn_of_super_users(const struct server_config *c, const struct config_warn *w)
+{
+    struct void_findings found = {0};
+    void_rules_check_super_users(c->super_users, &found);
+    for (int i = 0; i < found.count; i++) {
+        struct strbuf text = {0};
+        strbuf_printf(&text, "check super.users, whose entries are separated by semicolons. %s",
+                      found.sentences[i]);
+        w->warn(w->data, strbuf_text(&text));
+        strbuf_fini(&text);
+    }
+}
+
 int load_config(const char *path, const char *const *overrides, unsigned overrides_count,
                 const struct config_warn *warn, struct server_config **out, struct errmsg *msg)
 {
@@ -78,8 +104,12 @@ int load_config(const char *path, const char *const *overrides, unsigned overrid
         rc = config_values_add_override(&values, overrides[i], msg);
     config_values_add_environment(&values, environ);
     rc = rc ? rc : config_providers_resolve(&values, msg);
+    if (rc == 0)
+        warn_of_references(&values, warn);
     rc = rc ? rc : server_config_make(&values, warn, out, msg);
     config_values_fini(&values);
+    if (rc == 0)
+        warn_of_super_users(*out, warn);
     if (rc == 0 && needs_host_name(*out))
         set_host_name(*out, warn);
     char working_dir[PATH_MAX];

@@ -16,5 +16,10 @@ int load_properties(const char *path, struct config_values *values, struct errms
 
 // Replaces ${PROVIDER:[PATH:]KEY} for the providers in config.providers (config_providers.c). ERR_INVALID.
 int config_providers_resolve(struct config_values *values, struct errmsg *msg);
+// Whether a value still has something like ${env:NAME} or ${NAME}. The advice follows the key's name.
+bool config_has_reference(struct slice value);
+#define CONFIG_REFERENCE_ADVICE                                                                              \
+    "has an unresolved reference, which is taken as plain text: write ${PROVIDER:NAME} and list the "        \
+    "provider in config.providers"
 
 #endif

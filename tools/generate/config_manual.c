@@ -114,7 +114,7 @@ static const char rules[] =
     "Any other alias needs the full class name in `config.providers.ALIAS.class`. Kraft honors the\n"
     "parameters `allowed.paths` and `allowlist.pattern` (a POSIX extended regular expression).\n"
     "References are resolved once, at startup, and never in dynamic configs. A reference that cannot be\n"
-    "resolved prevents startup.\n"
+    "resolved prevents startup. One without a listed provider stays plain text, with a warning.\n"
     "\n"
     "## Host names and addresses\n"
     "\n"

@@ -85,6 +85,14 @@ static void examine_logins(struct problems *list, struct controller_node *cn)
     }
 }
 
+static void examine_administrators(struct problems *list, struct controller_node *cn)
+{
+    struct controller c;
+    controller_node_context(cn, list->arena, &c);
+    if (lockout_nobody_can_grant(&c))
+        problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
+}
+
 static void examine_autopilot(struct problems *list, struct controller_node *cn)
 {
     const struct autopilot_decision *last = autopilot_host_of(cn)->last;
@@ -119,6 +127,8 @@ void problems_of_controller(struct problems *list, struct controller_node *cn)
                       cn->opts.controller->min_insync_replicas);
     examine_voters(list, cn);
     examine_logins(list, cn);
-    if (controller_node_is_serving(cn))
-        examine_autopilot(list, cn);
+    if (!controller_node_is_serving(cn))
+        return;
+    examine_administrators(list, cn);
+    examine_autopilot(list, cn);
 }

@@ -75,6 +75,32 @@ def test_the_exact_spelling_wins_and_the_other_is_named():
     assert re.findall(r'from (\w+)', said) == ['KAFKA_LISTENER_NAME_A_B_SSL_CLIENT_AUTH']
 
 
+AUTHORIZER = '--override=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer'
+
+
+@pytest.mark.parametrize('setting,words', [
+    ('super.users=User:a;User:b,User:c', "'User:b,User:c' is one name"), ('super.users=User:a;b', "'b' does not start with"),
+    ('super.users=user:a', 'does not start with'), ('super.users=User:*', 'taken literally'),
+    ('allow.everyone.if.no.acl.found=yes', 'counts as false'),
+    *((f'listener.name.plaintext.{key}=1', 'set for the whole node')
+      for key in ('super.users', 'max.connections.per.ip', 'socket.request.max.bytes', 'sasl.mechanism.inter.broker.protocol')),
+    *((f'ssl.key.password={value}', 'ssl.key.password has an unresolved reference') for value in ('${env:hidden}', 'a${file:/hidden:k}b', '${hidden}'))])
+def test_a_setting_that_does_not_do_what_it_says_is_named(setting, words):
+    said = check_config(AUTHORIZER, f'--override={setting}')
+    assert words in said and 'hidden' not in said and 'is good' in said
+
+
+@pytest.mark.parametrize('setting', ['super.users=User:a; User:CN=b,O=c;', 'allow.everyone.if.no.acl.found=TRUE'])
+def test_the_keys_of_the_authorizer_need_one(setting):
+    assert 'has no effect without authorizer.class.name' in check_config(f'--override={setting}')
+    assert check_config(AUTHORIZER, f'--override={setting}') == '/dev/null: the configuration is good\n'
+
+
+def test_a_provider_serves_the_keys_of_a_mirror():
+    mirror = '--override=kraft.mirror.east.hosts=${env:EAST}', '--override=kraft.mirror.east.security.protocol=PLAINTEXT'
+    assert check_config(*mirror, KAFKA_CONFIG_PROVIDERS='env', EAST='east.invalid') == '/dev/null: the configuration is good\n'
+
+
 def test_a_bootstrap_server_with_a_listeners_name_is_explained():
     assert 'write host:9093, without' in check_config(KAFKA_CONTROLLER_QUORUM_VOTERS='', KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS='CONTROLLER://host:9093')
 

@@ -43,6 +43,14 @@ def forced_acls_without_the_right_to_create(cluster, operator):
     kraft.admin(broker.address, *allow, 'create')
 
 
+@case('no_administrator', slow=False)
+def open_cluster_without_a_super_user(cluster, operator):
+    node = cluster.single(extra={**OPEN, 'super.users': ''})
+    assert operator.sees(node).startswith('no user can grant')
+    operator.follows()
+    node_logins.restart(node, AUTHORIZER)
+
+
 @case('voter_not_super_user')
 def voter_that_only_an_acl_admits(cluster, operator):
     brokers = node_logins.start(cluster, OPEN, controllers=3, combined=True)

@@ -234,6 +234,41 @@ def test_without_a_super_user_the_last_grant_is_protected(cluster):
     kraft.admin(node.address, "acls", "remove", *grant, "--force")
 
 
+def test_a_dry_run_needs_the_grant_too(site):
+    file = "users: [{name: newcomer, passwordEnv: PATH}]\ntopics: [{name: early}]"
+    assert ADVICE in site.refusal("guest", "users delete ops --dry-run")
+    for line in "apply - --dry-run", "apply -":
+        assert ADVICE in site.refusal("guest", line, input=file)
+    assert "early" not in site.do("root", "topics list").stdout
+
+
+def test_a_preview_of_the_console_needs_the_grant_too(own_site):
+    viewer = viewing.Viewer(node_logins.restart(own_site.node, {"super.users": "User:node"}))
+    assert viewer.log_in("guest", "guest-secret") is None
+    acl = {"principal": "User:guest", "resource_type": "cluster", "resource": "kafka-cluster", "operation": "alter"}
+    assert ADVICE in str(viewer.act("add_acl", dry_run=True, **acl))
+
+
+def test_a_removal_names_what_it_opens_to_everyone(own_site):
+    do, opens = own_site.do, "is true, this opens to everyone: "
+    do("root", "acls add --principal User:leaver --operation read --operation write --topic pay --topic shared --topic eu.a")
+    do("root", "acls add --principal User:ops --operation read --topic shared")
+    do("root", "acls add --principal User:ops --operation read --topic eu. --pattern prefixed")
+    assert f"{opens}the topic pay. " in do("root", "acls remove --principal User:leaver --dry-run").stdout
+    assert f"{opens}every topic that starts with eu. and" in do("root", "acls remove --principal User:ops --dry-run").stdout
+    kept = "acls: [{principal: 'User:ops', operations: [read], topic: '%s'}]"
+    assert "the topic shared" in do("root", "apply - --prune acls --dry-run", input=kept % "pay").stdout
+    assert opens not in do("root", "apply - --prune acls --dry-run", input=kept % "*").stdout
+    viewer = viewing.Viewer(own_site.node)
+    assert viewer.log_in("root", "root-secret") is None
+    acl = {"principal": "User:ops", "resource_type": "topic", "operation": "read", "dry_run": True}
+    assert opens not in str(viewer.do("remove_acl", resource="shared", **acl))
+    assert opens in str(viewer.do("remove_acl", resource="eu.", pattern="prefixed", **acl))
+    assert f"{opens}the topic pay. " in do("root", "acls remove --principal User:leaver").stderr
+    unsure = do("root", "acls remove --principal User:ops --topic shared", listener="CONTROLLER").stderr
+    assert f"If allow.everyone.if.no.acl.found {opens}the topic shared. " in unsure
+
+
 def test_a_super_user_ends_any_token(site):
     token = site.token("guest")
     assert "only the token's owner" in site.refusal("root", "tokens renew", "--id", token["id"])

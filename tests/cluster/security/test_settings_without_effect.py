@@ -45,6 +45,8 @@ def warnings_of_node(node, folder, jaas, *settings):
     (['ssl.keystore.locaton=x'], 'did you mean ssl.keystore.location?'),
     (['sasl.kerberos.principle=app'], 'did you mean sasl.kerberos.principal?'),
     (['sasl.kerberos.kinit.cmd=kinit app'], 'sasl.kerberos.kinit.cmd has no effect'),
+    (['client.id=${env:a-secret}'], 'client.id has an unresolved reference'),
+    ([*LOGIN, f'{ENTRY[:-1]} password="alice-secret" debug=a debug=b;'], 'the JAAS option debug in sasl.jaas.config is repeated'),
     (['bootstrap.controllers=a:1'], 'bootstrap.controllers has no effect'),
     (['a\\u001b\\nb=x'], '"a\\x1b\\x0ab" has no effect'),
     ([ENTRY], 'sasl.jaas.config has no effect unless security.protocol is SASL_SSL'),
@@ -82,6 +84,7 @@ def test_a_node_logs_an_option_once(node):
 @pytest.mark.parametrize(('more', 'words'), [
     (f'{USERS[:-1]} pasword="x-secret";', 'did you mean password?'),
     (sasl.jaas('PLAIN', user_alice='other-secret'), 'the second JAAS option user_alice'),
+    (sasl.jaas('PLAIN', user_bob='a-secret')[:-1] + ' user_bob="b-secret";', 'is repeated, and only its last value'),
     ('com.example.LdapLoginModule required;', 'the entry LdapLoginModule in the section KafkaServer'),
     (sasl.jaas('SCRAM'), 'the entry ScramLoginModule in the section KafkaServer'),
     (f'}}; external.KafkaServer {{ {USERS}', 'section external.KafkaServer'),
@@ -104,3 +107,20 @@ def test_scram_has_no_users_in_its_entry(node, tmp_path):
     entry = 'listener.name.sasl.scram-sha-256.sasl.jaas.config=' + sasl.jaas('SCRAM', user_bob='bob-secret')
     warning, = warnings_of_node(node, tmp_path, '', 'sasl.enabled.mechanisms=SCRAM-SHA-256', entry)
     assert 'the JAAS option user_bob in listener.name.sasl.scram-sha-256.sasl.jaas.config has no effect' in warning
+
+
+def test_an_entry_that_only_another_mechanism_reads_has_no_users(node, tmp_path):
+    file = f'KafkaServer {{ {USERS} }};'
+    warning, = warnings_of_node(node, tmp_path, file, 'sasl.enabled.mechanisms=SCRAM-SHA-256')
+    assert 'the JAAS option user_alice in the section KafkaServer' in warning
+    assert warnings_of_node(node, tmp_path, file, 'sasl.enabled.mechanisms=SCRAM-SHA-256,PLAIN,SCRAM-SHA-512') == []
+
+
+def test_a_flag_of_jaas_is_true_or_false(node, tmp_path):
+    warning, = warnings_of_node(node, tmp_path, f'KafkaServer {{ {sasl.jaas("SCRAM", tokenauth="yes")} }};', 'sasl.enabled.mechanisms=SCRAM-SHA-256')
+    assert 'tokenauth' in warning and 'neither true nor false' in warning
+
+
+def test_a_provider_serves_the_login_keys_of_librdkafka(node, tmp_path):
+    lines = [*LOGIN, 'config.providers=env', 'sasl.username=alice', 'sasl.password=${env:PW}']
+    assert warnings_of_tool(node, tmp_path, lines, PW='alice-secret') == []

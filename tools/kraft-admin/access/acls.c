@@ -78,8 +78,6 @@ static int print(struct admin *a, struct acl_list *list, int status)
     json_t *rows = json_array();
     for (int32_t i = 0; i < list->count; i++)
         json_array_append_new(rows, acls_row(&list->items[i]));
-    if (args_flag(&a->args, "dry-run"))
-        impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .amount = list->count}, NULL);
     (void)admin_print(a, rows, &view);
     return status;
 }
@@ -110,18 +108,12 @@ int acls_fetch(struct admin *a, const struct acl_list *filters, struct acl_list 
     return ADMIN_OK;
 }
 
-static int print_matches(struct admin *a, const struct acl_list *filters)
-{
-    struct acl_list found;
-    int status = acls_fetch(a, filters, &found);
-    return print(a, &found, status);
-}
-
 static int acls_list(struct admin *a)
 {
-    struct acl_list filters;
+    struct acl_list filters, found = {0};
     int status = acls_from_options(a, &filters);
-    return status ? status : print_matches(a, &filters);
+    status = status ? status : acls_fetch(a, &filters, &found);
+    return print(a, &found, status);
 }
 
 void acls_warn_if_void(struct admin *a, const struct acl_list *list)
@@ -236,6 +228,53 @@ int acls_delete(struct admin *a, const struct acl_list *filters, struct acl_list
     return status;
 }
 
+// Sorts `removed`. The broker may still list them, and a caller who has removed its own right learns nothing.
+static struct acl_removal removal_of(struct admin *a, struct acl_list *removed, enum acl_default fallback)
+{
+    struct image_acl any = {.resource_type = ACL_RESOURCE_ANY,
+                            .pattern_type = ACL_PATTERN_ANY,
+                            .operation = ACL_OPERATION_ANY,
+                            .permission = ACL_PERMISSION_ANY};
+    struct acl_list all, kept = {0};
+    if (removed->count == 0 || fallback == ACL_DEFAULT_DENIES)
+        return (struct acl_removal){ACL_DEFAULT_DENIES};
+    acls_sort_unique(removed);
+    a->muted = true;
+    (void)acls_fetch(a, &(struct acl_list){&any, 1}, &all);
+    a->muted = false;
+    for (int32_t i = 0; i < all.count; i++)
+        if (!bsearch(&all.items[i], removed->items, (size_t)removed->count, sizeof any, compare))
+            acls_append(a, &kept, &all.items[i]);
+    return (struct acl_removal){fallback, removed->items, kept.items, removed->count, kept.count};
+}
+
+static int preview_removal(struct admin *a, const struct acl_list *filters)
+{
+    struct acl_list found;
+    acls_try_delete(a, filters);
+    int status = trial_run(a);
+    status = status ? status : acls_fetch(a, filters, &found);
+    if (status != ADMIN_OK)
+        return status;
+    const struct acl_removal removal = removal_of(a, &found, acls_fetch_default(a));
+    impact_report_add(a, &(struct impact_change){IMPACT_ACLS, .amount = found.count, .acls = removal}, NULL);
+    return print(a, &found, ADMIN_OK);
+}
+
+static int remove_matches(struct admin *a, const struct acl_list *filters)
+{
+    struct acl_list removed = {0};
+    struct strbuf opened = {0};
+    enum acl_default fallback = acls_fetch_default(a);
+    int status = acls_delete(a, filters, &removed);
+    const struct acl_removal removal = removal_of(a, &removed, fallback);
+    acl_removal_describe(&removal, &opened);
+    if (opened.len > 0)
+        (void)admin_refused(a, "warning: %s", strbuf_text(&opened));
+    strbuf_fini(&opened);
+    return print(a, &removed, status);
+}
+
 static int acls_remove(struct admin *a)
 {
     struct acl_list filters;
@@ -248,13 +287,7 @@ static int acls_remove(struct admin *a)
     if (names_resources && !args_value(&a->args, "pattern"))
         for (int32_t i = 0; i < filters.count; i++)
             filters.items[i].pattern_type = ACL_LITERAL;
-    if (args_flag(&a->args, "dry-run")) {
-        acls_try_delete(a, &filters);
-        status = trial_run(a);
-        return status ? status : print_matches(a, &filters);
-    }
-    struct acl_list removed = {0};
-    return print(a, &removed, acls_delete(a, &filters, &removed));
+    return args_flag(&a->args, "dry-run") ? preview_removal(a, &filters) : remove_matches(a, &filters);
 }
 
 // clang-format off

@@ -3,6 +3,7 @@
 #ifndef KRAFT_TOOLS_ADMIN_ACLS_H
 #define KRAFT_TOOLS_ADMIN_ACLS_H
 
+#include "core/impact/acl_removal.h"
 #include "core/metadata/acl_index.h"
 #include "core/security/acl.h"
 #include "tools/kraft-admin/session/admin.h"
@@ -38,5 +39,6 @@ void acls_sort_unique(struct acl_list *list);
 void acls_warn_if_void(struct admin *a, const struct acl_list *list);
 
 int acls_explain(struct admin *a);
+enum acl_default acls_fetch_default(struct admin *a); // asks a broker, and prints no error
 
 #endif

@@ -45,6 +45,18 @@ static int fetch_settings(struct admin *a, struct authorizer *out)
     return ADMIN_OK;
 }
 
+enum acl_default acls_fetch_default(struct admin *a)
+{
+    struct authorizer settings = {0};
+    bool muted = a->muted;
+    a->muted = true;
+    int status = fetch_settings(a, &settings);
+    a->muted = muted;
+    if (status != ADMIN_OK)
+        return ACL_DEFAULT_UNKNOWN;
+    return settings.allow_if_no_acl ? ACL_DEFAULT_ALLOWS : ACL_DEFAULT_DENIES;
+}
+
 static struct image *image_of(const struct acl_list *acls)
 {
     struct image *empty = image_empty();

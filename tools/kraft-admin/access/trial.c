@@ -67,8 +67,10 @@ int trial_run(struct admin *a)
     if (r.error_code == KE_MESSAGE_TOO_LARGE)
         return warn_of_size(a);
     // The active controller may be older than the broker, and a user who may only look can make a dry run.
-    if (r.error_code == KE_NONE || r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ||
-        (r.error_code == KE_UNSUPPORTED_VERSION && r.step < 0))
+    bool only_looks = r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED && r.step < 0;
+    if (only_looks && args_flag(&a->args, "dry-run"))
+        (void)admin_refused(a, "warning: you lack ALTER on the cluster, so you could not make these changes");
+    if (r.error_code == KE_NONE || only_looks || (r.error_code == KE_UNSUPPORTED_VERSION && r.step < 0))
         return ADMIN_OK;
     struct slice subject =
         r.step >= 0 && r.step < q.steps_count ? subjects[r.step] : SLICE_LIT("the controller");

@@ -265,8 +265,12 @@ static void plan_acls(struct apply *p, void *entries, size_t count)
             acls_append(p->a, &extra, &now.items[i]);
     add_steps(p, &missing, true);
     add_steps(p, &extra, false);
-    if (p->assesses)
-        impact_report_add(p->a, &(struct impact_change){IMPACT_ACLS, .amount = extra.count}, NULL);
+    if (!p->assesses)
+        return;
+    const struct acl_removal removal = {extra.count > 0 ? acls_fetch_default(p->a) : ACL_DEFAULT_DENIES,
+                                        extra.items, declared.items, extra.count, declared.count};
+    impact_report_add(p->a, &(struct impact_change){IMPACT_ACLS, .amount = extra.count, .acls = removal},
+                      NULL);
 }
 
 // ---- exporting

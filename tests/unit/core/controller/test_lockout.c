@@ -325,6 +325,36 @@ static void a_trial_changes_nothing_and_refuses_what_is_malformed_or_too_much(vo
     assert_int_equal(out.error_code, KE_MESSAGE_TOO_LARGE);
 }
 
+static int16_t remove_all_acls(struct cluster *k)
+{
+    struct kp_delete_acls_request_delete_acls_filter all = {.resource_type_filter = ACL_RESOURCE_ANY,
+                                                            .pattern_type_filter = ACL_PATTERN_ANY,
+                                                            .operation = ACL_OPERATION_ANY,
+                                                            .permission_type = ACL_PERMISSION_ANY};
+    struct kp_delete_acls_request in = {.filters = &all, .filters_count = 1};
+    struct kp_delete_acls_response out = {0};
+    controller_delete_acls(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    return out.filter_results[0].error_code;
+}
+
+static void the_default_does_not_take_the_place_of_the_last_administrator(void **state)
+{
+    struct cluster *k = *state;
+    struct authorizer authorizer = {.allow_if_no_acl = true};
+    k->opts.authorizer = &authorizer;
+    assert_true(lockout_nobody_can_grant(cluster_op(k)));
+    assert_int_equal(add_acl(k, NULL, ACL_ALL, ACL_ALLOW), KE_NONE);
+    assert_false(lockout_nobody_can_grant(cluster_op(k)));
+    call_as_user(k);
+    assert_int_equal(remove_all_acls(k), KE_POLICY_VIOLATION);
+    authorizer.super_users = SLICE_LIT("user:root");
+    assert_int_equal(remove_all_acls(k), KE_POLICY_VIOLATION);
+    authorizer.super_users = SLICE_LIT("User:root");
+    assert_int_equal(remove_all_acls(k), KE_NONE);
+    assert_false(lockout_nobody_can_grant(cluster_op(k)));
+}
+
 static void nobody_is_a_stranger_until_every_broker_has_reported(void **state)
 {
     struct cluster *k = *state;
@@ -437,6 +467,7 @@ TEST_GROUP("lockout")
         TEST(super_users_and_rights_that_are_lacking_already_refuse_nothing),
         TEST(the_last_super_user_keeps_its_own_login),
         TEST(the_first_acl_may_leave_the_cluster_to_super_users_but_not_to_nobody),
+        TEST(the_default_does_not_take_the_place_of_the_last_administrator),
         TEST(nobody_is_a_stranger_until_every_broker_has_reported),
         TEST(a_voter_that_is_upgraded_after_the_brokers_keeps_its_place),
         TEST(a_broker_that_went_back_may_return_with_another_login),
