@@ -39,7 +39,8 @@ def test_lines_for_the_journal_begin_with_their_priority(cluster, tmp_path, is_j
     node.write_config()
     with (tmp_path / 'stream').open('w') as stream:
         identity = os.fstat(stream.fileno())
-        subprocess.run([node.program, node.config], stderr=stream, env={'JOURNAL_STREAM': f'{identity.st_dev}:{identity.st_ino + (not is_journal)}'}, timeout=30)
+        environment = {'JOURNAL_STREAM': f'{identity.st_dev}:{identity.st_ino + (not is_journal)}'}
+        subprocess.run([node.program, node.config], stderr=stream, env=environment, timeout=30)
     text = (tmp_path / 'stream').read_text()
     warning, error = ('<4>', '<3>') if is_journal else ('', '')
     assert re.search(rf'^{warning}\d\S+ WARN .*no.such.key', text, re.M) and re.search(rf'^{error}kraft-server: ', text, re.M)
