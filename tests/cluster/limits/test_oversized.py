@@ -92,6 +92,6 @@ def test_a_refusal_names_the_limit_or_the_units(cluster):
     done = kraft.admin(node.address, 'produce', 't', input=('x' * 150000 + '\n') * 3 + 'x' * 300000 + '\n', check=False)
     assert done.returncode == 1 and 'line 4: ' in done.stderr and 'exceeds socket.request.max.bytes=200000' in done.stderr
     assert len(kraft.admin(node.address, 'consume', 't', '--from-beginning', '--exit-eof').stdout) == 3 * 150001
-    for setting, advice in [('retention.bytes=10gb', '10GB or 10GiB'), ('retention.ms=7days', '12h or 7d'),
+    for setting, advice in [('retention.bytes=10Gb', 'GB, TB and KiB to TiB'), ('retention.ms=7months', 'also take ms, s, '),
                             ('segment.bytes=10GB', 'the largest is 2147483647')]:
         assert advice in kraft.admin(node.address, 'configs', 'alter', 't', '--set', setting, check=False).stderr
