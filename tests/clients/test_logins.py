@@ -24,7 +24,7 @@ MECHANISMS = {'java': EVERY, 'confluent': sasl.MECHANISMS, 'kcat': EVERY, 'kafka
               'kafkajs': sasl.MECHANISMS, 'franz-go': EVERY, 'sarama': EVERY}
 ERRORS = {  # wrong credentials, unknown authority, wrong host name
     'java': ('SaslAuthenticationException', 'SslAuthenticationException.*PKIX', 'SslAuthenticationException.*No subject alternative'),
-    'confluent': ('_AUTHENTICATION', '_SSL.*certificate verify failed', '_SSL.*certificate verify failed'),
+    'confluent': ('_AUTHENTICATION', 'SSL.*certificate verify failed', 'SSL.*certificate verify failed'),
     'kcat': ('SASL authentication error', 'certificate verify failed', 'certificate verify failed'),
     'kafka-python': ('SaslAuthenticationFailed', 'CERTIFICATE_VERIFY_FAILED', 'address mismatch'),
     'aiokafka': ('Connection at .* closed', 'CERTIFICATE_VERIFY_FAILED', 'address mismatch'),

@@ -183,6 +183,7 @@ def test_the_survivors_log_leads_if_a_combined_node_is_gone_for_good(cluster):
     brokers.produce('t', wire.batch([b'one', b'two']))
     stored = brokers.wait_equal('t', [1, 2, 3])
     survivor.kill()
+    survivor.reboot()
     disaster.destroy(gone, empty)
     succeed('recover', survivor, '--without', '2,3')
     disaster.rejoin(empty, survivor.start())

@@ -247,7 +247,8 @@ def test_java_and_kcat_across_expiry_an_outage_and_a_new_keytab(cluster, tmp_pat
         realm.rekey(SERVICE)
         write_with_both('with a new keytab')
         restart(brokers[1])
-        assert kcat(brokers[3], realm, '-C', '-e').splitlines() == written
+        # The new leader's high watermark waits for a follower that may not have asked the KDC again yet.
+        kraft.wait_for('every record', lambda: kcat(brokers[3], realm, '-C', '-e').splitlines() == written, 60, 0.5)
 
 
 @pytest.mark.extended
