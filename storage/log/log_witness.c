@@ -142,8 +142,7 @@ static const char *check(struct log_dir *d, const struct vfs_memory *memory)
         log_synced__distrust_promises(d);
         return "a write or sync had failed";
     }
-    const char *doubt = compare_logs(d, t);
-    return !doubt && t->epoch < 0 ? "the last process had not registered" : doubt;
+    return compare_logs(d, t);
 }
 
 static leader_epoch last_batch_epoch(const struct partition_log *log)
