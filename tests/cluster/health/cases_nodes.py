@@ -77,7 +77,7 @@ def stopped_voter(cluster, operator):
     brokers = replicated.start(cluster, 1, controllers=3)
     brokers.controllers[2].stop()
     assert operator.sees(brokers[11]) == 'voter 3 is down or behind'
-    operator.follows()
+    operator.follows(unless_about='a new disk')
     brokers.controllers[2].start()
 
 

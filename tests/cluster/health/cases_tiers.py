@@ -63,11 +63,13 @@ def store_that_is_not_mounted(cluster, operator, tmp_path):
 @case('remote_segments_missing')
 def deleted_object(cluster, operator, tmp_path):
     node = start_with_remote_records(cluster, tmp_path / 'store')
-    oldest = min((tmp_path / 'store').rglob('*.segment'), key=lambda path: path.name)
-    oldest.rename(tmp_path / 'backup')
+    objects = list((tmp_path / 'store').rglob('*.segment'))  # their names do not tell which are still on the broker's disk
+    for path in objects:
+        path.rename(tmp_path / path.name)
     assert operator.sees(node).endswith(': orders-0')
     operator.follows()
-    (tmp_path / 'backup').rename(oldest)
+    for path in objects:
+        (tmp_path / path.name).rename(path)
 
 
 @case('unmet_need', slow=False)

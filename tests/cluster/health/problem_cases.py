@@ -72,12 +72,16 @@ class Operator:
         self.seen = {code: found[code] for code in self.codes}
         return '\n'.join(problem['message'] for problem in self.seen.values())
 
-    def follows(self):
-        """Runs the commands of the next steps, and returns their output. One that shows a fault may say so in its exit status."""
+    def follows(self, unless_about=None):
+        """Runs the commands of the next steps, and returns their output. One that shows a fault may say so in its exit status.
+
+        A sentence with the words `unless_about` is for another situation.
+        """
         assert self.seen
         output = ''
         for code, problem in sorted(self.seen.items()):
-            for verb, command in re.findall(r"(run )?'kraft-admin ([^']*)'", problem['next']):
+            steps = '. '.join(s for s in problem['next'].split('. ') if not unless_about or unless_about not in s)
+            for verb, command in re.findall(r"(run )?'kraft-admin ([^']*)'", steps):
                 done = self.admin(*shlex.split(command))
                 assert done.returncode == 0 or (not verb and done.returncode != 2 and done.stdout), f'{code}: {command}: {done.stderr}'
                 output += done.stdout + done.stderr

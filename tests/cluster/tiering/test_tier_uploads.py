@@ -236,15 +236,24 @@ def test_a_second_cluster_from_a_backup_cannot_delete_an_idle_tier(cluster, tmp_
 
 @pytest.mark.slow
 def test_a_clone_of_the_disks_cannot_delete_an_idle_tier(cluster, tmp_path):
-    """The presence interval is long, so that a stall of the machine does not look like a stop."""
+    """The presence interval is long, so that a stall of the machine does not look like a stop.
+
+    The quorums are static, so the clone does not know the original's address. Otherwise it would find that and stop.
+    """
+    def add_only_voter(to):
+        node = to.add(1, extra=patient)
+        node.extra = patient | {'controller.quorum.bootstrap.servers': None, 'controller.quorum.voters': f'1@{node.host}:{node.controller_port}'}
+        node.write_config()
+        return node
+
     store = tmp_path / 'store'
     patient = settings(store) | {'kraft.remote.log.presence.interval.ms': 1000, 'kraft.remote.log.sweep.interval.ms': 3600000}
-    first = cluster.single(extra=patient)
-    create(first, 't')
+    first = add_only_voter(cluster)
+    first.format(cluster.cluster_id)
+    create(first.start(), 't')
     fill(first, 't', 0, 4)
     with kraft.Cluster() as other:
-        clone = other.add(1, extra=patient)
-        clone.write_config()
+        clone = add_only_voter(other)
         with kraft.frozen(first):
             shutil.copytree(first.data, clone.data, dirs_exist_ok=True)
         clone.start()
