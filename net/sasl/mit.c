@@ -339,8 +339,10 @@ static int get_ticket(krb5_context k, const struct kerberos_login *login, bool b
     krb5_principal client = NULL;
     krb5_ccache cache = NULL;
     krb5_error_code code = login->principal ? krb5.parse_name(k, login->principal, &client) : 0;
-    code = code ? code : (by_keytab ? log_in : find_cache)(k, login, client, &cache);
-    code = code ? code : ask_for(k, cache, login, host, out);
+    if (code == 0)
+        code = by_keytab ? log_in(k, login, client, &cache) : find_cache(k, login, client, &cache);
+    if (code == 0)
+        code = ask_for(k, cache, login, host, out);
     int err = code ? krb5_failure(k, code, msg) : 0;
     if (err != 0 && !by_keytab)
         err_prefix(msg, "the cache that 'kinit%s%s' fills", login->principal ? " " : "",

@@ -105,7 +105,8 @@ static const char *unmet(const struct config_values *values, enum need need)
         mechanism = value_of(values, "sasl.mechanisms");
     bool kerberos = mechanism.len == 0 || slice_equal_str(mechanism, "GSSAPI");
     bool oauth = slice_equal_str(mechanism, "OAUTHBEARER");
-    bool fits = need == SASL || need == (kerberos ? KERBEROS : oauth ? OAUTH : PASSWORD);
+    bool fits = need == SASL || (need == KERBEROS && kerberos) || (need == OAUTH && oauth) ||
+                (need == PASSWORD && !kerberos && !oauth);
     return fits ? NULL : " with this sasl.mechanism";
 }
 

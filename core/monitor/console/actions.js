@@ -40,13 +40,17 @@ const timeUnit = name => name === 'M' ? NaN : TIME_UNITS.find(([spelling]) => sp
 
 function sizeUnit(name) {
   const [whole, prefix, binary] = /^(?:([kmgtKMGT])(i?))?(?:B|[Bb]ytes?)?$/.exec(name) ?? /^([kmgt])(i?)b$/.exec(name) ?? [];
-  return whole === undefined ? NaN : (binary ? 1024 : 1000) ** (prefix ? 'kmgt'.indexOf(prefix.toLowerCase()) + 1 : 0);
+  if (whole === undefined) return NaN;
+  if (!prefix) return 1;
+  return (binary ? 1024 : 1000) ** ('kmgt'.indexOf(prefix.toLowerCase()) + 1);
 }
 
 // Turns 7d, 1 hour 30 min or 1GB into the number that a key in .ms or .bytes takes, as kraft-admin does.
 function withoutUnit(name, value) {
   const parts = [...value.matchAll(/(\d+(?:\.\d+)?) *([a-zA-Z]+) */gy)];
-  const unit = name.endsWith('.ms') ? timeUnit : name.endsWith('.bytes') && parts.length === 1 ? sizeUnit : null;
+  let unit = null;
+  if (name.endsWith('.ms')) unit = timeUnit;
+  if (name.endsWith('.bytes') && parts.length === 1) unit = sizeUnit;
   if (!unit || !value || parts.map(([part]) => part).join('') !== value) return value;
   const sum = parts.reduce((total, [, number, spelled]) => total + number * unit(spelled), 0), whole = Math.floor(sum + 0.001);
   return Number.isSafeInteger(whole) && (whole > 0 || sum === 0) ? String(whole) : value;

@@ -82,7 +82,8 @@ async function loadSubject(shown) {
   const {rows: [row], complete} = await get(`${kind}s`, {[kind]: name});
   if (!byId('plots').hidden) shown.history = row ? (await get('history', {[kind]: name})).points : [];
   if (shown !== subject) return;
-  patch(byId('facts'), row ? facts(row) : complete ? [span('state critical', 'does not exist')] : []);
+  const withoutRow = complete ? [span('state critical', 'does not exist')] : [];
+  patch(byId('facts'), row ? facts(row) : withoutRow);
   byId('actions').hidden = !row;
 }
 
@@ -155,7 +156,8 @@ function navigate() {
   byId('heading').replaceChildren(...details ? heading(page, name, tab) : []);
   byId('cards').replaceChildren(...[...cards, recordsPanel].filter(Boolean).map(card => card.node));
   byId('cards').className = brief ? 'overview' : '';
-  byId('summary').className = brief ? '' : details ? 'short subject' : 'short';
+  byId('summary').classList.toggle('short', !brief);
+  byId('summary').classList.toggle('subject', Boolean(details));
   byId('plots').hidden = !brief && !(details && tab === 'overview');
   for (const a of document.querySelectorAll('header nav a')) a.setAttribute('aria-current', a.hash.slice(1) === (details ? `${page}s` : page));
   document.querySelector('header [aria-current=true]')?.scrollIntoView({block: 'nearest', inline: 'center'});

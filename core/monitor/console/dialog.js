@@ -138,7 +138,8 @@ class ActionDialog {
   async tryOut(planned) {
     const [result, error] = await act({...planned.actions[0], dry_run: true}).then(answer => [answer], failure => [null, failure]);
     if (planned !== this.planned) return;
-    this.outlook.replaceChildren(...error ? [] : this.preview(result), ...planned.warning ? [notice('warning', planned.warning)] : []);
+    this.outlook.replaceChildren(...error ? [] : this.preview(result));
+    if (planned.warning) this.outlook.append(notice('warning', planned.warning));
     if (error) this.fail(error);
     else if (result.destroys?.length || result.warnings?.length) this.submit.classList.add('danger');
     this.ready = !error;

@@ -51,13 +51,20 @@ static int percent_done(struct progress_counts counts)
     return share < 0.99 ? (int)(100 * share) : 99;
 }
 
+static void add_bar(struct strbuf *line, int percent)
+{
+    strbuf_add_str(line, "[");
+    for (int cell = 0; cell < BAR_CELLS; cell++)
+        strbuf_add_str(line, 100 * (cell + 1) <= percent * BAR_CELLS ? "#" : "-");
+    strbuf_add_str(line, "] ");
+}
+
 void progress_draw(struct progress *p, struct progress_counts counts)
 {
     int percent = percent_done(counts);
     struct strbuf line = {0};
-    for (int cell = 0; p->terminal && cell < BAR_CELLS; cell++)
-        strbuf_printf(&line, "%s%c%s", cell == 0 ? "[" : "",
-                      100 * (cell + 1) <= percent * BAR_CELLS ? '#' : '-', cell == BAR_CELLS - 1 ? "] " : "");
+    if (p->terminal)
+        add_bar(&line, percent);
     strbuf_printf(&line, "%3d%%  %s of %s  %s/s", percent, units_bytes(counts.bytes).text,
                   units_bytes(counts.bytes_total).text, units_bytes((int64_t)p->rate).text);
     if (counts.paused)
