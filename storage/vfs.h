@@ -21,7 +21,7 @@ enum vfs_open_flags {
     VFS_CREATE = 4,      // create if missing
     VFS_EXCL = 8,        // with VFS_CREATE: ERR_EXISTS if it is there
     VFS_TRUNCATE = 16,   // cut to length 0
-    VFS_DIRECT = 32,     // with VFS_READ: pread bypasses the page cache where the file system can do that
+    VFS_DIRECT = 32,     // bypass the page cache where that can be done; writes must be whole, aligned pages
     VFS_BACKGROUND = 64, // pread gives way to other threads as it goes; never read such a file under a lock
 };
 

@@ -43,7 +43,7 @@ static unsigned rank_of(const pthread_mutex_t *m)
 static void check_order(const pthread_mutex_t *m)
 {
     for (unsigned i = 0; i < held_count; i++) {
-        if (rank_of(held[i]) >= rank_of(m) + (rank_of(m) == LOCK_PARTITION_IO)) {
+        if (rank_of(held[i]) >= rank_of(m)) {
             char text[256];
             (void)snprintf(text, sizeof text, "%s is taken under %s", rank_texts[rank_of(m)],
                            rank_texts[rank_of(held[i])]);

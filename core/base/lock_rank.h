@@ -3,9 +3,6 @@
 //
 // A thread may wait for a mutex only if it stands below all that the thread holds, so never for a second one
 // of the same kind. A mutex that is only zeroed, or a plain pthread mutex, is a LOCK_LEAF.
-//
-// The exception is LOCK_PARTITION_IO. A group commit takes that of each of its partitions; this cannot
-// deadlock, because a partition is in one group at a time and every other thread takes only one.
 #ifndef KRAFT_BASE_LOCK_RANK_H
 #define KRAFT_BASE_LOCK_RANK_H
 
@@ -22,6 +19,7 @@
     X(LOCK_PARTITION_IO, "a partition's io_lock") \
     X(LOCK_PARTITION, "a partition") \
     X(LOCK_LOG_LOAN, "the loan of an idle log") \
+    X(LOCK_JOURNAL, "a log directory's journal") \
     X(LOCK_LOG_DIR_WRITER, "a log directory's checkpoint writer") \
     X(LOCK_LOG_DIR_SYNCED, "the sync of a log directory's sync notes") \
     X(LOCK_LOG_DIR, "a log directory") \

@@ -19,6 +19,7 @@ enum pool_kind {
     POOL_UNPACK,
     POOL_SHORT,
     POOL_LONG,
+    POOL_JOURNAL,
     POOL_FLUSH,
     POOL_SYNC_POINT,
     POOL_WRITE_BEHIND,

@@ -468,6 +468,7 @@ static void make_rest(struct server_config *c)
     c->rack_aware_reads = slice_equal_str(config__text(c, "replica.selector.class"),
                                           "org.apache.kafka.common.replica.RackAwareReplicaSelector");
     c->sync_point_ms = config__long(c, "kraft.log.sync.point.interval.ms");
+    c->journal_bytes = (uint64_t)config__long(c, "kraft.log.journal.bytes");
     c->dir_backlog_bytes = (uint64_t)config__long(c, "kraft.log.dir.backlog.bytes");
     c->dir_stall_ms = config__long(c, "kraft.log.dir.stall.timeout.ms");
     c->fetch_max_bytes = (int32_t)config__long(c, "fetch.max.bytes");

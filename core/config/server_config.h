@@ -90,6 +90,7 @@ struct server_config {
     bool authorizer;                // authorizer.class.name is set: ACLs are enforced
     bool allow_if_no_acl;           // allow.everyone.if.no.acl.found
     struct slice super_users;       // super.users
+    uint64_t journal_bytes;         // kraft.log.journal.bytes
     int64_t sync_point_ms;          // kraft.log.sync.point.interval.ms
     uint64_t dir_backlog_bytes;     // kraft.log.dir.backlog.bytes; 0 = the node's choice
     int64_t dir_stall_ms;           // kraft.log.dir.stall.timeout.ms

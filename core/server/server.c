@@ -318,6 +318,7 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .dir_stall_ms = c->dir_stall_ms,
                                            .dir_backlog_bytes = backlog_bytes,
                                            .sync_point_ms = c->sync_point_ms,
+                                           .journal_bytes = c->journal_bytes,
                                            .rack_aware_reads = c->rack_aware_reads,
                                            .unstable_api_versions = c->unstable_api_versions};
 }

@@ -6,6 +6,7 @@ storage_sources += files(
   'clean_mark.c',
   'epoch_cache.c',
   'foreign.c',
+  'journal_record.c',
   'manifest.c',
   'mark.c',
   'meta_properties.c',

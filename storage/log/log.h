@@ -185,7 +185,9 @@ struct log_config *plog_config(const struct partition_log *log); // borrowed
 log_offset plog_start_offset(const struct partition_log *log);   // first offset that may be read; no lock
 log_offset plog_end_offset(const struct partition_log *log);     // next offset; no lock
 log_offset plog_recovery_point(const struct partition_log *log); // everything below is on disk; no lock
-uint64_t plog_size(const struct partition_log *log);             // bytes of all segments
+// Everything below survives a power failure, in the segments or in the journal (log_journal.h).
+log_offset plog_durable_offset(const struct partition_log *log);
+uint64_t plog_size(const struct partition_log *log); // bytes of all segments
 uint64_t
 plog_size_from(struct partition_log *log,
                log_offset offset); // bytes of the batches at or after it (about), for DescribeLogDirs and lag
@@ -204,6 +206,7 @@ enum plog_append_flags {
     PLOG_AS_FOLLOWER = 1,  // producer sequences are noted, never refused
     PLOG_NO_PRODUCERS = 2, // metadata log: no producer state
     PLOG_NO_ROLL = 4,      // the batches are known to fit the active segment
+    PLOG_ACKNOWLEDGED = 8, // they may take the space that other appends leave free
 };
 struct plog_append_result {
     log_offset first_offset; // base offset of the first batch
@@ -392,6 +395,8 @@ struct plog_flush {
     unsigned through;                         // segments that it covers, from the first on
     log_offset active;                        // base of the active segment then
     uint64_t size;                            // bytes of it then
+    uint64_t journal;                         // its position then
+    bool covers_journal;                      // `up_to` is behind the log's entries of then
     int result;                               // of `run`
 };
 // Everything below the end offset of now that is not yet on disk. Returns false where there is nothing to do.
@@ -404,13 +409,12 @@ int plog_flush_end(struct plog_flush *f,
                    struct errmsg *msg); // notes the result; an error takes the directory offline
 int plog_flush_all(struct partition_log *log,
                    struct errmsg *msg); // the three in one, for owners with a thread of their own. Slow.
-// Is flush.messages reached by what is not on disk yet? Owner's lock. An answer that names records waits for
+// Is flush.messages reached by what is not durable yet? Owner's lock. An answer that names records waits for
 // the flush then.
 bool plog_flush_due(const struct partition_log *log);
-// Is a flush due: flush.ms passed since the oldest unflushed append, flush.messages reached, or a closed
-// segment unsynced?
-bool plog_flush_wanted(const struct partition_log *log, time_ms now);
-bool plog_flush_promised(const struct partition_log *log, time_ms now); // for one of the first two reasons
+// The same, or flush.ms has passed since the oldest such append.
+bool plog_flush_promised(const struct partition_log *log, time_ms now);
+bool plog_has_unflushed_segment(const struct partition_log *log); // a closed one
 
 // ---- the Raft log -----------------------------------------------------------------------------------------
 // Reserves

@@ -314,7 +314,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
 
 bool plog_flush_due(const struct partition_log *log)
 {
-    return plog__load(&log->end) - plog__load(&log->recovery) >= log->config->flush_messages;
+    return plog__load(&log->end) - plog_durable_offset(log) >= log->config->flush_messages;
 }
 
 int plog_append(struct partition_log *log, const struct slice *batches, unsigned count, int flags,
@@ -331,7 +331,7 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
     uint64_t bytes = 0;
     for (unsigned i = 0; i < count; i++)
         bytes += batches[i].len;
-    if (!(flags & PLOG_NO_PRODUCERS) && !log_dir__has_room(log->dir, bytes))
+    if (!(flags & (PLOG_NO_PRODUCERS | PLOG_ACKNOWLEDGED)) && !log_dir__has_room(log->dir, bytes))
         return plog__failed(log, ERR_NOSPACE, NULL, "append refused");
     log_offset before = plog__load(&log->end);
     struct log_loaded *l = log->loaded;

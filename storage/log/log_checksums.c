@@ -229,6 +229,8 @@ void plog_note_start(struct partition_log *log, struct mutex *lock)
     struct segment_place at;
     plog__place(log, dir, &at);
     struct errmsg why = {""};
+    if (start > plog_recovery_point(log) && log_journal__flush(log, lock, NULL) != 0)
+        return;
     plog_prepare_flush(log, lock); // for the epoch file
     int rc = bring_up_to_date(log, lock, &why);
     if (rc == 0) {

@@ -10,6 +10,7 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "storage/format/clean_mark.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_witness.h"
@@ -341,7 +342,8 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     return 0;
 }
 
-static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, struct errmsg *msg)
+// *armed: the tripwire of a journal is in its place, and stays.
+static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bool *armed, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES], *text;
     size_t len;
@@ -356,6 +358,7 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
+    *armed = !d->was_clean && slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
     if (d->was_clean && !d->checkpoint_bad) {
         rc = manifest_parse(slice_of(text, len), sums, note_manifest, d, &why);
         d->has_manifest = rc == 0;
@@ -368,11 +371,13 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, st
             (void)err_set(&d->warning, rc, "%s: %s", path, why.text);
     }
     mem_free(text);
-    return small_file_remove(d->fs, path, msg);
+    return *armed ? 0 : small_file_remove(d->fs, path, msg);
 }
 
 static void dir_free(struct log_dir *d)
 {
+    log_journal__close(d);
+    journal_replay__close(d);
     log_witness__close(d);
     log_synced__close(d);
     if (d->lock)
@@ -436,6 +441,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
                      path, err_text(rc));
     struct manifest_sums sums;
     struct errmsg why;
+    bool armed = false;
     if (rc == 0)
         rc = log_dir__read_checkpoints(d, &sums);
     if (rc == 0)
@@ -445,7 +451,7 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     if (rc == 0)
         rc = take_mark(d, msg);
     if (rc == 0)
-        rc = take_manifest(d, &sums, msg);
+        rc = take_manifest(d, &sums, &armed, msg);
     if (rc == 0)
         rc = log_dir__read_losses(d, msg);
     if (rc == 0)
@@ -461,6 +467,11 @@ int log_dir_open(const struct log_dir_options *opts, struct log_dir **out, struc
     d->in_doubt = d->fs->ops->stat(d->fs, path, &st) == 0;
     log_dir__path(d, LOG_DIR_RESERVE_NAME, path);
     atomic_store(&d->reserve_there, d->fs->ops->stat(d->fs, path, &st) == 0);
+    rc = journal_replay__open(d, armed, msg);
+    if (rc) {
+        dir_free(d);
+        return rc;
+    }
     uint64_t available = 0, total = 0;
     if (d->keep_free_bytes && log_dir_space(d, &available, &total) == 0 && available < d->keep_free_bytes) {
         log_dir__note_full(d);
@@ -485,6 +496,7 @@ void log_dir__attach(struct log_dir *d, struct partition_log *log)
 void log_dir__detach(struct log_dir *d, struct partition_log *log)
 {
     mutex_lock(&d->mutex);
+    log_journal__detach(log);
     list_remove(&log->link);
     mutex_unlock(&d->mutex);
     log_dir__touch(d, false);
@@ -589,8 +601,10 @@ int log_dir_close(struct log_dir *d, broker_epoch epoch, struct errmsg *msg)
     if (rc == 0 && !log_dir_is_offline(d)) {
         struct manifest_sums sums;
         rc = log_dir__write_all(d, true, &sums, msg);
-        bool clean = rc == 0 && d->loaded && !d->close_failed;
-        if (clean)
+        bool clean = rc == 0 && d->loaded && !d->close_failed && !d->journal_found;
+        if (clean && log_journal_exists(d))
+            rc = log_journal__remove(d, msg);
+        if (clean && rc == 0)
             rc = write_manifest(d, &sums, msg);
         if (clean && rc == 0)
             (void)log_synced__unlink(d); // a clean start ignores it anyway

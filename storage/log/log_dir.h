@@ -3,8 +3,8 @@
 // it is online.
 //
 // Life: log_dir_open (locks, reads checkpoints and marks, deletes the marks), log_dir_list (what is there),
-// plog_open for each, log_dir_loaded once all were opened; then log_dir_checkpoint from time to time, and at
-// the end plog_close of each and log_dir_close. `meta.properties` belongs to
+// plog_open for each, journal_replay and log_dir_loaded once all were opened; then log_dir_checkpoint from
+// time to time, and at the end plog_close of each and log_dir_close. `meta.properties` belongs to
 // storage/format/meta_properties.h. Any thread unless it says otherwise: the directory has a mutex of its own
 // (taken after a partition's, never held over I/O of others).
 #ifndef KRAFT_STORAGE_LOG_DIR_H

@@ -240,6 +240,8 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .first_base = plog__load(&log->first_base)};
         log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
         now.start = now.start < ceiling ? now.start : ceiling;
+        if (log_journal_is_needed_by(log) && now.start > plog__load(&log->recovery))
+            now.start = plog__load(&log->recovery);
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }

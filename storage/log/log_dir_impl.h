@@ -53,34 +53,36 @@ struct log_dir {
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
-    struct mutex mutex;               // around the lists and maps below
-    struct list logs;                 // open logs
-    struct hmap saved;                // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;               // the same, as logs were closed
-    struct hmap held;                 // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;                 // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap stamps;               // of the previous process, until all logs are open (log_witness.c)
-    struct hmap losses;               // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;              // since their file was written
-    bool rewritten;                   // the checkpoint files are no longer those of the start
-    bool metadata_only;               // see log_dir_options
-    bool was_clean;                   // the clean-stop mark was there
-    bool was_blank;                   // no server had used it before this start
-    bool has_manifest;                // `saved` has what its partitions hold: no need to look at them
-    bool in_doubt;                    // the page cache may hold what the disk never got
-    bool checkpoint_bad;              // the recovery points could not be read
-    bool used_by_others;              // Kafka or an older release has written a checkpoint
-    bool loaded;                      // log_dir_loaded was called
-    bool close_unsynced;              // closed logs wrote files that were not synced
-    bool close_failed;                // a log was not closed cleanly
-    struct mutex writer;              // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;            // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;            // of the mark; -1 none
-    broker_epoch intact;              // see log_witness_intact_epoch
-    broker_epoch last_epoch;          // this process's registration, or until then `intact`
-    struct synced_file *synced;       // log_synced.h
-    struct vfs_memory *witness_early; // until all logs are open; may be NULL
-    struct errmsg doubt;              // what log_witness_start has returned
+    struct mutex mutex;         // around the lists and maps below
+    struct list logs;           // open logs
+    struct hmap saved;          // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;         // the same, as logs were closed
+    struct hmap held;           // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap stamps;         // of the previous process, until all logs are open (log_witness.c)
+    struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;        // since their file was written
+    bool rewritten;             // the checkpoint files are no longer those of the start
+    bool metadata_only;         // see log_dir_options
+    bool was_clean;             // the clean-stop mark was there
+    bool was_blank;             // no server had used it before this start
+    bool has_manifest;          // `saved` has what its partitions hold: no need to look at them
+    bool in_doubt;              // the page cache may hold what the disk never got
+    bool checkpoint_bad;        // the recovery points could not be read
+    bool used_by_others;        // Kafka or an older release has written a checkpoint
+    bool loaded;                // log_dir_loaded was called
+    bool close_unsynced;        // closed logs wrote files that were not synced
+    bool close_failed;          // a log was not closed cleanly
+    struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;      // of the mark; -1 none
+    broker_epoch intact;        // see log_witness_intact_epoch
+    broker_epoch last_epoch;    // this process's registration, or until then `intact`
+    struct synced_file *synced; // log_synced.h
+    struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
+    struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
+    struct vfs_memory *witness_early;      // until all logs are open; may be NULL
+    struct errmsg doubt;                   // what log_witness_start has returned
     struct vfs_memory *_Atomic witness;    // may be NULL
     struct errmsg warning;                 // what was wrong with the files at the start; "" nothing
     uint64_t reserve_bytes;                // size of the reserve file; 0 none
@@ -125,6 +127,9 @@ void log_dir__note_gone(struct log_dir *d, const char *name); // of a log that i
 // Before a new log of this name comes to be: the checkpoint files must not have an older one's entries, which
 // the next start would take for its own. Writes them where they may, so all that are there must be open.
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg);
+// The name that log_dir_retire gives.
+int log_dir__retired_name(const char *name, const char *uuid_text, enum log_dir_kind kind,
+                          char out[2 * LOG_DIR_NAME_BYTES], struct errmsg *msg);
 // log_dir_retire without the sync.
 int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
                             enum log_dir_kind kind, struct errmsg *msg);

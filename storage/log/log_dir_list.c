@@ -162,16 +162,25 @@ static bool retired_name(char out[2 * LOG_DIR_NAME_BYTES], const char *topic, pa
     return true;
 }
 
-int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
-                            enum log_dir_kind kind, struct errmsg *msg)
+int log_dir__retired_name(const char *name, const char *uuid_text, enum log_dir_kind kind,
+                          char out[2 * LOG_DIR_NAME_BYTES], struct errmsg *msg)
 {
-    char topic[250], to[2 * LOG_DIR_NAME_BYTES];
+    char topic[250];
     partition_id partition;
     enum log_dir_kind was;
     if (kind < LOG_DIR_DELETED || kind > LOG_DIR_FUTURE || !log_dir_parse_name(name, topic, &partition, &was))
         return err_set(msg, ERR_INVALID, "%s is not a partition directory", name);
-    if (!retired_name(to, topic, partition, uuid_text, kind))
+    if (!retired_name(out, topic, partition, uuid_text, kind))
         return err_set(msg, ERR_INVALID, "%s is not a valid directory name suffix", uuid_text);
+    return 0;
+}
+
+int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uuid_text,
+                            enum log_dir_kind kind, struct errmsg *msg)
+{
+    char to[2 * LOG_DIR_NAME_BYTES];
+    if (log_dir__retired_name(name, uuid_text, kind, to, msg) != 0)
+        return ERR_INVALID;
     char from_path[LAYOUT_PATH_BYTES], to_path[LAYOUT_PATH_BYTES];
     log_dir__path(d, name, from_path);
     log_dir__path(d, to, to_path);

@@ -114,6 +114,8 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
         }
         f->result = take_segment(log, f, &at, i);
     }
+    f->journal = log_journal__position(log->dir);
+    f->covers_journal = f->up_to >= l->journaled.end;
     f->active = plog__active(log)->base;
     f->size = plog__active(log)->size;
     if (l->names_changed != l->names_synced) {
@@ -199,6 +201,7 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
             log_dir__touch(log->dir, false);
             log_synced__note(log);
         }
+        log_journal__flushed(log, f->journal, f->covers_journal);
         if (plog__load(&log->end) <= f->up_to)
             l->unflushed_since = -1;
     }
@@ -215,12 +218,24 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
 
 int plog_flush_all(struct partition_log *log, struct errmsg *msg)
 {
+    return plog__flush_all(log, NULL, msg);
+}
+
+int plog__flush_all(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
     int rc = plog__need_online(log, msg);
+    log_offset end = plog__load(&log->end);
     struct plog_flush f;
     while (rc == 0 && plog_flush_begin(log, &f)) {
         log_offset before = plog__load(&log->recovery);
+        if (lock)
+            mutex_unlock(lock);
         (void)plog_flush_run(&f, msg);
+        if (lock)
+            mutex_lock(lock);
         rc = plog_flush_end(&f, msg);
+        if (lock && plog__load(&log->recovery) >= end)
+            break;
         bool all = !log->loaded || f.through >= log->loaded->count;
         if (rc == 0 && all && plog__load(&log->recovery) == before && f.up_to <= before)
             break; // only names or side files were behind
@@ -237,8 +252,8 @@ bool plog_flush_promised(const struct partition_log *log, time_ms now)
                                    now - l->unflushed_since >= log->config->flush_ms);
 }
 
-bool plog_flush_wanted(const struct partition_log *log, time_ms now)
+bool plog_has_unflushed_segment(const struct partition_log *log)
 {
     const struct log_loaded *l = log->loaded;
-    return plog_flush_promised(log, now) || (l && l->count > 1 && segment_dirty(l->segments[l->count - 2]));
+    return l && l->count > 1 && segment_dirty(l->segments[l->count - 2]);
 }

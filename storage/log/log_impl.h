@@ -7,6 +7,7 @@
 #include "core/base/list.h"
 #include "core/base/mutex.h"
 #include "storage/format/epoch_cache.h"
+#include "storage/log/log_journal.h"
 #include "storage/log/log.h"
 #include "storage/log/log_adoption.h"
 #include "storage/log/log_checksums.h"
@@ -76,6 +77,7 @@ struct log_loaded {
     struct batch_hole patched;                     // stays stored until the side files have its batches
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one
+    struct journaled_offsets journaled;            // what it has committed to the journal
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned
@@ -109,6 +111,7 @@ struct partition_log {
     struct remote_prefix *prefix;     // of a tiered log (log_prefix.h); else NULL
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
+    struct journaled journaled;       // where its entries are (log_journal.h)
     log_offset flushes_each_from;     // the log end when flush.messages last became 1
     struct witness_slot *stamp;       // notes its stamp; may be NULL
     bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption
@@ -195,6 +198,8 @@ int plog__failed(struct partition_log *log, int rc, struct errmsg *msg, const ch
 // Syncs a segment. A disk that is found full by it has lost what it should have written, which the next sync
 // does not bring back: that is no refusal.
 int plog__sync(struct vfs_file *f);
+// plog_flush_all with a `lock` as in log_prepare.h, or NULL. Appends go on meanwhile.
+int plog__flush_all(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Whether the segments below this base offset are on disk with all their files.
 bool plog__is_flushed_below(const struct partition_log *log, log_offset base);
 static inline struct segment *plog__active(const struct partition_log *log)

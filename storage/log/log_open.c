@@ -495,6 +495,9 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     char name[300];
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
+    // A stray is kept, and the source of a move counts until it is renamed. A failure takes `d` offline.
+    if (!durable || log_journal__flush(log, NULL, NULL) == 0)
+        (void)log_journal__void(log, NULL);
     log_witness__remove(log);
     log_synced__remove(log);
     log_dir__detach(d, log);

@@ -14,8 +14,6 @@
 #include "storage/log/segment_list.h"
 #include "storage/small_file.h"
 
-#define NEW_LOG_BYTES (16U << 10) // its directory and three small files
-
 void plog_hold_appends(struct partition_log *log, bool held)
 {
     MUST(log->appends_held != held);
@@ -148,23 +146,6 @@ int plog__create_files(struct partition_log *log, time_ms now, struct mutex *loc
         plog__segment_add(log, first);
     plog__check_invariant(log);
     return rc;
-}
-
-bool plog_first_flush_is_slow(const struct partition_log *log)
-{
-    return log->config->flush_messages == 1 && !log->on_disk && plog__load(&log->end) == 0 &&
-           !log_dir_is_offline(log->dir);
-}
-
-int plog_prepare_first_flush(struct partition_log *log, time_ms now, struct mutex *lock)
-{
-    if (!log_dir__has_room(log->dir, NEW_LOG_BYTES))
-        return ERR_NOSPACE;
-    struct errmsg why = {""};
-    int rc = plog__create_files(log, now, lock, &why);
-    if (rc)
-        return plog__failed(log, rc, &why, "cannot start the log");
-    return log->loaded->epochs.count == 0 ? plog_assign_epoch(log, 0, 0, NULL) : 0;
 }
 
 int plog__open_active(struct partition_log *log, struct mutex *lock, struct errmsg *msg)

@@ -24,11 +24,6 @@ size_t plog_ready_bytes(const struct partition_log *log, struct slice batches, t
 // Does the file work for appending this batch next. Errors as for plog_append. Slow.
 int plog_prepare_append(struct partition_log *log, const uint8_t *batch, time_ms now, struct mutex *lock,
                         struct errmsg *msg);
-// Whether every append waits for a flush, and the first one would have to create and sync all of the files.
-bool plog_first_flush_is_slow(const struct partition_log *log);
-// Creates the files of such a log, as a leader of epoch 0 would. A flush must follow. The log is loaded.
-// Slow.
-int plog_prepare_first_flush(struct partition_log *log, time_ms now, struct mutex *lock);
 // Rolls if the age of the active segment says so (for idle partitions; appends check by themselves).
 // Releases the lock. Slow.
 int plog_roll_if_old_unlocking(struct partition_log *log, time_ms now, struct mutex *lock,

@@ -23,12 +23,15 @@ struct retention {
 };
 
 // May segment i go at all: all of it is below the high watermark, and it is not an empty active one.
+// A replay of the journal needs the log to reach the recovery point.
 static bool may_go(const struct retention *r, unsigned i)
 {
     const struct log_loaded *l = r->log->loaded;
     if (i + 1 == l->count && l->segments[i]->size == 0)
         return false;
-    return plog__segment_end(r->log, i) <= r->high_watermark;
+    log_offset end = plog__segment_end(r->log, i);
+    return end <= r->high_watermark &&
+           (end <= plog_recovery_point(r->log) || !log_journal_is_needed_by(r->log));
 }
 
 static unsigned count_by_start(const struct retention *r)

@@ -3,9 +3,11 @@
 #include "storage/log/log_salvage.h"
 #include <stdio.h>
 #include "core/base/mem.h"
+#include "core/record/batch.h"
 #include "storage/log/cutoff.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/segment_reader.h"
+#include "storage/small_file.h"
 
 #define COPY_BYTES (256u << 10)
 #define SECTOR_BYTES 4096U
@@ -44,8 +46,7 @@ static int free_name(const struct salvage_args *a, const char *stem, char *name,
     return ERR_EXISTS;
 }
 
-// Sectors that cannot be read become zeros.
-static int read_what_is_left(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got)
+int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got)
 {
     int rc = file->fs->ops->pread(file, buf, len, pos, got);
     if (rc != ERR_IO)
@@ -72,7 +73,7 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
     *zeros = true;
     for (uint64_t pos = begin; pos < end && rc == 0;) {
         size_t want = end - pos < COPY_BYTES ? (size_t)(end - pos) : COPY_BYTES, got = 0;
-        rc = read_what_is_left(from, buf, want, pos, &got);
+        rc = log_salvage_read(from, buf, want, pos, &got);
         if (rc || got == 0)
             break;
         for (size_t i = 0; i < got && *zeros; i++)
@@ -143,6 +144,15 @@ int log_salvage_damage(const struct salvage_args *a, struct vfs_file *file, char
     if (rc == 0)
         rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
     return rc ? err_set(msg, rc, "cannot write %s/%s: %s", a->at->dir, name, err_text(rc)) : 0;
+}
+
+int log_salvage_batches(const struct segment_place *at, struct slice batches, struct errmsg *msg)
+{
+    char stem[32], name[CUTOFF_NAME_BYTES], kept[LAYOUT_PATH_BYTES];
+    (void)snprintf(stem, sizeof(stem), "%020lld", (long long)batch_base_offset(batches.data));
+    int rc = free_name(&(struct salvage_args){.at = at}, stem, name, sizeof(name), kept);
+    return rc ? err_set(msg, rc, "cannot write %s/%s: %s", at->dir, name, err_text(rc))
+              : small_file_replace(at->fs, kept, batches, true, msg);
 }
 
 int log_salvage_found(const struct salvage_args *a, const char *path)

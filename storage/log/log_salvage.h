@@ -23,6 +23,8 @@ struct salvage {
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };
 
+// Reads like pread, but sectors that cannot be read become zeros.
+int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got);
 // Copies bytes [begin, end) durably to the new file `to` in `dir`. No file is left after an error, or if they
 // are all zeros.
 int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,
@@ -34,6 +36,8 @@ int log_salvage_tail(const struct salvage_args *args, struct salvage *out, struc
 // is left after an error, or if they are all zeros.
 int log_salvage_damage(const struct salvage_args *args, struct vfs_file *file, char kept[LAYOUT_PATH_BYTES],
                        struct errmsg *msg);
+// Writes whole batches durably to BASE.cutoff.
+int log_salvage_batches(const struct segment_place *at, struct slice batches, struct errmsg *msg);
 // Renames the file `path`, which is not the segment that has this name, to BASE.found.cutoff.
 int log_salvage_found(const struct salvage_args *args, const char *path);
 // Renames a whole segment to BASE.log.cutoff and removes its indexes.

@@ -35,6 +35,13 @@ log_offset plog_end_offset(const struct partition_log *log)
 {
     return plog__load(&log->end);
 }
+log_offset plog_durable_offset(const struct partition_log *log)
+{
+    log_offset recovery = plog__load(&log->recovery);
+    return log->loaded && log->loaded->journaled.written > recovery ? log->loaded->journaled.written
+                                                                    : recovery;
+}
+
 log_offset plog_recovery_point(const struct partition_log *log)
 {
     return plog__load(&log->recovery);

@@ -325,9 +325,9 @@ void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uui
 // Only a leader promises. The election that made it one has accounted for what earlier crashes took.
 static bool can_promise(const struct partition_log *log)
 {
-    log_offset recovery = plog__load(&log->recovery);
+    log_offset durable = plog_durable_offset(log);
     return log->has_led && log->config->flush_messages == 1 &&
-           (recovery >= log->flushes_each_from || recovery >= plog__load(&log->end));
+           (durable >= log->flushes_each_from || durable >= plog__load(&log->end));
 }
 
 // ---- one log ----------------------------------------------------------------------------------------------

@@ -152,6 +152,13 @@ static void forget_cut_holes(struct partition_log *log)
         (void)plog__holes_store(log, NULL);
 }
 
+// The journal must not bring back what was cut, and the records in front of that must not depend on it.
+static int leave_journal(struct partition_log *log, struct errmsg *msg)
+{
+    int rc = log_journal__flush(log, NULL, msg);
+    return rc ? rc : log_journal__void(log, msg);
+}
+
 static int cut_back(struct partition_log *log, log_offset offset, bool exact, struct plog_keep *keep,
                     struct errmsg *msg)
 {
@@ -187,6 +194,8 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
     if (rc)
         return rc;
     bool producers = producers_reach(log, end);
+    if (l->journaled.written > end)
+        l->journaled.written = end;
     plog__store(&log->end, end);
     if (plog__load(&log->recovery) > end)
         plog__store(&log->recovery, end);
@@ -200,7 +209,9 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
         rc = plog__snapshots_remove_above(log, end, msg);
     if (rc == 0)
         forget_cut_holes(log);
-    return rc == 0 && producers ? plog__producers_rebuild(log, end, end, msg) : rc;
+    if (rc == 0 && producers)
+        rc = plog__producers_rebuild(log, end, end, msg);
+    return rc == 0 && l->journaled.end > end ? leave_journal(log, msg) : rc;
 }
 
 // The records below `offset` may be acknowledged, and unlike a follower the caller does not fetch them again.
@@ -264,6 +275,8 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         rc = plog__prefix_cut(log, offset, msg);
     if (rc == 0)
         rc = suspend_notes(log, msg);
+    if (rc == 0)
+        rc = log_journal__void(log, msg);
     if (rc)
         return rc;
     struct log_loaded *l = log->loaded;

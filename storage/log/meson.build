@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 storage_sources += files(
   'cutoff.c',
+  'journal_replay.c',
+  'journal_ring.c',
+  'journal_scan.c',
   'log_adoption.c',
   'log_age.c',
   'log_append.c',
@@ -23,6 +26,7 @@ storage_sources += files(
   'log_holes_file.c',
   'log_indexes.c',
   'log_invariant.c',
+  'log_journal.c',
   'log_keep.c',
   'log_load.c',
   'log_loan.c',

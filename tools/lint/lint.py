@@ -99,6 +99,7 @@ RAW_READS = {
         'storage/remote/cached_chunk.c'},  # a chunk of an object, which has its own checksum
     r'\bplog_range_copy\s*\(': {
         'storage/log/log.h', 'storage/log/log_read.c',
+        'storage/log/log_journal.c',  # checks every batch of its copy
         # what partition_read returns has been verified, or has stayed in memory since it was written
         'core/server/api/data/fetch_reply.c', 'core/server/share/share_reader.c', 'core/server/share/letter_batch.c'},
     r'->pread\s*\(|\brope\.read\s*\(': {

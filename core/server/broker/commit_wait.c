@@ -29,6 +29,8 @@ void commit_wait_start(struct commit_wait *w)
                         : w->replicate && partition_await_ack(w->ack.partition, &w->ack);
     if (!w->active)
         end_step(w);
+    else if (w->flush) // the leader syncs while its followers do
+        partition_want_flush(w->ack.partition);
 }
 
 void commit_wait_poll(struct commit_wait *w)

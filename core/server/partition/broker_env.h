@@ -52,6 +52,7 @@ struct broker_settings {
     int64_t flush_scheduler_ms;           // log.flush.scheduler.interval.ms; INT64_MAX never
     int64_t file_delete_delay_ms; // log.segment.delete.delay.ms (broker default of file.delete.delay.ms)
     int64_t dir_stall_ms;         // kraft.log.dir.stall.timeout.ms
+    uint64_t journal_bytes;       // kraft.log.journal.bytes; 0 none
     int64_t sync_point_ms;        // kraft.log.sync.point.interval.ms; 0 never
     uint64_t dir_backlog_bytes;   // kraft.log.dir.backlog.bytes or its default; 0 = the smallest default
     bool rack_aware_reads;        // replica.selector.class is the rack-aware selector
@@ -113,6 +114,7 @@ struct replica_dir {
     _Atomic int64_t room;              // bytes that moves may add, as the controller last said; 0 at first
     _Atomic int64_t releasing;         // bytes of removed replicas that wait for their deletion
     struct flusher *flusher;           // NULL without `dir`
+    struct committer *committer;       // the same
     struct write_behind *write_behind; // the same
     struct node_pool *files_pool;      // creates the files that appends wait for
 };

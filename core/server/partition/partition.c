@@ -392,7 +392,7 @@ bool partition_await_flush(struct partition *p, struct partition_ack *ack)
 {
     mutex_lock(&p->lock);
     ack->error = partition_check_locked(p, -1, false);
-    bool waits = ack->error == KE_NONE && plog_recovery_point(p->log) <= ack->last_offset;
+    bool waits = ack->error == KE_NONE && plog_durable_offset(p->log) <= ack->last_offset;
     if (waits) {
         ack->error = PARTITION_ACK_PENDING;
         list_add_tail(&p->flushes, &ack->link);
@@ -409,9 +409,10 @@ void partition_want_flush(struct partition *p)
     p->env->want_flush(p);
 }
 
-bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error, struct wake_list *wl)
+bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake_list *wl)
 {
-    mutex_lock(&p->lock);
+    MUST_HOLD(&p->lock);
+    log_offset flushed = p->log != NULL ? plog_durable_offset(p->log) : -1;
     LIST_FOR_EACH_SAFE(node, &p->flushes)
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
@@ -419,9 +420,7 @@ bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error
             end_ack(ack, error, wl);
         }
     }
-    bool more = p->log != NULL && !list_is_empty(&p->flushes);
-    mutex_unlock(&p->lock);
-    return more;
+    return p->log != NULL && !list_is_empty(&p->flushes);
 }
 
 void partition_watch_remove(struct partition *p, struct partition_watch *w)

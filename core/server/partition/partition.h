@@ -116,8 +116,8 @@ void partition_want_flush(struct partition *p); // starts one that nobody waits 
 void partition_forget_ack(struct partition *p,
                           struct partition_ack *ack); // takes it out again, if it is still in
 bool partition_ack_is_done(struct partition *p, const struct partition_ack *ack); // ack->error is final
-// The flusher: everything below `flushed` is on disk, or `error`. True: some wait for more.
-bool partition_flush_done(struct partition *p, log_offset flushed, int16_t error, struct wake_list *wl);
+// A commit has ended: answers those whose records are durable, or all with `error`. True: some wait for more.
+bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake_list *wl);
 
 // ---- fetch ----------------------------------------------------------------------------------------------
 

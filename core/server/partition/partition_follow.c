@@ -64,7 +64,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
     if (!plog_is_loaded(p->log))
         return FOLLOW_READY;
-    log_offset synced = plog_recovery_point(p->log);
+    log_offset synced = plog_durable_offset(p->log);
     bool is_due = plog_flush_due(p->log) || (synced < p->sync_below && synced < at->log_end);
     return is_due ? FOLLOW_UNFLUSHED : FOLLOW_READY;
 }

@@ -103,6 +103,7 @@ struct partition {
     struct list flushes;          // partition_ack: appends that wait for the disk, by offset
     struct list_node flush_link;  // in the flusher's list of partitions
     atomic_uint flushes_asked;    // and not served yet; while it is not 0, a flusher holds the partition
+    unsigned flushes_served;      // of those, by the commit under way
     struct write_behind_state behind; // what the disk has not been given yet
     mono_us sync_point_wanted;        // since when it is known to need one; 0 not (sync_points.c)
     struct move_progress *move;       // to another log directory; NULL none. Owned by the log mover

@@ -4,6 +4,7 @@ server_sources += files(
   'partition_cache.c',
   'replica_apply.c',
   'replica_aside.c',
+  'replica_commit.c',
   'replica_flush.c',
   'replica_manager.c',
   'replica_open.c',

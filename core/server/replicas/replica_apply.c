@@ -38,7 +38,6 @@ struct applying {
     bool abandoned;                  // another thread has taken over: change nothing more
     bool cleared;                    // the high watermark of a deleted log was cleared
     bool removed;                    // a log was deleted
-    bool sweeps;                     // a new partition wants its files ahead of the first append
     struct wake_list wl;             // loops to wake
     const struct image_topic *topic; // topic that `rules` belong to
     struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
@@ -390,7 +389,8 @@ static struct partition *create(struct applying *a, const struct delta_partition
         m->env->ops->assign_replica_dir != NULL) {
         m->env->ops->assign_replica_dir(m->env->broker, &id, d->index, &m->dirs[dir].id);
     }
-    a->sweeps |= d->before == NULL && rules->log->flush_messages == 1;
+    if (log != NULL && rules->log->flush_messages == 1) // so that the first write need not wait for it
+        committer_ask(replica_dir_of(m->env, plog_dir(log))->committer, COMMITTER_CREATE);
     struct partition *p = partition_new(m->env, id, d->index, m->env->settings->id, log, rules);
     struct remote_head head;
     mutex_lock(&p->lock);
@@ -874,11 +874,6 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
         m->seen_image = true;
         replica_retire_strays(m);
         settle_losses(m);
-    }
-    for (unsigned i = 0; a.sweeps && i < m->dirs_count; i++) {
-        if (m->dirs[i].dir != NULL) {
-            flusher_sweep(m->dirs[i].flusher);
-        }
     }
     for (struct replica_observer *o = m->observers; o != NULL; o = o->next) {
         if (o->applied != NULL) {

@@ -73,15 +73,28 @@ struct replica_manager {
     struct hmap preferences_by_name; // the same
 };
 
+// ---- replica_commit.c ----
+enum committer_chore { COMMITTER_CREATE = 1, COMMITTER_REVIEW = 2, COMMITTER_SEAL = 4 }; // see log_journal.h
+struct committer *committer_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
+void committer_destroy(struct committer *c); // after the pools have stopped; NULL allowed
+void committer_want(struct partition *p);    // broker_env.want_flush: joins the directory's group commit
+// p->flushes_served are done. Gives up the queue's reference, unless more were asked for meanwhile.
+void committer_release(struct partition *p);
+void committer_ask(struct committer *c, enum committer_chore chore); // any thread
+
 // replica_manager.c: tables of topic_replicas. `put` takes over a reference and returns the one it replaces.
 struct partition *replica_table_get(const struct hmap *topics, struct uuid topic_id, partition_id index);
 struct partition *replica_table_put(struct hmap *topics, struct partition *p);
 // replica_flush.c
+// What waits for a flush is in the log: the answer must not say that it is not, or a producer would send it
+// once more under a new epoch.
+int16_t flush_error(int err);
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
-void flusher_destroy(struct flusher *f); // after the pools have stopped; NULL allowed
-void flusher_want(struct partition *p);  // broker_env.want_flush: joins the directory's group commit
-void flusher_sweep(struct flusher *f);   // flushes what nobody waits for, on its pool. Any thread
-void flusher_stop(struct flusher *f);    // ends the creation of files, which would delay a stop. Any thread
+void flusher_destroy(struct flusher *f);                   // after the pools have stopped; NULL allowed
+void flusher_take(struct flusher *f, struct partition *p); // from the committer, which gets it back
+void flusher_free_journal(struct flusher *f);              // unless that is under way. Any thread
+void flusher_sweep(struct flusher *f); // flushes what nobody waits for, on its pool. Any thread
+void flusher_stop(struct flusher *f); // ends the freeing of the journal, which would delay a stop. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps
 void replica_take_sync_point(struct partition *p);                          // blocks
 // replica_removal.c

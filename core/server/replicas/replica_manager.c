@@ -20,6 +20,7 @@ static void start_writers(struct replica_manager *m)
     for (struct replica_dir *d = m->dirs; d < m->dirs + m->dirs_count; d++) {
         if (d->dir != NULL) {
             d->flusher = flusher_create(m, d->dir);
+            d->committer = committer_create(m, d->dir, d->flusher);
             d->write_behind = write_behind_create(m->env, d->dir);
         }
     }
@@ -58,7 +59,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
 {
     struct replica_manager *m = mem_zalloc(sizeof *m);
     m->env = env;
-    env->want_flush = flusher_want;
+    env->want_flush = committer_want;
     m->env->traffic = traffic_create(env->loops_count);
     log_tail_counts_init(&m->env->tails, env->loops_count);
     m->aside = replica_aside_create(env->settings->log_dirs_count);
@@ -232,6 +233,7 @@ int replica_manager_close(struct replica_manager *m, broker_epoch epoch, struct 
     replica_placements_fini(m);
     remote_cache_destroy(m->env->remote);
     for (unsigned i = 0; i < m->dirs_count; i++) {
+        committer_destroy(m->dirs[i].committer);
         flusher_destroy(m->dirs[i].flusher);
         write_behind_destroy(m->dirs[i].write_behind);
     }

@@ -6,6 +6,7 @@
 #include "core/server/replicas/disk_stats.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/format/foreign.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_witness.h"
 #include "storage/log/log_future.h"
@@ -193,6 +194,33 @@ static void store(struct dir_recovery *d, struct found_log *f)
     (void)atomic_fetch_add(&m->dirs[d->index].partitions, 1);
 }
 
+static void replay_journal(struct dir_recovery *d)
+{
+    struct log_sink *log = d->m->env->log;
+    const char *path = log_dir_path(d->dir);
+    struct journal_replayed r;
+    struct errmsg why = {""};
+    int err = journal_replay(d->dir, &r, &why);
+    if (r.damage.text[0])
+        log_error(log, "log",
+                  "the journal cannot be read whole; what it lacks comes from other replicas, or is listed "
+                  "as a loss",
+                  "dir=%s reason=\"%s\"", path, r.damage.text);
+    if (r.logs > 0)
+        log_info(log, "log", "replayed the journal", "dir=%s logs=%u bytes=%llu", path, r.logs,
+                 (unsigned long long)r.bytes);
+    if (r.aside_logs > 0)
+        log_warn(log, "log", "set aside records of the journal that do not continue their logs",
+                 "dir=%s logs=%u bytes=%llu reason=\"%s\"", path, r.aside_logs,
+                 (unsigned long long)r.aside_bytes,
+                 r.outdated ? "other software has used the directory since the crash"
+                            : "files were replaced, moved or damaged");
+    if (err != 0) {
+        err_prefix(&why, "cannot replay the journal");
+        fail(d, err, why.text);
+    }
+}
+
 // Opens the logs that no thread has, and hands all of them to the manager.
 static void finish(struct dir_recovery *d, mono_us began)
 {
@@ -207,6 +235,8 @@ static void finish(struct dir_recovery *d, mono_us began)
         }
     }
     mem_free(d->logs);
+    if (!d->failed)
+        replay_journal(d);
     if (d->failed)
         return;
     log_dir_find_losses(d->dir);

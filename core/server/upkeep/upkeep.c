@@ -3,6 +3,7 @@
 //
 // Each kind is a task that pauses for its interval after every run.
 #include "core/server/upkeep/upkeep.h"
+#include "storage/log/log_journal.h"
 #include "storage/log/log_synced.h"
 
 #include <limits.h>
@@ -140,6 +141,15 @@ static void work_sync_notes(struct replica_manager *m)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
             (void)log_synced_sync(m->dirs[i].dir, NULL); // a failure takes the directory offline
+        }
+    }
+}
+
+static void work_journals(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i) && log_journal_seal_is_due(m->dirs[i].dir)) {
+            committer_ask(m->dirs[i].committer, COMMITTER_SEAL);
         }
     }
 }
@@ -282,6 +292,7 @@ static void start_cb(struct node_task *t)
         {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
         {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
+        {LOG_SYNCED_EVERY_MS / 2, NULL, work_journals, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},
         {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},

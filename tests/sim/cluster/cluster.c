@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Making the cluster that a plan describes: hosts, roles, properties, formatted disks.
+#include "storage/log/log_journal.h"
 #include "tests/sim/cluster/cluster.h"
 
 #include <stdio.h>
@@ -123,7 +124,8 @@ void cluster_write_properties(struct sim_node *n)
     if (p->snapshot_bytes) // what snapshots made superfluous goes soon, so that those who lag load one
         strbuf_add_str(b, "metadata.max.retention.ms=1000\n");
     add_number(b, "kraft.log.sync.point.interval.ms", 6000);
-    add_number(b, "kraft.log.scrub.interval.ms", 7000); // several passes in a run
+    add_number(b, "kraft.log.journal.bytes", JOURNAL_BYTES_MIN << p->seed % 3); // so that it wraps and fills
+    add_number(b, "kraft.log.scrub.interval.ms", 7000);                         // several passes in a run
     add_number(b, "log.retention.check.interval.ms", p->tiered ? 1000 : 5000);
     if (p->tiered)
         add_tiering(b, p);

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+// The group commits of one log directory: makes the appends durable that somebody waits for.
+//
+// A partition is queued once, however many appends wait. One job, the committer, takes the whole queue, adds
+// each log to the directory's journal and writes that once. The next group collects meanwhile. A log that the
+// journal does not take goes on to the flusher's lanes.
+//
+// When the journal is half full, the flusher frees it in the background. If that is too slow, the journal
+// takes nothing more and the lanes slow the writers down.
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/config/pools.h"
+#include "core/server/replicas/disk_stats.h"
+#include "core/server/replicas/replica_internal.h"
+#include "storage/log/log_journal.h"
+
+#define CREATE_RETRY_US 10000000 // after the disk had no room for a journal
+
+struct committer {
+    struct replica_manager *manager;
+    struct log_dir *dir;
+    struct flusher *flusher;
+    struct node_pool *pool;
+    struct node_job job;
+    struct mutex lock;  // guards the next three
+    struct list wanted; // partitions, one reference each
+    unsigned chores;    // enum committer_chore
+    bool running;       // the job
+    mono_us create_at;  // not tried before
+};
+
+static void unlock_and_start(struct committer *c)
+{
+    bool was_running = c->running;
+    c->running = true;
+    mutex_unlock(&c->lock);
+    if (!was_running)
+        node_pool_run(c->pool, &c->job);
+}
+
+// Takes over a reference.
+static void enqueue(struct partition *p)
+{
+    struct committer *c = replica_dir_of(p->env, atomic_load(&p->dir))->committer;
+    mutex_lock(&c->lock);
+    list_add_tail(&c->wanted, &p->flush_link);
+    unlock_and_start(c);
+}
+
+void committer_want(struct partition *p)
+{
+    if (atomic_fetch_add(&p->flushes_asked, 1) == 0)
+        enqueue(partition_ref(p));
+}
+
+void committer_release(struct partition *p)
+{
+    unsigned served = p->flushes_served;
+    if (atomic_fetch_sub(&p->flushes_asked, served) > served)
+        enqueue(p);
+    else
+        partition_unref(p);
+}
+
+void committer_ask(struct committer *c, enum committer_chore chore)
+{
+    mutex_lock(&c->lock);
+    c->chores |= chore;
+    unlock_and_start(c);
+}
+
+// ---- the job ----------------------------------------------------------------------------------------------
+static bool create_journal(struct committer *c)
+{
+    struct broker_env *env = c->manager->env;
+    if (log_journal_exists(c->dir))
+        return true;
+    if (env->settings->journal_bytes == 0 || node_clock(env->node) < c->create_at)
+        return false;
+    struct errmsg why = {""};
+    int err = log_journal_create(c->dir, env->settings->journal_bytes, node_random_u64(env->node), &why);
+    if (err != 0 && c->create_at == 0)
+        log_warn(env->log, "log", "synced writes are slower without a journal", "reason=\"%s\"", why.text);
+    if (err != 0)
+        c->create_at = node_clock(env->node) + CREATE_RETRY_US;
+    return err == 0;
+}
+
+static enum journal_step add(const struct committer *c, struct partition *p)
+{
+    p->flushes_served = atomic_load(&p->flushes_asked);
+    mutex_lock(&p->lock);
+    bool is_here = p->log != NULL && plog_dir(p->log) == c->dir; // it may have moved while it was queued
+    enum journal_step step = is_here ? log_journal_add(p->log) : JOURNAL_BYPASS;
+    mutex_unlock(&p->lock);
+    return step;
+}
+
+static void write_group(struct committer *c, struct list *group)
+{
+    struct broker_env *env = c->manager->env;
+    if (list_is_empty(group))
+        return;
+    mono_us began = disk_stats_sync_begin(env);
+    int err = log_journal_write(c->dir, NULL);
+    if (err == ERR_NOTFOUND)
+        err = 0;
+    else
+        disk_stats_sync_end(env, c->dir, began);
+    struct wake_list wl = {.count = 0};
+    for (struct list_node *n; (n = list_pop(group)) != NULL;) {
+        struct partition *p = LIST_ENTRY(n, struct partition, flush_link);
+        mutex_lock(&p->lock);
+        if (p->log != NULL)
+            log_journal_settle(p->log);
+        (void)partition_flush_done_locked(p, flush_error(err), &wl);
+        mutex_unlock(&p->lock);
+        committer_release(p);
+    }
+    wake_list_send(&wl);
+}
+
+static void commit(struct committer *c, struct list *wanted)
+{
+    struct list group;
+    list_init(&group);
+    for (struct list_node *n; (n = list_pop(wanted)) != NULL;) {
+        struct partition *p = LIST_ENTRY(n, struct partition, flush_link);
+        enum journal_step step = add(c, p);
+        if (step == JOURNAL_WRITE_FIRST)
+            write_group(c, &group);
+        if (step == JOURNAL_WRITE_FIRST || (step == JOURNAL_MISSING && create_journal(c)))
+            step = add(c, p);
+        if (step == JOURNAL_ADDED)
+            list_add_tail(&group, n);
+        else
+            flusher_take(c->flusher, p);
+    }
+    write_group(c, &group);
+    if (log_journal_is_filling(c->dir))
+        flusher_free_journal(c->flusher);
+}
+
+// An error takes the directory offline.
+static void do_chores(struct committer *c, unsigned chores)
+{
+    if (chores & COMMITTER_CREATE)
+        (void)create_journal(c);
+    if (chores & COMMITTER_REVIEW)
+        (void)log_journal_review(c->dir, NULL);
+    if (chores & COMMITTER_SEAL)
+        (void)log_journal_seal(c->dir, NULL);
+}
+
+static void run(struct node_job *j)
+{
+    struct committer *c = LIST_ENTRY(j, struct committer, job);
+    mutex_lock(&c->lock);
+    while (c->chores != 0 || !list_is_empty(&c->wanted)) {
+        struct list wanted;
+        unsigned chores = c->chores;
+        list_init(&wanted);
+        list_splice_tail(&wanted, &c->wanted);
+        c->chores = 0;
+        mutex_unlock(&c->lock);
+        do_chores(c, chores);
+        if (!list_is_empty(&wanted))
+            commit(c, &wanted);
+        mutex_lock(&c->lock);
+    }
+    c->running = false;
+    mutex_unlock(&c->lock);
+}
+
+struct committer *committer_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher)
+{
+    struct committer *c = mem_alloc(sizeof *c);
+    *c = (struct committer){.manager = m,
+                            .dir = dir,
+                            .flusher = flusher,
+                            .pool = pool_create(m->env->node, POOL_JOURNAL),
+                            .job.work = run};
+    mutex_init(&c->lock, LOCK_FLUSH_QUEUE);
+    list_init(&c->wanted);
+    return c;
+}
+
+void committer_destroy(struct committer *c)
+{
+    if (c == NULL)
+        return;
+    for (struct list_node *n; (n = list_pop(&c->wanted)) != NULL;)
+        partition_unref(LIST_ENTRY(n, struct partition, flush_link));
+    mutex_fini(&c->lock);
+    mem_free(c);
+}

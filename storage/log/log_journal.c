@@ -1,0 +1,381 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides what a log may commit to the journal, and how much of the journal is still needed.
+//
+// Every log with entries behind the tail is owed the room to void them, so voiding never waits for a flush of
+// other logs.
+#include "storage/log/log_journal.h"
+
+#include "core/base/lock_rank.h"
+#include "core/base/mem.h"
+#include "core/record/batch.h"
+#include "storage/log/journal_ring.h"
+#include "storage/log/log_impl.h"
+#include "storage/small_file.h"
+
+#define ENTRY_BYTES_MAX (256U << 10) // beyond that, writing twice costs more than syncing the segment
+#define ENTRIES_IN_RING_MIN 8        // limits an entry in a small journal
+#define UNUSED_BYTES_MAX 512         // at the end of a lap, in front of a record that voids a log
+#define FREE_JOURNALS_MIN 2          // the disk must have room for this many
+
+static const char readme[] =
+    "The file " JOURNAL_NAME " is Kraft's journal. While it exists, it may hold acknowledged records\n"
+    "that the segments in this directory lack. A clean stop removes it, and this file.\n"
+    "\n"
+    "After a crash, start Kraft 0.4.0 or later on this directory once and stop it cleanly before you:\n"
+    "  - go back to Apache Kafka or to an older release of Kraft, which do not read the journal;\n"
+    "  - move or copy a partition's directory.\n";
+
+struct log_journal {
+    struct mutex lock; // for `ring` and `owed`; held during a write
+    struct journal_ring ring;
+    uint64_t owed;               // at least the bytes for voiding each log that has entries
+    _Atomic uint64_t head, tail; // the ring's, for other threads
+    _Atomic uint64_t unsealed;   // the head, if the last record has entries; else 0
+    uint64_t seen_unsealed;      // by log_journal_seal_is_due
+    atomic_bool pinned;          // a log has gone that needed it, so no space is freed any more
+};
+
+static struct log_journal *journal_of(const struct log_dir *d)
+{
+    return atomic_load(&d->journal);
+}
+
+// ---- the files --------------------------------------------------------------------------------------------
+bool log_journal_exists(const struct log_dir *d)
+{
+    return journal_of(d) != NULL;
+}
+
+// Until the checkpoints are Kraft's, a start would think that other software has run since.
+static int announce(struct log_dir *d, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct manifest_sums sums;
+    int rc = d->used_by_others ? log_dir__write_all(d, true, &sums, msg) : 0;
+    log_dir__path(d, JOURNAL_README_NAME, path);
+    if (rc == 0)
+        rc = small_file_replace(d->fs, path, slice_str(readme), true, msg);
+    log_dir__path(d, MANIFEST_NAME, path);
+    return rc ? rc : small_file_replace(d->fs, path, SLICE_LIT(JOURNAL_TRIPWIRE), true, msg);
+}
+
+static bool has_room_for(struct log_dir *d, uint64_t bytes)
+{
+    uint64_t available = 0;
+    uint64_t total = 0;
+    return !log_dir_is_full(d) && (log_dir_space(d, &available, &total) != 0 ||
+                                   available >= d->keep_free_bytes + FREE_JOURNALS_MIN * bytes);
+}
+
+static int create_files(struct log_dir *d, struct journal_ring *ring, struct journal_header header,
+                        struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, JOURNAL_NAME, path);
+    int rc = journal_ring_create(ring, d->fs, path, header);
+    if (rc)
+        return rc;
+    rc = announce(d, msg);
+    if (rc) {
+        journal_ring_close(ring);
+        (void)log_journal__remove(d, NULL);
+    }
+    return rc;
+}
+
+int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct errmsg *msg)
+{
+    if (log_journal_exists(d))
+        return 0;
+    struct journal_header header = {salt | 1, (bytes / JOURNAL_BLOCK_BYTES - 1) * JOURNAL_BLOCK_BYTES};
+    struct journal_ring ring;
+    int rc = ERR_OFFLINE;
+    if (!log_dir_is_offline(d))
+        rc = has_room_for(d, bytes) ? create_files(d, &ring, header, msg) : ERR_NOSPACE;
+    if (rc) {
+        if (rc != ERR_NOSPACE && rc != ERR_BUSY)
+            log_dir_offline(d, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
+        return err_set(msg, rc, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
+    }
+    struct log_journal *j = mem_alloc(sizeof *j);
+    *j = (struct log_journal){.ring = ring, .head = ring.head, .tail = ring.tail};
+    mutex_init(&j->lock, LOCK_JOURNAL);
+    atomic_store(&d->journal, j);
+    return 0;
+}
+
+// A tripwire without its journal would be damage, so it goes first.
+int log_journal__remove(struct log_dir *d, struct errmsg *msg)
+{
+    static const char *const names[] = {MANIFEST_NAME, JOURNAL_README_NAME, JOURNAL_NAME};
+    char path[LAYOUT_PATH_BYTES];
+    int rc = 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++) {
+        log_dir__path(d, names[i], path);
+        rc = small_file_remove(d->fs, path, msg);
+        if (rc == 0 && (rc = d->fs->ops->sync_dir(d->fs, d->path)) != 0)
+            (void)err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
+    }
+    return rc;
+}
+
+void log_journal__close(struct log_dir *d)
+{
+    struct log_journal *j = atomic_exchange(&d->journal, NULL);
+    if (j == NULL)
+        return;
+    journal_ring_close(&j->ring);
+    mutex_fini(&j->lock);
+    mem_free(j);
+}
+
+// ---- writing ----------------------------------------------------------------------------------------------
+// Under the journal's lock.
+static int write_record(struct log_dir *d, uint64_t tail, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    if (log_dir__has_failed(d))
+        return err_set(msg, ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
+    bool has_entries = journal_ring_has_entries(&j->ring);
+    int rc = journal_ring_write(&j->ring, tail);
+    if (rc) {
+        log_dir__note_failed_sync(d);
+        log_dir_offline(d, "cannot write %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
+        return err_set(msg, ERR_IO, "cannot write %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
+    }
+    atomic_store(&j->head, j->ring.head);
+    atomic_store(&j->tail, j->ring.tail);
+    if (has_entries)
+        atomic_store(&j->unsealed, j->ring.head);
+    return 0;
+}
+
+int log_journal_write(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    if (j == NULL)
+        return ERR_NOTFOUND;
+    mutex_lock(&j->lock);
+    int rc = journal_ring_has_entries(&j->ring) ? write_record(d, j->ring.tail, msg) : ERR_NOTFOUND;
+    mutex_unlock(&j->lock);
+    return rc;
+}
+
+bool log_journal_seal_is_due(struct log_dir *d)
+{
+    struct log_journal *j = journal_of(d);
+    if (j == NULL)
+        return false;
+    uint64_t before = j->seen_unsealed;
+    j->seen_unsealed = atomic_load(&j->unsealed);
+    return before != 0 && before == j->seen_unsealed;
+}
+
+int log_journal_seal(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    mutex_lock(&j->lock);
+    bool moved =
+        !journal_ring_has_entries(&j->ring) && journal_ring_skip_block(&j->ring, j->owed + UNUSED_BYTES_MAX);
+    int rc = moved ? write_record(d, j->ring.tail, msg) : 0;
+    if (moved)
+        atomic_store(&j->unsealed, 0);
+    mutex_unlock(&j->lock);
+    return rc;
+}
+
+// ---- one log ----------------------------------------------------------------------------------------------
+static struct journal_entry entry_of(const struct partition_log *log, enum journal_entry_kind kind)
+{
+    return (struct journal_entry){.kind = kind,
+                                  .topic = slice_str(log->topic),
+                                  .partition = log->partition,
+                                  .topic_id = log->topic_id,
+                                  .epoch_before = -1};
+}
+
+static uint64_t bytes_to_void(const struct partition_log *log)
+{
+    return JOURNAL_RECORD_HEADER_BYTES + JOURNAL_ENTRY_HEADER_BYTES + strlen(log->topic);
+}
+
+static bool has_entries(const struct log_journal *j, const struct partition_log *log)
+{
+    return atomic_load(&log->journaled.last) >= atomic_load(&j->tail);
+}
+
+bool log_journal_is_needed_by(const struct partition_log *log)
+{
+    return atomic_load(&log->journaled.needed_from) != 0;
+}
+
+// Whether a crash can do no more to the log than shorten it, and not to below its start.
+static bool may_commit(const struct partition_log *log, log_offset from)
+{
+    const struct segment *s = plog__active(log);
+    return s->base <= from && !s->cut_unsynced && !log->future && !log->no_producers &&
+           !uuid_is_zero(log->topic_id) && plog_start_offset(log) <= plog_recovery_point(log);
+}
+
+static bool copy_batches(struct partition_log *log, log_offset from, uint64_t pos, uint8_t *to)
+{
+    struct segment *s = plog__active(log);
+    struct plog_range range = {.pos = pos, .len = s->size - pos};
+    if (plog__open(log, s, &range.file, NULL) != 0)
+        return false;
+    log_offset end = -1;
+    bool copied = plog_range_copy(&range, to) == 0 &&
+                  journal_batches_are_sound(slice_of(to, range.len), &end) && batch_base_offset(to) == from &&
+                  end == plog_end_offset(log);
+    plog_range_release(&range);
+    return copied;
+}
+
+// Under the journal's lock.
+static enum journal_step add_entry(struct log_journal *j, struct partition_log *log, log_offset from,
+                                   uint64_t pos)
+{
+    const struct segment *s = plog__active(log);
+    struct journal_entry e = entry_of(log, log->metadata_unsynced ? JOURNAL_FIRST_BATCHES : JOURNAL_BATCHES);
+    e.epoch_before = epoch_cache_at(&log->loaded->epochs, from - 1);
+    e.batches.len = s->size - pos;
+    uint64_t owed = j->owed + (has_entries(j, log) ? 0 : bytes_to_void(log));
+    uint8_t *at;
+    int rc = journal_ring_reserve(&j->ring, journal_entry_bytes(&e), owed + UNUSED_BYTES_MAX, &at);
+    if (rc == ERR_AGAIN)
+        return JOURNAL_WRITE_FIRST;
+    if (rc || !copy_batches(log, from, pos, journal_entry_encode(&e, at)))
+        return JOURNAL_BYPASS;
+    journal_ring_add(&j->ring, journal_entry_bytes(&e));
+    j->owed = owed;
+    if (!log_journal_is_needed_by(log))
+        atomic_store(&log->journaled.needed_from, j->ring.head);
+    atomic_store(&log->journaled.last, j->ring.open);
+    struct journaled_offsets *o = &log->loaded->journaled;
+    *o = (struct journaled_offsets){
+        .end = plog_end_offset(log), .written = o->written, .segment = s->base, .pos = s->size};
+    return JOURNAL_ADDED;
+}
+
+enum journal_step log_journal_add(struct partition_log *log)
+{
+    const struct segment *s = plog__active(log);
+    if (s == NULL || log_dir_is_offline(log->dir))
+        return JOURNAL_BYPASS;
+    const struct journaled_offsets *o = &log->loaded->journaled;
+    bool continues = o->end > plog_recovery_point(log);
+    log_offset from = continues ? o->end : plog_recovery_point(log);
+    if (from >= plog_end_offset(log))
+        return JOURNAL_ADDED;
+    uint64_t pos = continues && o->segment == s->base ? o->pos : s->synced;
+    if (!may_commit(log, from) || pos >= s->size || s->size - pos > ENTRY_BYTES_MAX)
+        return JOURNAL_BYPASS;
+    struct log_journal *j = journal_of(log->dir);
+    if (j == NULL)
+        return JOURNAL_MISSING;
+    if (s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
+        return JOURNAL_BYPASS;
+    mutex_lock(&j->lock);
+    enum journal_step step = add_entry(j, log, from, pos);
+    mutex_unlock(&j->lock);
+    return step;
+}
+
+void log_journal_settle(struct partition_log *log)
+{
+    struct log_loaded *l = log->loaded;
+    if (l == NULL || l->journaled.written == l->journaled.end ||
+        atomic_load(&log->journaled.last) >= log_journal__position(log->dir))
+        return;
+    l->journaled.written = l->journaled.end;
+    if (l->journaled.written >= plog_end_offset(log))
+        l->unflushed_since = -1;
+    log_synced__note(log);
+}
+
+uint64_t log_journal__position(const struct log_dir *d)
+{
+    const struct log_journal *j = journal_of(d);
+    return j ? atomic_load(&j->head) : 0;
+}
+
+void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered)
+{
+    if (plog_recovery_point(log) >= log->loaded->journaled.end)
+        atomic_store(&log->journaled.needed_from, 0);
+    else if (covered && began > atomic_load(&log->journaled.needed_from))
+        atomic_store(&log->journaled.needed_from, began);
+}
+
+int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
+{
+    return log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
+}
+
+int log_journal__void(struct partition_log *log, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(log->dir);
+    if (log->loaded)
+        log->loaded->journaled = (struct journaled_offsets){0};
+    int rc = 0;
+    if (j != NULL && has_entries(j, log)) {
+        struct journal_entry e = entry_of(log, JOURNAL_END);
+        uint8_t *at = NULL;
+        mutex_lock(&j->lock);
+        while (rc == 0 && journal_ring_reserve(&j->ring, journal_entry_bytes(&e), 0, &at) == ERR_AGAIN)
+            rc = write_record(log->dir, j->ring.tail, msg);
+        if (rc == 0) {
+            MUST(at != NULL);
+            (void)journal_entry_encode(&e, at);
+            journal_ring_add(&j->ring, journal_entry_bytes(&e));
+            rc = write_record(log->dir, j->ring.tail, msg);
+        }
+        mutex_unlock(&j->lock);
+    }
+    atomic_store(&log->journaled.needed_from, 0);
+    atomic_store(&log->journaled.last, 0);
+    return rc;
+}
+
+void log_journal__detach(struct partition_log *log)
+{
+    if (log_journal_is_needed_by(log))
+        atomic_store(&journal_of(log->dir)->pinned, true);
+}
+
+// ---- freeing ----------------------------------------------------------------------------------------------
+bool log_journal_is_filling(const struct log_dir *d)
+{
+    struct log_journal *j = journal_of(d);
+    if (j == NULL || atomic_load(&j->pinned) || log_dir__has_failed(d))
+        return false;
+    return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
+}
+
+// Only the committer adds entries, so no log comes to need the journal meanwhile.
+int log_journal_review(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    uint64_t tail = atomic_load(&j->head);
+    mutex_lock(&d->mutex);
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        uint64_t from = atomic_load(&LIST_ENTRY(it, struct partition_log, link)->journaled.needed_from);
+        tail = from != 0 && from < tail ? from : tail;
+    }
+    uint64_t owed = 0;
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        const struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        owed += atomic_load(&log->journaled.last) >= tail ? bytes_to_void(log) : 0;
+    }
+    bool frees = tail > atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES && !atomic_load(&j->pinned);
+    mutex_unlock(&d->mutex);
+    if (!frees)
+        return 0;
+    mutex_lock(&j->lock);
+    int rc = write_record(d, tail, msg);
+    j->owed = owed;
+    mutex_unlock(&j->lock);
+    return rc;
+}

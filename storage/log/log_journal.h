@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// A log directory's journal: one sequential write makes the small appends of many logs durable.
+//
+// A commit copies what a log has appended into the journal, and leaves the segment in the page cache. The log
+// then relies on the journal until it is flushed. After a crash, journal_replay.h appends what the segments
+// lack. Three rules make that enough:
+//  - A log commits here only while its files can lack no more than an end: not between a cut and its sync.
+//  - Before its files go, and after a truncation, a log voids its entries.
+//  - Neither its first segment nor its stored start passes its recovery point while it relies on the journal.
+//
+// One thread at a time, the committer, calls the functions that do not say otherwise.
+#ifndef KRAFT_STORAGE_LOG_JOURNAL_H
+#define KRAFT_STORAGE_LOG_JOURNAL_H
+
+#include "storage/log/log.h"
+
+#define JOURNAL_NAME ".kraft-journal"
+#define JOURNAL_README_NAME "kraft-journal.txt"
+#define JOURNAL_BYTES_MIN (64U << 10)
+#define JOURNAL_BYTES_MAX (1U << 30)
+
+// Creates the journal, if there is none. `salt` is random. ERR_NOSPACE and ERR_BUSY leave the directory
+// without one; any other error takes it offline. Slow.
+int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct errmsg *msg);
+bool log_journal_exists(const struct log_dir *d); // any thread
+
+enum journal_step {
+    JOURNAL_ADDED,       // all of the log is durable after log_journal_write
+    JOURNAL_WRITE_FIRST, // the next write has no room for it
+    JOURNAL_MISSING,     // it could commit here if there were a journal
+    JOURNAL_BYPASS,      // the log must be flushed: it has too much, or the journal is full
+};
+// Copies what the log has appended since its last commit into the next write. Owner's lock.
+enum journal_step log_journal_add(struct partition_log *log);
+// Writes and syncs what was added. ERR_NOTFOUND: nothing was. Any other error takes the directory offline.
+// Slow.
+int log_journal_write(struct log_dir *d, struct errmsg *msg);
+// Raises plog_durable_offset if the log's last entry is written. Owner's lock.
+void log_journal_settle(struct partition_log *log);
+
+// Whether more than half of the journal is in use. To free it, flush the logs that rely on it and review it.
+bool log_journal_is_filling(const struct log_dir *d);
+bool log_journal_is_needed_by(const struct partition_log *log); // no lock
+int log_journal_review(struct log_dir *d, struct errmsg *msg);  // slow
+
+// Recovery takes a bad last write for an unfinished one. So once the journal is idle, an empty record in the
+// next block shows that the write was complete. Call the first at intervals, from one thread.
+bool log_journal_seal_is_due(struct log_dir *d);
+int log_journal_seal(struct log_dir *d, struct errmsg *msg); // slow
+
+// ---- inside storage/log -----------------------------------------------------------------------------------
+// A log's part. Positions are those of storage/format/journal_record.h, and 0 stands for none.
+struct journaled {
+    _Atomic uint64_t needed_from; // at or before its first entry above the recovery point
+    _Atomic uint64_t last;        // of the record with its last entry
+};
+// The same for a loaded log.
+struct journaled_offsets {
+    log_offset end;     // of its last entry
+    log_offset written; // the same, once that is durable
+    log_offset segment; // base offset of the one that has the entry's batches
+    uint64_t pos;       // in it, behind them
+};
+
+// Under the log's lock.
+uint64_t log_journal__position(const struct log_dir *d); // that no later entry is in front of
+// A flush that began at that position has ended. `covered`: it took all that the log had added by then.
+void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
+// Flushes a log that relies on the journal. `lock` is as in log_prepare.h, or NULL. Slow.
+int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
+// Durably voids the log's entries, whether or not it still needs them. Slow.
+int log_journal__void(struct partition_log *log, struct errmsg *msg);
+void log_journal__detach(struct partition_log *log);
+
+// Older releases delete the manifest when they start. So a journal puts this in its place, and is replayed
+// only if that is still there.
+#define JOURNAL_TRIPWIRE "This directory has a journal: see " JOURNAL_README_NAME "\n"
+// Removes the files, once the segments have everything.
+int log_journal__remove(struct log_dir *d, struct errmsg *msg);
+void log_journal__close(struct log_dir *d);
+
+#endif
