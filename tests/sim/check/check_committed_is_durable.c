@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // committed-is-durable: when a controller applies a batch, a crash of every machine at that moment would
 // leave it on the disks of a majority of the voters; when a topic that flushes answers, on that of its
-// broker.
+// broker, in a segment or in the journal.
 //
 // It looks at the disks themselves, so that a sync that is forgotten is seen without a crash that falls into
 // the right moment.
@@ -10,6 +10,7 @@
 #include "core/record/batch.h"
 #include "raft/quorum_impl.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/disk_journal.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
@@ -110,16 +111,12 @@ static void changed(void *state, struct sim_node *n, unsigned what)
 }
 
 // ---- partitions -----------------------------------------------------------------------------------------
-// A file beside the log without which its records would not be found again.
-static void check_side(struct disks *d, const struct sim_note *n, const struct sim_node *node,
-                       const char *dir, const char *name)
+static bool is_durable(const struct vfs_faulty *disk, const char *dir, const char *name)
 {
     char path[400];
     (void)snprintf(path, sizeof path, "%s/%s", dir, name);
-    struct slice is = vfs_faulty_peek(world_host_disk(node->host), path, false);
-    if (!slice_is_null(is) && !slice_equal(is, vfs_faulty_peek(world_host_disk(node->host), path, true)))
-        sim_fail(d->sim, NAME, "%s-%d flushes before it answers, but a crash of node %d would lose its %s",
-                 n->topic, n->partition, node->id, name);
+    struct slice is = vfs_faulty_peek(disk, path, false);
+    return slice_is_null(is) || slice_equal(is, vfs_faulty_peek(disk, path, true));
 }
 
 static void check_replica(struct disks *d, const struct sim_note *n, const struct sim_node *node)
@@ -133,6 +130,14 @@ static void check_replica(struct disks *d, const struct sim_note *n, const struc
         if (slice_is_null(is))
             continue; // in another directory, or deleted since
         struct slice kept = disk_log_find(disk, dir, n->offset, true, &durable);
+        bool has_id = is_durable(disk, dir, "partition.metadata");
+        if (!slice_equal(is, kept) || !has_id) {
+            struct disk_journal_log log = {n->topic, n->partition, n->topic_id};
+            struct disk_journal_find j = disk_journal_find(disk, format_dir_path(i), log, n->offset);
+            if (!slice_is_null(j.batch) && j.from <= disk_log_durable_end(disk, dir, n->offset))
+                kept = j.batch;
+            has_id |= j.founds_log;
+        }
         if (slice_is_null(kept) || !slice_equal(is, kept))
             sim_fail(
                 d->sim, NAME,
@@ -140,7 +145,10 @@ static void check_replica(struct disks *d, const struct sim_note *n, const struc
                 "acknowledged",
                 n->topic, n->partition, node->id, (long long)n->offset);
         d->partition = durable;
-        check_side(d, n, node, dir, "partition.metadata");
+        if (!has_id)
+            sim_fail(d->sim, NAME,
+                     "%s-%d flushes before it answers, but a crash of node %d would lose its topic id",
+                     n->topic, n->partition, node->id);
         return;
     }
 }

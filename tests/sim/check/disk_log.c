@@ -82,6 +82,17 @@ struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_o
     return SLICE_NULL;
 }
 
+log_offset disk_log_durable_end(const struct vfs_faulty *disk, const char *dir, log_offset offset)
+{
+    struct pick p = {.base = -1, .offset = offset};
+    struct slice file = pick_segment(disk, dir, true, &p);
+    log_offset end = p.base < 0 ? 0 : p.base;
+    size_t pos = 0;
+    for (struct slice b; !slice_is_null(b = batch_at(file, pos)); pos += b.len)
+        end = batch_next_offset(b.data);
+    return end;
+}
+
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size)
 {
     char id[UUID_TEXT_BYTES], path[1024];

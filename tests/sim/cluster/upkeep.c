@@ -18,7 +18,7 @@ static bool is_overdue(const struct partition *p, time_ms wall)
     const struct partition_log *log = p ? p->log : NULL;
     const struct log_loaded *l = log && !log_dir_is_offline(plog_dir(log)) ? log->loaded : NULL;
     return l && l->count > 0 && log->config->flush_ms != INT64_MAX && l->unflushed_since > 0 &&
-           plog_end_offset(log) > plog_recovery_point(log) &&
+           plog_end_offset(log) > plog_durable_offset(log) &&
            wall - l->unflushed_since > log->config->flush_ms;
 }
 

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// Follows the durable records of a journal from its tail. It shares only the format with the product.
+#include "tests/sim/check/disk_journal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include "core/base/assert.h"
+#include "core/record/batch.h"
+#include "storage/format/journal_record.h"
+#include "storage/log/log_journal.h"
+
+#define PATH_BYTES 160
+
+struct search {
+    struct disk_journal_log log;
+    log_offset offset;
+    log_offset from, end; // of the log's entries that follow each other up to here; -1: none
+    bool first;           // no entry of the log counts so far
+    struct disk_journal_find found;
+};
+
+static struct slice durable_file(const struct vfs_faulty *disk, const char *root, const char *name)
+{
+    char path[PATH_BYTES];
+    (void)snprintf(path, sizeof path, "%s/%s", root, name);
+    return vfs_faulty_peek(disk, path, true);
+}
+
+static void take_entry(struct search *s, const struct journal_entry *e)
+{
+    if (e->partition != s->log.partition || !slice_equal_str(e->topic, s->log.topic))
+        return;
+    if (e->kind == JOURNAL_END || !uuid_equal(e->topic_id, s->log.topic_id)) {
+        s->found = (struct disk_journal_find){.batch = SLICE_NULL};
+        s->end = -1;
+        s->first = true;
+        return;
+    }
+    s->found.founds_log |= s->first && e->kind == JOURNAL_FIRST_BATCHES;
+    s->first = false;
+    for (struct batch_iter it = batch_iter_of(e->batches); batch_iter_next(&it);) {
+        if (batch_base_offset(it.batch) != s->end)
+            s->from = batch_base_offset(it.batch);
+        s->end = batch_next_offset(it.batch);
+        if (batch_base_offset(it.batch) <= s->offset && s->offset < s->end && slice_is_null(s->found.batch)) {
+            s->found.batch = slice_of(it.batch, it.size);
+            s->found.from = s->from;
+        }
+    }
+}
+
+static int by_position(const void *a, const void *b)
+{
+    const struct journal_record *x = a;
+    const struct journal_record *y = b;
+    return (x->pos > y->pos) - (x->pos < y->pos);
+}
+
+struct disk_journal_find disk_journal_find(const struct vfs_faulty *disk, const char *root,
+                                           struct disk_journal_log log, log_offset offset)
+{
+    struct search s = {.log = log, .offset = offset, .end = -1, .first = true, .found.batch = SLICE_NULL};
+    struct slice file = durable_file(disk, root, JOURNAL_NAME);
+    struct journal_header header;
+    if (!journal_header_decode(file, &header) ||
+        !slice_equal_str(durable_file(disk, root, ".kraft-manifest"), JOURNAL_TRIPWIRE))
+        return s.found;
+    struct slice ring = slice_of(file.data + JOURNAL_BLOCK_BYTES, file.len - JOURNAL_BLOCK_BYTES);
+    struct journal_record *records = malloc((ring.len / JOURNAL_RECORD_HEADER_BYTES + 1) * sizeof *records);
+    MUST(records != NULL);
+    size_t count = 0;
+    for (size_t at = 0; journal_record_find(header, ring, &at, &records[count]);)
+        count++;
+    qsort(records, count, sizeof *records, by_position);
+    uint64_t next = count > 0 ? records[count - 1].tail : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (records[i].follows != next)
+            continue;
+        next = journal_record_end(&records[i]);
+        for (struct journal_entry e; journal_entry_next(&records[i].entries, &e);)
+            take_entry(&s, &e);
+    }
+    free(records);
+    return s.found;
+}
