@@ -195,6 +195,10 @@ PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
 PROBLEM(DAMAGED_REPLICAS, "damaged_replicas", WARNING, "brokers",
     "a replica on broker {node} is damaged and awaits repair", "{count} replicas are damaged and await repair",
     "keep the other replicas running until it is repaired, and check the disk")
+PROBLEM(JOURNAL_DAMAGED, "journal_damaged", WARNING, "disks",
+    "a journal of broker {node} was damaged or deleted", "{count} journals were damaged or deleted",
+    "'kraft-admin losses' lists what no replica could make up for. Check the disk and what deletes files on it; "
+    "the warning ends when the broker restarts")
 PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",

@@ -15,7 +15,8 @@
 struct journal_found {
     uint8_t *bytes; // the file
     time_ms written_at;
-    bool outdated; // other software has run since, or Kraft died while it created or removed the journal
+    bool unreadable; // a part of it, which may have had the last records
+    bool outdated;   // other software has run since, or Kraft died while it created or removed the journal
     struct journal_scan scan;
 };
 
@@ -32,7 +33,7 @@ static int read_file(struct log_dir *d, const char *path, struct journal_found *
     size_t size = st.size < JOURNAL_BYTES_MAX ? st.size : JOURNAL_BYTES_MAX;
     f->written_at = st.mtime;
     f->bytes = mem_alloc(size + 1);
-    rc = log_salvage_read(file, f->bytes, size, 0, len);
+    rc = log_salvage_read(file, f->bytes, size, 0, len, &f->unreadable);
     vfs_file_unref(file);
     return rc;
 }
@@ -91,6 +92,8 @@ int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg)
     journal_scan_init(&f->scan, slice_of(f->bytes, len));
     if (rc)
         (void)err_set(&f->scan.damage, rc, "it was deleted");
+    if (f->unreadable)
+        (void)err_set(&f->scan.damage, ERR_IO, "a part of it cannot be read");
     return f->outdated ? 0 : put_back_directories(d, msg);
 }
 
@@ -294,8 +297,10 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
         return 0;
     if (!f->outdated)
         out->damage = f->scan.damage;
-    if (out->damage.text[0])
+    if (out->damage.text[0]) {
         log_synced__distrust_promises(d);
+        atomic_store(&d->journal_was_damaged, true);
+    }
     int rc = replay_all(d, out, msg);
     if (rc == 0)
         rc = sync_logs(d, msg);

@@ -81,6 +81,19 @@ static uint64_t end_of_lap(const struct journal_ring *r, uint64_t pos)
     return round_down(pos, r->header.ring_bytes) + r->header.ring_bytes;
 }
 
+int journal_ring_renew(struct journal_ring *r, const char *path)
+{
+    struct journal_ring fresh;
+    int rc = journal_ring_create(&fresh, r->file->fs, path, r->header);
+    if (rc)
+        return rc;
+    fresh.head = fresh.tail = end_of_lap(r, r->open);
+    open_record(&fresh, fresh.head);
+    journal_ring_close(r);
+    *r = fresh;
+    return 0;
+}
+
 int journal_ring_reserve(struct journal_ring *r, size_t bytes, uint64_t spare, uint8_t **out)
 {
     bool wraps = r->added + bytes > end_of_lap(r, r->open);

@@ -342,6 +342,14 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     return 0;
 }
 
+static bool has_journal_file(struct log_dir *d)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    log_dir__path(d, JOURNAL_NAME, path);
+    return d->fs->ops->stat(d->fs, path, &st) != ERR_NOTFOUND;
+}
+
 // *armed: the tripwire of a journal is in its place, and stays.
 static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bool *armed, struct errmsg *msg)
 {
@@ -354,7 +362,8 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bo
         return 0;
     if (rc == ERR_IO) { // the logs tell the same, only more slowly
         (void)err_set(&d->warning, rc, "%s", why.text);
-        return small_file_remove(d->fs, path, msg);
+        *armed = !d->was_clean && has_journal_file(d); // an older release would have removed the tripwire
+        return *armed ? 0 : small_file_remove(d->fs, path, msg);
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
@@ -525,7 +534,7 @@ void log_dir__note_closed(struct log_dir *d, const struct partition_log *log, bo
         s->damaged = atomic_load(&log->damaged);
         s->changed |= log->changed;
         s->topic_id = log->topic_id;
-        s->start = plog__load(&log->start);
+        s->start = good ? plog__load(&log->start) : log_journal__cap_start(log, plog__load(&log->start));
         s->first_base = plog__load(&log->first_base);
         s->proven_first = plog__load(&log->proven_first);
         s->proven_start = plog__load(&log->proven_start);

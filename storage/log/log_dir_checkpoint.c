@@ -239,9 +239,7 @@ static void collect(struct log_dir *d, struct texts *t)
                                     .proven_start = plog__load(&log->proven_start),
                                     .first_base = plog__load(&log->first_base)};
         log_offset ceiling = plog__load(&log->start_ceiling); // read last, because it is stored first
-        now.start = now.start < ceiling ? now.start : ceiling;
-        if (log_journal_is_needed_by(log) && now.start > plog__load(&log->recovery))
-            now.start = plog__load(&log->recovery);
+        now.start = log_journal__cap_start(log, now.start < ceiling ? now.start : ceiling);
         log->recovery_pending = now.recovery;
         add(t, log->topic, log->partition, &now);
     }

@@ -10,6 +10,7 @@
 #include "core/record/batch.h"
 #include "storage/log/journal_ring.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_presence.h"
 #include "storage/small_file.h"
 
 #define ENTRY_BYTES_MAX (256U << 10) // beyond that, writing twice costs more than syncing the segment
@@ -33,6 +34,7 @@ struct log_journal {
     _Atomic uint64_t unsealed;   // the head, if the last record has entries; else 0
     uint64_t seen_unsealed;      // by log_journal_seal_is_due
     atomic_bool pinned;          // a log has gone that needed it, so no space is freed any more
+    bool lacks_files;            // so it takes no entries; for the committer
 };
 
 static struct log_journal *journal_of(const struct log_dir *d)
@@ -102,6 +104,55 @@ int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct 
     mutex_init(&j->lock, LOCK_JOURNAL);
     atomic_store(&d->journal, j);
     return 0;
+}
+
+static bool lacks_file(struct log_dir *d, const char *name, uint64_t size)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    log_dir__path(d, name, path);
+    int rc = d->fs->ops->stat(d->fs, path, &st);
+    return rc == ERR_NOTFOUND || (rc == 0 && st.size != size);
+}
+
+bool log_journal_check_files(struct log_dir *d)
+{
+    struct log_journal *j = journal_of(d);
+    if (lacks_file(d, JOURNAL_NAME, JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes) ||
+        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE))) {
+        j->lacks_files = true;
+        atomic_store(&d->journal_was_damaged, true);
+    }
+    return !j->lacks_files;
+}
+
+bool log_journal_was_damaged(const struct log_dir *d)
+{
+    return atomic_load(&d->journal_was_damaged);
+}
+
+// No log needs the old ones. Without room the journal stays out of use.
+static int renew_files(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, JOURNAL_NAME, path);
+    if (log_dir_is_offline(d) || !log_dir__is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
+        return 0;
+    mutex_lock(&j->lock);
+    int rc = journal_ring_renew(&j->ring, path);
+    if (rc == 0) {
+        atomic_store(&j->head, j->ring.head);
+        atomic_store(&j->tail, j->ring.tail);
+        j->owed = 0;
+    }
+    mutex_unlock(&j->lock);
+    if (rc == 0)
+        rc = announce(d, msg);
+    j->lacks_files = rc != 0;
+    if (rc && rc != ERR_NOSPACE && rc != ERR_BUSY)
+        log_dir_offline(d, "cannot create %s: %s", path, err_text(rc));
+    return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
 }
 
 // A tripwire without its journal would be damage, so it goes first.
@@ -209,6 +260,12 @@ bool log_journal_is_needed_by(const struct partition_log *log)
     return atomic_load(&log->journaled.needed_from) != 0;
 }
 
+log_offset log_journal__cap_start(const struct partition_log *log, log_offset start)
+{
+    return log_journal_is_needed_by(log) && start > plog_recovery_point(log) ? plog_recovery_point(log)
+                                                                             : start;
+}
+
 // Whether a crash can do no more to the log than shorten it, and not to below its start.
 static bool may_commit(const struct partition_log *log, log_offset from)
 {
@@ -273,7 +330,7 @@ enum journal_step log_journal_add(struct partition_log *log)
     struct log_journal *j = journal_of(log->dir);
     if (j == NULL)
         return JOURNAL_MISSING;
-    if (s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
+    if (j->lacks_files || s->size - pos > j->ring.header.ring_bytes / ENTRIES_IN_RING_MIN)
         return JOURNAL_BYPASS;
     mutex_lock(&j->lock);
     enum journal_step step = add_entry(j, log, from, pos);
@@ -357,11 +414,13 @@ int log_journal_review(struct log_dir *d, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(d);
     uint64_t tail = atomic_load(&j->head);
+    bool is_needed = false;
     mutex_lock(&d->mutex);
     LIST_FOR_EACH(it, &d->logs)
     {
         uint64_t from = atomic_load(&LIST_ENTRY(it, struct partition_log, link)->journaled.needed_from);
         tail = from != 0 && from < tail ? from : tail;
+        is_needed |= from != 0;
     }
     uint64_t owed = 0;
     LIST_FOR_EACH(it, &d->logs)
@@ -370,7 +429,10 @@ int log_journal_review(struct log_dir *d, struct errmsg *msg)
         owed += atomic_load(&log->journaled.last) >= tail ? bytes_to_void(log) : 0;
     }
     bool frees = tail > atomic_load(&j->tail) + JOURNAL_BLOCK_BYTES && !atomic_load(&j->pinned);
+    is_needed |= atomic_load(&j->pinned);
     mutex_unlock(&d->mutex);
+    if (j->lacks_files)
+        return is_needed ? 0 : renew_files(d, msg);
     if (!frees)
         return 0;
     mutex_lock(&j->lock);

@@ -43,6 +43,12 @@ bool log_journal_is_filling(const struct log_dir *d);
 bool log_journal_is_needed_by(const struct partition_log *log); // no lock
 int log_journal_review(struct log_dir *d, struct errmsg *msg);  // slow
 
+// False: one of its files was deleted or cut. The journal then takes nothing until it is freed, and the
+// review makes it anew. Call it at intervals. Slow.
+bool log_journal_check_files(struct log_dir *d);
+// Whether that has happened since the directory was opened, or the replay has found damage. Any thread.
+bool log_journal_was_damaged(const struct log_dir *d);
+
 // Recovery takes a bad last write for an unfinished one. So once the journal is idle, an empty record in the
 // next block shows that the write was complete. Call the first at intervals, from one thread.
 bool log_journal_seal_is_due(struct log_dir *d);
@@ -61,6 +67,9 @@ struct journaled_offsets {
     log_offset segment; // base offset of the one that has the entry's batches
     uint64_t pos;       // in it, behind them
 };
+
+// The most of `start` that a checkpoint may store before the log is flushed. No lock.
+log_offset log_journal__cap_start(const struct partition_log *log, log_offset start);
 
 // Under the log's lock.
 uint64_t log_journal__position(const struct log_dir *d); // that no later entry is in front of

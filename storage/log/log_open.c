@@ -495,9 +495,15 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     char name[300];
     (void)snprintf(name, sizeof(name), "%s-%d", log->topic, (int)log->partition);
     bool on_disk = log->on_disk;
-    // A stray is kept, and the source of a move counts until it is renamed. A failure takes `d` offline.
-    if (!durable || log_journal__flush(log, NULL, NULL) == 0)
-        (void)log_journal__void(log, NULL);
+    // A stray is kept, and the source of a move counts until it is renamed.
+    int rc = durable ? log_journal__flush(log, NULL, msg) : 0;
+    if (rc == 0)
+        rc = log_journal__void(log, msg);
+    if (rc) { // a replay would bring the log back, so it stays
+        log_dir_offline(d, "cannot remove %s: %s", name, err_text(rc));
+        plog_drop(log);
+        return rc;
+    }
     log_witness__remove(log);
     log_synced__remove(log);
     log_dir__detach(d, log);

@@ -46,7 +46,8 @@ static int free_name(const struct salvage_args *a, const char *stem, char *name,
     return ERR_EXISTS;
 }
 
-int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got)
+int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got,
+                     bool *unreadable)
 {
     int rc = file->fs->ops->pread(file, buf, len, pos, got);
     if (rc != ERR_IO)
@@ -54,8 +55,10 @@ int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t p
     for (size_t done = 0, piece = 0; done < len; done += piece) {
         piece = SECTOR_BYTES - (pos + done) % SECTOR_BYTES;
         piece = piece < len - done ? piece : len - done;
-        if (file->fs->ops->pread(file, buf + done, piece, pos + done, got) != 0 || *got < piece)
+        if (file->fs->ops->pread(file, buf + done, piece, pos + done, got) != 0 || *got < piece) {
             memset(buf + done, 0, piece);
+            *unreadable = true;
+        }
     }
     *got = len;
     return 0;
@@ -73,7 +76,7 @@ int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const 
     *zeros = true;
     for (uint64_t pos = begin; pos < end && rc == 0;) {
         size_t want = end - pos < COPY_BYTES ? (size_t)(end - pos) : COPY_BYTES, got = 0;
-        rc = log_salvage_read(from, buf, want, pos, &got);
+        rc = log_salvage_read(from, buf, want, pos, &got, &(bool){false});
         if (rc || got == 0)
             break;
         for (size_t i = 0; i < got && *zeros; i++)

@@ -23,8 +23,9 @@ struct salvage {
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };
 
-// Reads like pread, but sectors that cannot be read become zeros.
-int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got);
+// Reads like pread, but sectors that cannot be read become zeros and set *unreadable.
+int log_salvage_read(struct vfs_file *file, uint8_t *buf, size_t len, uint64_t pos, size_t *got,
+                     bool *unreadable);
 // Copies bytes [begin, end) durably to the new file `to` in `dir`. No file is left after an error, or if they
 // are all zeros.
 int log_salvage_copy(struct vfs_file *from, uint64_t begin, uint64_t end, const char *dir, const char *to,

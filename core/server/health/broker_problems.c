@@ -13,6 +13,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/file_watch.h"
+#include "storage/log/log_journal.h"
 
 #define SMALLEST_BATCH_BYTES (BATCH_HEADER_BYTES + 7) // with one record that has no key and no value
 
@@ -39,6 +40,14 @@ static void examine_found_files(struct problems *list, struct broker *b)
         bytes += replica_aside_bytes(b->replicas, dir, ASIDE_FOUND);
     if (bytes > 0)
         problems_add(list, PROBLEM_FILES_REPLACED, OF_NODE(b->settings.id), "%lld bytes", (long long)bytes);
+}
+
+static void examine_journals(struct problems *list, struct broker *b)
+{
+    for (unsigned i = 0; i < replica_manager_dirs(b->replicas); i++)
+        if (replica_manager_dir_is_online(b->replicas, i) && log_journal_was_damaged(b->env.dirs[i].dir))
+            problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s",
+                         replica_manager_dir_path(b->replicas, i));
 }
 
 static void examine_batch_limit(struct problems *list, struct broker *b, const struct image *image,
@@ -126,6 +135,7 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     examine_damage(list, b, image);
     file_watch_list(b->replicas, add_deleted_files, &(struct file_examination){list, image, b->settings.id});
     examine_found_files(list, b);
+    examine_journals(list, b);
     examine_access(list, b, image);
     problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;

@@ -27,6 +27,7 @@ struct committer {
     unsigned chores;    // enum committer_chore
     bool running;       // the job
     mono_us create_at;  // not tried before
+    bool lacks_files;   // the journal did at the last check
 };
 
 static void unlock_and_start(struct committer *c)
@@ -141,6 +142,17 @@ static void commit(struct committer *c, struct list *wanted)
         flusher_free_journal(c->flusher);
 }
 
+static void check_files(struct committer *c)
+{
+    bool lacked_files = c->lacks_files;
+    c->lacks_files = !log_journal_check_files(c->dir);
+    if (c->lacks_files && !lacked_files)
+        log_warn(c->manager->env->log, "log", "a file of the journal was deleted; syncing the logs instead",
+                 "dir=%s", log_dir_path(c->dir));
+    if (c->lacks_files)
+        flusher_free_journal(c->flusher);
+}
+
 // An error takes the directory offline.
 static void do_chores(struct committer *c, unsigned chores)
 {
@@ -148,6 +160,8 @@ static void do_chores(struct committer *c, unsigned chores)
         (void)create_journal(c);
     if (chores & COMMITTER_REVIEW)
         (void)log_journal_review(c->dir, NULL);
+    if (chores & COMMITTER_CHECK)
+        check_files(c);
     if (chores & COMMITTER_SEAL)
         (void)log_journal_seal(c->dir, NULL);
 }

@@ -26,7 +26,8 @@
 #include "storage/log/log_prepare.h"
 
 #define IDLE_FLUSH_LOOKS 10 // every so many seconds all partitions are looked at, where no topic has flush.ms
-#define REMOVAL_EVERY_MS 1000     // how precisely file.delete.delay.ms is kept
+#define REMOVAL_EVERY_MS 1000 // how precisely file.delete.delay.ms is kept
+#define JOURNAL_FILES_EVERY_MS 1000
 #define SPACE_EVERY_MS 1000       // while a directory is full
 #define DESCRIPTORS_EVERY_MS 2000 // how soon connections get back the descriptors that logs have borrowed
 #define IDLE_FILES_LOOKS 150      // a segment that is unused for this many looks is closed
@@ -150,6 +151,15 @@ static void work_journals(struct replica_manager *m)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i) && log_journal_seal_is_due(m->dirs[i].dir)) {
             committer_ask(m->dirs[i].committer, COMMITTER_SEAL);
+        }
+    }
+}
+
+static void work_journal_files(struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i) && log_journal_exists(m->dirs[i].dir)) {
+            committer_ask(m->dirs[i].committer, COMMITTER_CHECK);
         }
     }
 }
@@ -293,6 +303,7 @@ static void start_cb(struct node_task *t)
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
         {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
         {LOG_SYNCED_EVERY_MS / 2, NULL, work_journals, NULL},
+        {JOURNAL_FILES_EVERY_MS, NULL, work_journal_files, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},
         {FETCH_SESSION_IDLE_US / 2000, b->pool_long, work_sessions, NULL},
