@@ -141,6 +141,15 @@ def storage_log(v):
             yield bytes([choice]) + b"".join(batches[number:number + 3])
 
 
+def journal(v):
+    """A byte of choices, then the entries of a record."""
+    batches = [bytes.fromhex(line["hex"]) for line in v.lines("batches")]
+    entries = [struct.pack(">BBi16xii", 1 + n % 3, 1, n % 2, -1, len(b)) + b"t" + b for n, b in enumerate(batches) if len(b) < 2000]
+    for number in range(0, len(entries), 3):
+        for choice in (0, 1, 6):
+            yield bytes([choice]) + b"".join(entries[number:number + 3])
+
+
 def keystore(v):
     """Stores around a made-up Ed25519 key and a certificate without a valid signature."""
     der, algorithm = certificates.der, bytes.fromhex("300506032b6570")
@@ -237,7 +246,7 @@ def decode(v):
 
 
 TARGETS = (decode, jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, legacy_message, storage_files, storage_log,
-           properties, remote_formats)
+           properties, remote_formats, journal)
 
 
 def main():

@@ -8,6 +8,7 @@ targets = {
   'batch': [record_dep],
   'decode': [decode_dep],
   'jaas': [security_dep],
+  'journal': [storage_dep],
   'keystore': [tls_dep],
   'legacy_message': [record_dep],
   'mapping_rules': [tls_dep],

@@ -5,18 +5,21 @@ Namespaces need root and iproute2, cuts and resets need nft as well. Where names
 127.x.y.z and there is no network nemesis; `Hosts.how` says which of the two it is, and why.
 """
 import ctypes
+import fcntl
 import os
 import random
 import re
 import signal
 import socket
 import subprocess
+import sys
 import threading
 
 import kraft
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
+FS_IOC_SHUTDOWN, NO_FLUSH = 0x8004587D, 2
 HOME = os.open('/proc/thread-self/ns/net', os.O_RDONLY | os.O_CLOEXEC) if os.path.exists('/proc/thread-self/ns/net') else -1
 SUBNET = '10.77.0.'  # in namespaces that have no way out
 CGROUP = '/sys/fs/cgroup/blkio'
@@ -237,6 +240,21 @@ class Disk:
     def empty(self):
         if os.path.exists(self.ballast):
             os.unlink(self.ballast)
+
+    def cut_power(self):
+        """From now on nothing reaches the device: no dirty page, and no transaction of ext4's own journal."""
+        fd = os.open(self.path, os.O_RDONLY)
+        try:
+            fcntl.ioctl(fd, FS_IOC_SHUTDOWN, NO_FLUSH.to_bytes(4, sys.byteorder))
+        finally:
+            os.close(fd)
+
+    def mount_again(self):
+        """Mounts a copy, since any mount namespace that was made meanwhile keeps the old file system alive."""
+        run('umount', self.path)
+        run('cp', '--sparse=always', self.image, self.image + '.copy')
+        os.replace(self.image + '.copy', self.image)
+        run('mount', '-o', 'loop', self.image, self.path)
 
     def freeze(self):
         """Whoever writes waits."""

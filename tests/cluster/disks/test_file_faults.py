@@ -7,6 +7,7 @@ test_damage.py covers the files without which a node refuses to start.
 """
 import fnmatch
 import itertools
+import os
 import shutil
 import tempfile
 import time
@@ -53,6 +54,7 @@ PARTITION_FILES = {
 DIRECTORY_FILES = {name: (name, FIRST) for name in (
     'recovery-point-offset-checkpoint', 'replication-offset-checkpoint', 'log-start-offset-checkpoint', 'cleaner-offset-checkpoint',
     '.kafka_cleanshutdown', '.kraft-manifest', '.kraft-reserve', '.kraft-scrub', '.kraft-applied-metadata', '.lock', *DIRECTORY_LEFTOVERS)}
+JOURNAL_FILES = {name: (name, FIRST) for name in ('.kraft-journal', 'kraft-journal.txt', '.kraft-manifest')}
 # test_damage.py has the first and test_synced.c the second; the tables have one example of the others or of their effect.
 NOT_IN_THE_TABLES = ['meta.properties', '.kraft-synced', '*.cutoff', '*.deleted', '*.cleaned', '*.swap', '*.tmp']
 
@@ -251,7 +253,7 @@ def wait_checkpointed(victim, partitions):
 
 
 def assert_tables_are_complete(victim):
-    known = [pattern for pattern, _ in (*PARTITION_FILES.values(), *DIRECTORY_FILES.values())] + NOT_IN_THE_TABLES
+    known = [pattern for pattern, _ in (*PARTITION_FILES.values(), *DIRECTORY_FILES.values(), *JOURNAL_FILES.values())] + NOT_IN_THE_TABLES
     names = {path.name for path in Path(victim.data).rglob('*') if path.is_file()}
     assert not [name for name in names if not any(fnmatch.fnmatch(name, pattern) for pattern in known)]
 
@@ -338,6 +340,36 @@ def test_no_fault_in_one_file_loses_a_committed_record_or_exposes_an_aborted_one
     down = take_down(brokers, role, end)
     assert_tables_are_complete(brokers[VICTIM])
     assert_all_is_served(load, down, apply_faults(brokers[VICTIM], files, cells))
+
+
+def first_block_of_the_ring(path, old):
+    with path.open('r+b') as f:
+        f.seek(BLOCK)
+        f.write(bytes(BLOCK))
+
+
+def sizes_of_active_segments(node):
+    return {path: path.stat().st_size for topic in TOPICS for directory in Path(node.data).glob(f'*/{topic}-*') for path in [max(directory.glob('*.log'))]}
+
+
+@pytest.mark.parametrize('role', [pytest.param('leader', marks=pytest.mark.slow), pytest.param('follower', marks=pytest.mark.extended)])
+def test_no_fault_in_the_files_of_a_journal_loses_a_committed_record_or_exposes_an_aborted_one(cluster, monkeypatch, role):
+    """The victim loses its power, and with it the two transactions that only its journals have."""
+    monkeypatch.setitem(SETTINGS, 'log.flush.interval.messages', 1)
+    monkeypatch.setitem(SETTINGS, 'kraft.log.journal.bytes', 1 << 20)
+    cells = [(kind, fault) for kind in JOURNAL_FILES for fault in (*FAULTS, zeroed)] + [('.kraft-journal', first_block_of_the_ring)]
+    brokers, load = loaded_cluster(cluster, len(cells), len(cells), role)
+    victim = brokers[VICTIM]
+    sizes = sizes_of_active_segments(victim)
+    load.transactions((False, 3, 3), (True, 3, 3))
+    load.wait_intact({})
+    down = take_down(brokers, role, 'kill')
+    victim.reboot()
+    for path, size in sizes.items():
+        os.truncate(path, size)
+    assert_tables_are_complete(victim)
+    assert len(list(Path(victim.data).glob('*/.kraft-journal'))) == len(cells)
+    assert_all_is_served(load, down, apply_faults(victim, JOURNAL_FILES, cells))
 
 
 @ROLES_AND_ENDS

@@ -56,6 +56,19 @@ def shorter_copies_in_the_place_of_an_open_segment(cluster, operator, tmp_path):
     assert segment.read_bytes() == records
 
 
+@case('journal_damaged', slow=False)
+def journal_deleted_under_a_running_broker(cluster, operator):
+    node = cluster.single(extra={'log.flush.interval.messages': 1, 'kraft.log.journal.bytes': 1 << 20})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch())
+    Path(node.data, '.kraft-journal').unlink()
+    assert operator.sees(node).endswith(node.data)
+    operator.follows()
+    node.stop()
+    node.start()
+
+
 @case('directory_gone', slow=False)
 def directory_of_an_idle_log_moved_away(cluster, operator, tmp_path):
     node, _ = test_losses.one_node(cluster)

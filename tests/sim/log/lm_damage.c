@@ -97,6 +97,9 @@ static bool spoil(struct lm_life *f, int k, const struct lm_batch *x, struct lm_
     j->pos = 0;
     for (unsigned n = lm_book_at(b, j->segment); b->in[n] != x; n++)
         j->pos += b->in[n]->base >= j->segment ? b->in[n]->size : 0;
+    // Damage to the end of the first block takes the block's other batches with it; test_blocks.c has that.
+    if (f->habits.journal && j->pos < 4096 && j->pos + x->size >= 4096)
+        return false;
     (void)path_of(k, j->segment, j->path);
     uint64_t at = j->pos + 21 + lm_random(r, x->size - 21);
     int rc = vfs_faulty_corrupt(f->disk, j->path, at, (uint8_t)(3u << lm_random(r, 7))); // one bit: a hole

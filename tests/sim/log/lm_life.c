@@ -241,7 +241,7 @@ void lm_life_step(struct lm_life *f)
 }
 
 // ---- the models -------------------------------------------------------------------------------------------
-static void live(struct lm_run *r, bool old_markers, bool cut_in)
+static void live(struct lm_run *r, bool old_markers, bool cut_in, bool journal)
 {
     struct lm_life f;
     lm_life_init(&f, r);
@@ -251,6 +251,11 @@ static void live(struct lm_run *r, bool old_markers, bool cut_in)
     if (cut_in) {
         f.habits.flush += 8;
         f.habits.append /= 2;
+    }
+    f.habits.journal = journal;
+    if (journal) {
+        f.habits.flush += 8;
+        f.config.segment_bytes *= 1 + (int64_t)lm_random(r, 8); // a roll bypasses the journal
     }
     lm_life_start(&f);
     unsigned steps = STEPS_MIN + (unsigned)lm_random(r, STEPS_SPAN);
@@ -265,7 +270,7 @@ static void live(struct lm_run *r, bool old_markers, bool cut_in)
 
 static void run_life(struct lm_run *r)
 {
-    live(r, false, false);
+    live(r, false, false, false);
 }
 const struct lm_model lm_log = {"log", run_life};
 
@@ -273,16 +278,23 @@ const struct lm_model lm_log = {"log", run_life};
 // maybe another transaction open.
 static void run_markers(struct lm_run *r)
 {
-    live(r, true, false);
+    live(r, true, false, false);
 }
 const struct lm_model lm_log_markers = {"log-markers", run_markers};
 
 // Flushes take long: the log is cut, rolled or left alone by its process while one is under way.
 static void run_flushes(struct lm_run *r)
 {
-    live(r, false, true);
+    live(r, false, true, false);
 }
 const struct lm_model lm_log_flushes = {"log-flushes", run_flushes};
+
+// Appends become durable through the journal, and a start replays it.
+static void run_journal(struct lm_run *r)
+{
+    live(r, false, lm_one_in(r, 4), true);
+}
+const struct lm_model lm_log_journal = {"log-journal", run_journal};
 
 // One life again and again; each time the next call that changes something fails, or ends the process or the
 // machine.

@@ -5,6 +5,7 @@
 #include <string.h>
 #include "core/base/mem.h"
 #include "core/record/builder.h"
+#include "storage/log/log_journal.h"
 #include "storage/log/log_prepare.h"
 #include "tests/sim/log/lm_life.h"
 
@@ -208,7 +209,7 @@ static void check_appended(struct lm_life *f, int k, struct lm_batch *const *run
              got->first_offset == run[0]->base && got->last_offset == run[n - 1]->last,
              "appended %lld..%lld, the log says %lld..%lld", (long long)run[0]->base,
              (long long)run[n - 1]->last, (long long)got->first_offset, (long long)got->last_offset);
-    bool due = plog_end_offset(f->logs[k]) - plog_recovery_point(f->logs[k]) >= f->config.flush_messages;
+    bool due = plog_end_offset(f->logs[k]) - plog_durable_offset(f->logs[k]) >= f->config.flush_messages;
     LM_CHECK(f->run, "acked-is-durable", got->flush_due == due, "flush due %d, the log says %d", due,
              got->flush_due);
 }
@@ -335,7 +336,7 @@ static int flush_apart(struct lm_life *f, int k, struct errmsg *msg)
     return 0;
 }
 
-int lm_op_flush(struct lm_life *f, int k, struct errmsg *msg)
+static int flush(struct lm_life *f, int k, struct errmsg *msg)
 {
     struct lm_book *b = &f->books[k];
     lm_note(f->run, "%d flush, end %lld durable %lld", k, (long long)b->end, (long long)b->durable);
@@ -356,6 +357,44 @@ int lm_op_flush(struct lm_life *f, int k, struct errmsg *msg)
     if (!lm_ends(f) && vfs_faulty_lost(f->disk) == 0)
         lm_check_flushed(f, k);
     return 0;
+}
+
+static int free_journal(struct lm_life *f, struct errmsg *msg)
+{
+    int rc = 0;
+    for (int k = 0; k < LM_LOGS && rc == 0; k++)
+        if (log_journal_is_needed_by(f->logs[k]))
+            rc = flush(f, k, msg);
+    return rc ? rc : log_journal_review(f->dir, msg);
+}
+
+// As a broker's committer does it.
+static int commit(struct lm_life *f, int k, struct errmsg *msg)
+{
+    struct lm_book *b = &f->books[k];
+    enum journal_step step = log_journal_add(f->logs[k]);
+    if (step == JOURNAL_MISSING &&
+        log_journal_create(f->dir, JOURNAL_BYTES_MIN, lm_random(f->run, UINT64_MAX), msg) == 0)
+        step = log_journal_add(f->logs[k]);
+    if (step != JOURNAL_ADDED)
+        return flush(f, k, msg);
+    lm_note(f->run, "%d commit, end %lld durable %lld", k, (long long)b->end, (long long)b->durable);
+    int rc = log_journal_write(f->dir, msg);
+    if (rc)
+        return rc == ERR_NOTFOUND ? 0 : rc;
+    log_journal_settle(f->logs[k]);
+    LM_CHECK(f->run, "acked-is-durable", plog_durable_offset(f->logs[k]) == b->end,
+             "committed, but %lld of %lld is durable", (long long)plog_durable_offset(f->logs[k]),
+             (long long)b->end);
+    b->durable = b->end;
+    if (lm_one_in(f->run, 4))
+        return log_journal_seal(f->dir, msg);
+    return log_journal_is_filling(f->dir) && lm_one_in(f->run, 3) ? free_journal(f, msg) : 0;
+}
+
+int lm_op_flush(struct lm_life *f, int k, struct errmsg *msg)
+{
+    return f->habits.journal && !lm_one_in(f->run, 6) ? commit(f, k, msg) : flush(f, k, msg);
 }
 
 // ---- truncation -------------------------------------------------------------------------------------------
@@ -504,7 +543,9 @@ static log_offset first_kept(struct lm_life *f, int k, log_offset hw)
 int lm_op_retain(struct lm_life *f, int k, struct errmsg *msg)
 {
     struct lm_book *b = &f->books[k];
-    log_offset kept = first_kept(f, k, b->hw);
+    log_offset flushed = plog_recovery_point(f->logs[k]); // a replay needs the log to reach it
+    bool waits = log_journal_is_needed_by(f->logs[k]) && flushed < b->hw;
+    log_offset kept = first_kept(f, k, waits ? flushed : b->hw);
     lm_note(f->run, "%d retain, %lld..%lld hw %lld, first kept %lld", k, (long long)b->start,
             (long long)b->end, (long long)b->hw, (long long)kept);
     struct plog_doomed doomed;
@@ -559,8 +600,9 @@ int lm_op_checkpoint(struct lm_life *f, struct errmsg *msg)
         if (hw_only)
             continue;
         (void)lm_bases(f, k, &first, 1);
-        b->start_saved = b->start;
-        b->start_named = b->start != first;
+        log_offset flushed = plog_recovery_point(f->logs[k]); // a replay needs the log to reach it
+        b->start_saved = log_journal_is_needed_by(f->logs[k]) && flushed < b->start ? flushed : b->start;
+        b->start_named = b->start_saved != first;
     }
     return rc;
 }

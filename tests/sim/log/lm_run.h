@@ -60,7 +60,7 @@ void lm_count_memory(void);
 long lm_blocks(void);
 
 extern const struct lm_model lm_log, lm_log_turns, lm_log_rot, lm_log_lost, lm_log_markers, lm_log_flushes,
-    lm_log_synced, lm_files, lm_files_turns, lm_files_reads;
+    lm_log_journal, lm_log_synced, lm_files, lm_files_turns, lm_files_reads;
 extern const struct lm_model *const lm_models[]; // of this program, in order; the last one is NULL
 
 #endif

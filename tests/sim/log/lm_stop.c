@@ -5,6 +5,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/layout.h"
+#include "storage/log/journal_replay.h"
 #include "storage/small_file.h"
 #include "tests/sim/log/lm_life.h"
 
@@ -391,6 +392,18 @@ static int open_log(struct lm_life *f, int k, const struct listed *l, struct plo
     return rc;
 }
 
+static int replay(struct lm_life *f, struct errmsg *msg)
+{
+    struct journal_replayed r;
+    int rc = journal_replay(f->dir, &r, msg);
+    if (r.logs > 0 || r.aside_logs > 0)
+        lm_note(f->run, "replayed %u logs, set aside %u", r.logs, r.aside_logs);
+    if (vfs_faulty_failed(f->disk) == 0)
+        LM_CHECK(f->run, "no-error-without-a-cause", !r.damage.text[0] && r.aside_logs == 0,
+                 "the replay sets %u logs aside, and finds the damage \"%s\"", r.aside_logs, r.damage.text);
+    return rc;
+}
+
 static int try_start(struct lm_life *f, struct listed *l, struct plog_recovery report[LM_LOGS],
                      struct errmsg *msg)
 {
@@ -411,7 +424,7 @@ static int try_start(struct lm_life *f, struct listed *l, struct plog_recovery r
     rc = log_dir_list(f->dir, note_entry, l, msg);
     for (int k = 0; k < LM_LOGS && rc == 0; k++)
         rc = open_log(f, k, l, &report[k], msg);
-    return rc;
+    return rc ? rc : replay(f, msg);
 }
 
 void lm_life_drop(struct lm_life *f)

@@ -16,6 +16,8 @@ groups = [
   'formats',
   'give_up',
   'indexes',
+  'journal',
+  'journal_ring',
   'kafka_dirs',
   'log',
   'log_dir',

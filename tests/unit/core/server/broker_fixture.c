@@ -22,6 +22,7 @@
 #include "core/server/broker/data_plane.h"
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/upkeep/upkeep.h"
+#include "storage/log/log_journal.h"
 #include "tests/unit/core/server/broker_fixture.h"
 
 #define CLUSTER_ID "4L6g3nShT-eMCtK--X86sw"
@@ -163,6 +164,7 @@ static void start_broker(void *data)
                                                   .log_start_checkpoint_ms = 20000,
                                                   .flush_scheduler_ms = INT64_MAX,
                                                   .sync_point_ms = f->sync_point_ms,
+                                                  .journal_bytes = JOURNAL_BYTES_MIN,
                                                   .file_delete_delay_ms = 60000};
     f->ops = (struct broker_ops){.auto_create_topics = auto_create, .next_producer_id = next_producer_id};
     f->broker.env.ops = &f->ops;

@@ -55,10 +55,10 @@ static void a_flush_without_a_descriptor_leaves_the_outcome_open(void **unused)
     log_offset base = -1;
     vfs_faulty_fail_path(disk, "leader-epoch-checkpoint");
     vfs_faulty_fail(disk, VFS_CALL_OPEN, 1, ERR_BUSY, true, false);
-    assert_int_equal(client_produce(c, "flushed", 0, -1, fixture_batch(&f, 1, 5, 0), NULL),
-                     KE_REQUEST_TIMED_OUT);
+    struct slice large = fixture_batch(&f, 2000, 5, 0); // so that it bypasses the journal
+    assert_int_equal(client_produce(c, "flushed", 0, -1, large, NULL), KE_REQUEST_TIMED_OUT);
     vfs_faulty_heal(disk);
-    assert_int_equal(client_produce(c, "flushed", 0, -1, fixture_batch(&f, 1, 5, 0), &base), KE_NONE);
+    assert_int_equal(client_produce(c, "flushed", 0, -1, large, &base), KE_NONE);
     assert_int_equal(base, 0); // the same one
 }
 

@@ -46,7 +46,7 @@ struct run {
     int next;                                      // number of the next one
     unsigned clients, in_flight, width, batch_max; // habits of this run; the last two: partitions, records
     struct producer producers[CLIENTS];            // connections
-    bool failing;                                  // a sync or a write-back may fail in this life
+    bool failing;                                  // a sync, a write or a write-back may fail in this life
 };
 
 static uint64_t between(uint64_t min, uint64_t max)
@@ -214,10 +214,9 @@ static void run_with(uint64_t seed)
     world_host_set_disk_us(f.host, slow / 4, slow);
     uint64_t lives = between(2, 8);
     for (uint64_t i = 0; i < lives; i++) {
-        world_host_set_dirty_bytes(f.host, between(0, 1) << 30); // decides how large groups are synced
         r->failing = between(0, 3) == 0;
         if (r->failing) {
-            static const enum vfs_call kinds[] = {VFS_CALL_SYNC, VFS_CALL_SYNC_FS, VFS_CALL_WRITE_BACK};
+            static const enum vfs_call kinds[] = {VFS_CALL_SYNC, VFS_CALL_WRITE, VFS_CALL_WRITE_BACK};
             enum vfs_call kind = kinds[between(0, 2)];
             vfs_faulty_fail(world_host_disk(f.host), kind, between(1, 10), ERR_IO, false, false);
         }

@@ -284,10 +284,12 @@ static void waiting_producers_are_refused_when_the_directory_fails(void **state)
     f.disk_failed = true;
 }
 
-static void commit_a_large_group(void)
+// Returns how many syncs it takes.
+static uint64_t commit_a_large_group(void)
 {
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
         produce("wide", i, 10);
+    uint64_t before = calls(VFS_CALL_SYNC);
     world_disk_stick(f.host, true);
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++)
         client_send_produce(client, "wide", i, 1, batch_of(10));
@@ -295,21 +297,15 @@ static void commit_a_large_group(void)
     world_disk_stick(f.host, false);
     for (partition_id i = 0; i < WIDE_PARTITIONS; i++) {
         (void)client_receive(client, KP_API_PRODUCE, 9);
-        assert_int_equal(plog_recovery_point(partition("wide", i)->log), 2);
+        assert_int_equal(plog_durable_offset(partition("wide", i)->log), 2);
     }
+    return calls(VFS_CALL_SYNC) - before;
 }
 
-static void a_group_commit_leaves_other_dirty_pages_alone(void **state)
+static void a_group_commit_syncs_neither_each_log_nor_other_dirty_pages(void **state)
 {
-    world_host_set_dirty_bytes(f.host, 4 * KIB * KIB);
-    commit_a_large_group();
+    assert_in_range(commit_a_large_group(), 1, 4); // the first append, the others, a seal, the sync notes
     assert_int_equal(calls(VFS_CALL_SYNC_FS), 0);
-}
-
-static void a_group_commit_takes_one_sync_when_nothing_else_is_dirty(void **state)
-{
-    commit_a_large_group();
-    assert_int_equal(calls(VFS_CALL_SYNC_FS), 1);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -331,8 +327,7 @@ TEST_GROUP("broker_write_behind")
         cmocka_unit_test_setup_teardown(a_full_backlog_does_not_slow_another_directory, setup_two_dirs,
                                         teardown),
         TEST(waiting_producers_are_refused_when_the_directory_fails),
-        TEST(a_group_commit_leaves_other_dirty_pages_alone),
-        TEST(a_group_commit_takes_one_sync_when_nothing_else_is_dirty),
+        TEST(a_group_commit_syncs_neither_each_log_nor_other_dirty_pages),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,7 +14,7 @@
 #include "core/record/builder.h"
 #include "core/server/broker/fetch_session.h"
 #include "core/server/partition/partition.h"
-#include "core/server/replicas/replica_manager.h"
+#include "core/server/replicas/replica_internal.h"
 #include "tests/unit/core/server/node_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -163,19 +163,22 @@ static uint64_t files_created(const struct sim_node *s)
     return vfs_faulty_calls(world_host_disk(s->host), VFS_CALL_CREATE);
 }
 
-static void the_first_synced_write_finds_its_files_on_every_replica(void **state)
+static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
 {
     struct nodes n;
-    nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1");
+    nodes_init(&n, 1, 1, 2, false, "log.flush.interval.messages=1\nkraft.log.journal.bytes=65536");
     nodes_start_all(&n);
     assert_true(nodes_wait_running(&n, LONG_MS));
-    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
-    create_replicated_topic(leader, "t");
+    create_replicated_topic(nodes_get(&n, 11), "t");
     world_run(n.world, 200);
-    uint64_t before = files_created(leader) + files_created(follower);
-    produce(leader, "t", -1, 10);
-    assert_int_equal(files_created(leader) + files_created(follower), before);
-    assert_int_equal(isr_count(leader, "t"), 2);
+    produce(nodes_get(&n, 11), "t", -1, 10);
+    for (broker_id id = 11; id <= 12; id++) {
+        struct broker *b = &nodes_get(&n, id)->server->broker;
+        struct uuid t = topic_id(image_topic_named(b->image, SLICE_LIT("t")));
+        const struct partition *p = replica_table_get(&b->replicas->topics, t, 0);
+        assert_int_equal(plog_durable_offset(p->log), 1);
+        assert_int_equal(plog_recovery_point(p->log), 0);
+    }
     nodes_free(&n);
 }
 
@@ -202,8 +205,8 @@ static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **stat
     uint64_t before = files_created(follower);
     world_host_set_job_us(follower->host, 200000, 200000);
     create_replicated_partitions(nodes_get(&n, 11), "t", partitions);
-    while (files_created(follower) < before + 50)
-        world_run(n.world, 10);
+    world_run(n.world, 2000);
+    assert_non_null(image_topic_named(follower->server->broker.image, SLICE_LIT("t")));
     assert_true(world_call(world_host_node(follower->host), stop_server, follower));
     assert_true(world_run_until(n.world, LONG_MS, can_exit, follower));
     assert_in_range(files_created(follower) - before, 0, partitions); // each log has several
@@ -216,7 +219,7 @@ TEST_GROUP("follower_backlog")
         cmocka_unit_test(a_follower_stops_fetching_at_the_limit_and_catches_up_later),
         cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
-        cmocka_unit_test(the_first_synced_write_finds_its_files_on_every_replica),
+        cmocka_unit_test(the_first_synced_write_waits_for_no_sync_of_its_files),
         cmocka_unit_test(a_stop_does_not_wait_for_the_files_of_a_new_synced_topic)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,265 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The journal of synced writes: power cuts of a real file system, its files, going back to other software, and a slow disk."""
+import os
+import select
+import signal
+import subprocess
+from pathlib import Path
+
+import committed
+import confluent_kafka
+import hosts
+import kraft
+import moving
+import pytest
+import quorum
+import releases
+import replicated
+import wire
+from test_hung_node import hung, library  # noqa: F401
+from test_losses import health, losses, wait_for_promises
+
+JOURNAL, README = '.kraft-journal', 'kraft-journal.txt'
+JOURNAL_BYTES = 1 << 20
+SMALL = {'kraft.log.journal.bytes': JOURNAL_BYTES}
+SYNCING = {**replicated.SETTINGS, **SMALL, 'log.flush.interval.messages': 1, 'offsets.topic.num.partitions': 1,
+           'transaction.state.log.num.partitions': 1, 'broker.session.timeout.ms': 2000}
+PARTITIONS = 4
+
+
+@pytest.fixture
+def disk(cluster, tmp_path):
+    try:
+        made = hosts.Disk(str(tmp_path / 'disk'), 512 << 20)
+    except OSError as error:
+        pytest.skip(f'cannot mount a file system here: {error}')
+    try:
+        if made.device is None:
+            pytest.skip('cannot mount ext4 on a loop device here')
+        try:
+            made.cut_power()
+        except OSError as error:
+            pytest.skip(f'cannot shut a file system down here: {error}')
+        made.mount_again()
+        yield made
+    finally:
+        for node in cluster.nodes:
+            node.kill()
+            node.reboot()
+        made.remove()
+
+
+def cut_power(disk, *nodes):
+    for node in nodes:
+        node.signal(signal.SIGSTOP)
+    disk.cut_power()
+    for node in nodes:
+        node.kill()
+    disk.mount_again()
+    for node in nodes:
+        node.reboot()
+
+
+def values(brokers, topic, partition=0):
+    def read():
+        try:
+            with wire.Client(brokers.wait_leader(topic, partition).port) as client:
+                return [[value for _, value in committed.read(client, topic, partition)]]
+        except committed.Unreadable:
+            return None
+    return kraft.wait_for(f'the records of {topic}-{partition}', read, 30, 0.05)[0]
+
+
+def group_of(brokers):
+    return confluent_kafka.Consumer({'bootstrap.servers': brokers.bootstrap, 'group.id': 'g', 'enable.auto.commit': False,
+                                     'retry.backoff.ms': 10, 'log_level': 0})
+
+
+def transact(brokers, numbers):
+    """Commits the even ones and aborts the others. Each also moves the group's offset in partition 0 to its number."""
+    producer = confluent_kafka.Producer({'bootstrap.servers': brokers.bootstrap, 'transactional.id': 'x', 'retry.backoff.ms': 10, 'log_level': 0})
+    producer.init_transactions(60)
+    producer.list_topics('t', 30)
+    consumer = group_of(brokers)
+    for number in numbers:
+        producer.begin_transaction()
+        for partition in range(PARTITIONS):
+            producer.produce('t', b'%d' % number, partition=partition)
+        producer.send_offsets_to_transaction([confluent_kafka.TopicPartition('t', 0, number)], consumer.consumer_group_metadata(), 60)
+        assert producer.flush(60) == 0
+        (producer.abort_transaction if number % 2 else producer.commit_transaction)(60)
+    consumer.commit(offsets=[confluent_kafka.TopicPartition('t', 1, numbers[-1])], asynchronous=False)
+    consumer.close()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('count', [1, 3])
+def test_a_power_cut_of_all_nodes_loses_no_record_offset_or_transaction(cluster, disk, count):
+    copies = {'offsets.topic.replication.factor': count, 'transaction.state.log.replication.factor': count, 'transaction.state.log.min.isr': 1}
+    root, cluster.root = cluster.root, disk.path
+    _, nodes = quorum.build(cluster, count, count, True, {**SYNCING, **copies})
+    cluster.root = root
+    for node in nodes:
+        node.log_path = os.path.join(root, f'node-{node.id}.log')
+    subprocess.run(['sync', '-f', disk.path], check=True)  # the nodes' configs
+    kraft.start_all(nodes)
+    brokers = replicated.Brokers(nodes)
+    brokers.create_topic('t', [[node.id for node in nodes]] * PARTITIONS)
+    for first, last in (0, 4), (5, 8):
+        transact(brokers, range(first, last + 1))
+        written = len(replicated.log_bytes(nodes[0].data, 't'))
+        cut_power(disk, *nodes)
+        assert len(replicated.log_bytes(nodes[0].data, 't')) < written, 'the power cut took nothing from the segments'
+        kraft.start_all(nodes)
+        for partition in range(PARTITIONS):
+            assert values(brokers, 't', partition) == [b'%d' % number for number in range(0, last + 1, 2)]
+        consumer = group_of(brokers)
+        assert [p.offset for p in consumer.committed([confluent_kafka.TopicPartition('t', i) for i in (0, 1)], 60)] == [last, last]
+        consumer.close()
+
+
+def single(cluster, data=None, **options):
+    """Its topic t is synced, and has the records 0, 1 and 2."""
+    node = cluster.add(1, extra={**SMALL, 'log.retention.ms': -1}, **options)
+    node.data = data or node.data
+    node.format(cluster.cluster_id, '--standalone')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    for value in b'0', b'1', b'2':
+        brokers.produce('t', wire.batch([value]))
+    return node, brokers
+
+
+def files(node):
+    return {name for name in os.listdir(node.data) if 'journal' in name}
+
+
+def test_the_journal_exists_only_while_it_is_used_and_keeps_its_size(cluster):
+    node = cluster.single(extra={'kraft.log.journal.bytes': 65536})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('unsynced', [[1]])
+    brokers.produce('unsynced', wire.batch())
+    assert files(node) == set()
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    with wire.Client(node.port) as client:
+        for offset in range(brokers.produce('t', wire.batch()) + 1, 100):
+            assert client.produce('t', wire.batch([bytes(2000)])) == (wire.NONE, offset)
+    assert Path(node.data, JOURNAL).stat().st_size == 65536
+    node.kill()
+    assert files(node) == {JOURNAL, README}
+    assert 'stop it cleanly' in Path(node.data, README).read_text()
+    node.start()
+    assert brokers.produce('t', wire.batch()) == 100
+    node.stop()
+    assert files(node) == set()
+
+
+def test_flush_ms_is_served_by_the_journal(cluster, disk):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    brokers.create_topic('timed', [[1]], {'flush.ms': 10})
+    brokers.produce('timed', wire.batch([b'in the journal']))
+    kraft.wait_for('the commit', lambda: b'in the journal' in Path(node.data, JOURNAL).read_bytes(), step=0.05)
+    brokers.produce('t', wire.batch())  # its commit follows that one
+    cut_power(disk, node)
+    node.start()
+    assert values(brokers, 'timed') == [b'in the journal']
+
+
+def third_release(node):
+    node.program = releases.release_tools(releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server'
+
+
+def apache_kafka(node):
+    node.program, node.extra_arguments = 'java', moving.Release('4.4.0').arguments('kafka.Kafka')
+
+
+def run_other(cluster, disk, software, end):
+    """The other software runs the broker after `end` and appends one record. Returns the records that it had."""
+    settings = {**replicated.SETTINGS, 'broker.session.timeout.ms': 2000}
+    controller = cluster.add(9, roles='controller', extra=settings)
+    controller.format(cluster.cluster_id, '--standalone')
+    node = cluster.add(1, roles='broker', bootstrap=controller.start().bootstrap, extra=settings)
+    node.data = f'{disk.path}/data'
+    node.format(cluster.cluster_id, '--no-initial-controllers')
+    brokers = replicated.Brokers([node.start()])
+    brokers.create_topic('t', [[1]], {'flush.messages': 1})
+    for value in b'0', b'1', b'2':
+        brokers.produce('t', wire.batch([value]))
+    assert JOURNAL in files(node)
+    end(node)
+    software(node)
+    node.start(wait=False).wait_answer(120)
+    had = values(brokers, 't')
+    brokers.produce('t', wire.batch([b'other']))
+    node.process.terminate()
+    node.process.wait(120)
+    node.program, node.extra_arguments = kraft.tool('kraft-server'), []
+    node.start()
+    assert values(brokers, 't') == [*had, b'other']
+    return node, had
+
+
+OTHERS = pytest.mark.parametrize('software', [pytest.param(third_release, marks=pytest.mark.slow), pytest.param(apache_kafka, marks=pytest.mark.extended)])
+
+
+@OTHERS
+def test_other_software_takes_the_directory_after_a_clean_stop(cluster, disk, software):
+    _, had = run_other(cluster, disk, software, kraft.Node.stop)
+    assert had == [b'0', b'1', b'2']
+
+
+@OTHERS
+def test_a_journal_is_not_replayed_once_other_software_has_run(cluster, disk, software):
+    node, had = run_other(cluster, disk, software, lambda node: cut_power(disk, node))
+    assert had == []
+    assert 'other software has used the directory since the crash' in node.log_tail(200)
+    kept, = Path(node.data, 't-0').glob('*.cutoff')
+    assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'0', b'1', b'2']
+
+
+def test_a_slow_sync_delays_no_unsynced_topic(cluster, library):  # noqa: F811
+    node, brokers = single(cluster, env={'LD_PRELOAD': library, 'HANG_LINK': f'{cluster.root}/hang'})
+    brokers.create_topic('unsynced', [[1]])
+    brokers.produce('unsynced', wire.batch())
+    size = len(replicated.log_bytes(node.data, 't'))
+    with wire.Client(node.port) as waiting, wire.Client(node.port) as client:
+        with hung(node, Path(node.data, JOURNAL)):
+            waiting.send_produce('t', wire.batch())
+            kraft.wait_for('the append', lambda: len(replicated.log_bytes(node.data, 't')) > size)
+            assert [client.produce('unsynced', wire.batch()) for _ in range(20)] == [(wire.NONE, offset) for offset in range(1, 21)]
+            assert len(values(brokers, 'unsynced')) == 21
+            assert not select.select([waiting.socket], [], [], 0)[0]
+        assert waiting.produced() == (wire.NONE, 3)
+
+
+def flip_the_first_record(path):
+    with path.open('r+b') as f:
+        f.seek(4096 + 50)
+        f.write(b'\xff')
+
+
+@pytest.mark.parametrize('fault', [None, flip_the_first_record, Path.unlink])
+def test_a_power_cut_lists_a_loss_only_if_the_journal_is_damaged(cluster, disk, fault):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    wait_for_promises(node)
+    with Path(node.data, '.kraft-synced').open('rb') as notes:
+        os.fsync(notes.fileno())
+    cut_power(disk, node)
+    if fault:
+        fault(Path(node.data, JOURNAL))
+    node.start()
+    assert brokers.produce('t', wire.batch()) == (0 if fault else 3)
+    assert [row[0] for row in losses(node)] == (['t-0'] if fault else [])
+    report = health(node)
+    assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (bool(fault), bool(fault))
+
+
+@pytest.mark.parametrize('name', [JOURNAL, '.kraft-manifest'])
+def test_a_file_of_the_journal_that_is_deleted_under_the_broker_is_made_anew(cluster, disk, name):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    Path(node.data, name).unlink()
+    kraft.wait_for('the new file', Path(node.data, name).exists)
+    brokers.produce('t', wire.batch([b'3']))
+    cut_power(disk, node)
+    node.start()
+    assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
