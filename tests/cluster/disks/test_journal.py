@@ -183,7 +183,9 @@ def run_other(cluster, disk, software, end):
     node.format(cluster.cluster_id, '--no-initial-controllers')
     brokers = replicated.Brokers([node.start()])
     brokers.create_topic('t', [[1]], {'flush.messages': 1})
-    for value in b'0', b'1', b'2':
+    brokers.produce('t', wire.batch([b'0']))
+    subprocess.run(['sync', '-f', disk.path], check=True)  # Kafka does not start with an empty partition.metadata
+    for value in b'1', b'2':
         brokers.produce('t', wire.batch([value]))
     assert JOURNAL in files(node)
     end(node)
@@ -211,10 +213,10 @@ def test_other_software_takes_the_directory_after_a_clean_stop(cluster, disk, so
 @OTHERS
 def test_a_journal_is_not_replayed_once_other_software_has_run(cluster, disk, software):
     node, had = run_other(cluster, disk, software, lambda node: cut_power(disk, node))
-    assert had == []
+    assert had == [b'0']
     assert 'other software has used the directory since the crash' in node.log_tail(200)
     kept, = Path(node.data, 't-0').glob('*.cutoff')
-    assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'0', b'1', b'2']
+    assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'1', b'2']
 
 
 def test_a_slow_sync_delays_no_unsynced_topic(cluster, library):  # noqa: F811
