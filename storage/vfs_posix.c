@@ -388,26 +388,6 @@ static int posix_sync_fs_since(struct vfs_file *held)
     return syncfs(held->rope.fd) == 0 ? 0 : err_from_errno(errno);
 }
 
-static int posix_dirty_bytes(struct vfs *fs, uint64_t *out)
-{
-    static const char *const fields[] = {"\nDirty:", "\nWriteback:"}; // in KiB
-    char text[4096];
-    int fd = open("/proc/meminfo", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return err_from_errno(errno);
-    ssize_t len = read(fd, text, sizeof text - 1);
-    (void)close(fd);
-    text[len > 0 ? len : 0] = '\0';
-    *out = 0;
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        const char *line = strstr(text, fields[i]);
-        if (!line)
-            return ERR_UNSUPPORTED;
-        *out += strtoull(line + strlen(fields[i]), NULL, 10) * 1024;
-    }
-    return 0;
-}
-
 static int posix_mkdir(struct vfs *fs, const char *path)
 {
     return mkdir(path, 0755) == 0 ? 0 : err_from_errno(errno);
@@ -539,7 +519,6 @@ static const struct vfs_ops posix_ops = {
     .sync_dir = posix_sync_dir,
     .sync_fs = posix_sync_fs,
     .sync_fs_since = posix_sync_fs_since,
-    .dirty_bytes = posix_dirty_bytes,
     .mkdir = posix_mkdir,
     .make_private = posix_make_private,
     .rename = posix_rename,

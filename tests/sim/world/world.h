@@ -158,7 +158,6 @@ void world_host_set_disk_us(struct world_host *h, uint32_t min, uint32_t max);
 // From then on it is as the world's again: a loop that syncs many times in one turn comes that far.
 void world_host_disk_heals_at(struct world_host *h, mono_us at);
 void world_host_set_job_us(struct world_host *h, uint32_t min, uint32_t max); // of the jobs alone
-void world_host_set_dirty_bytes(struct world_host *h, uint64_t bytes); // for vfs dirty_bytes; 0 at first
 void world_disk_stick(struct world_host *h, bool stuck); // jobs wait; a loop that syncs hangs until it heals
 // From inside a pool job: it keeps its thread `us` longer, up to `max_us` in all, and is done that much
 // later. False on a loop.

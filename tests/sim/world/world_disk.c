@@ -310,12 +310,6 @@ static int d_space(struct vfs *fs, const char *path, uint64_t *free_bytes, uint6
     return OUTSIDE(host_of(fs), inner(fs)->ops->space(inner(fs), path, free_bytes, total_bytes));
 }
 
-static int d_dirty_bytes(struct vfs *fs, uint64_t *out)
-{
-    *out = host_of(fs)->dirty_bytes;
-    return 0;
-}
-
 // ---- memory that outlives a process
 // -------------------------------------------------------------------------
 #define MEMORY_BYTES (64U << 10)
@@ -376,7 +370,6 @@ static const struct vfs_ops disk_ops = {
     .readahead = d_readahead,
     .sync_dir = d_sync_dir,
     .sync_fs = d_sync_fs,
-    .dirty_bytes = d_dirty_bytes,
     .mkdir = d_mkdir,
     .rename = d_rename,
     .unlink = d_unlink,
@@ -415,11 +408,6 @@ mono_us world_disk_us(struct world_host *h, mono_us at)
 mono_us world_job_us(struct world_host *h, mono_us at)
 {
     return h->job_us_max ? world_between(h->w, h->job_us_min, h->job_us_max) : world_disk_us(h, at);
-}
-
-void world_host_set_dirty_bytes(struct world_host *h, uint64_t bytes)
-{
-    h->dirty_bytes = bytes;
 }
 
 void world_host_set_job_us(struct world_host *h, uint32_t min, uint32_t max)

@@ -170,7 +170,6 @@ struct world_host {
     uint64_t disk_calls;               // changing ones by its nodes
     uint32_t disk_us_min, disk_us_max; // 0: the world's
     mono_us disk_heals_at;             // from then on it is as the world's
-    uint64_t dirty_bytes;              // what its disk reports
     uint32_t job_us_min, job_us_max;   // 0: the disk's
     bool stuck;                        // disk answers nothing
     struct vfs_file *open[WORLD_FILES_MAX];
