@@ -514,7 +514,12 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
             partition_high_watermark_moved_locked(p, 0, wl);
         }
     }
+    // An idle log would otherwise keep unsynced what it acknowledged under the old setting.
+    bool is_due =
+        p->log != NULL && rules->log->flush_messages < old->log->flush_messages && plog_flush_due(p->log);
     mutex_unlock(&p->lock);
+    if (is_due)
+        partition_want_flush(p);
     topic_rules_unref(old);
 }
 

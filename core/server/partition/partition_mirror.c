@@ -83,12 +83,21 @@ static int begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
     return err == 0 && error != KE_NONE ? err_set(why, ERR_IO, "the local log cannot be loaded") : err;
 }
 
-static int end(struct partition *p, int err, struct wake_list *wl)
+// No producer waits for what a mirror appends, so nobody else asks for its flush.
+static int unlock(struct partition *p, int err, struct wake_list *wl)
 {
+    bool is_due = err == 0 && plog_flush_due(p->log);
     mutex_unlock(&p->lock);
-    mutex_unlock(&p->io_lock);
+    if (is_due)
+        partition_want_flush(p);
     wake_list_send(wl);
     return err;
+}
+
+static int end(struct partition *p, int err, struct wake_list *wl)
+{
+    mutex_unlock(&p->io_lock);
+    return unlock(p, err, wl);
 }
 
 // ---- appends
@@ -177,9 +186,7 @@ int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_off
     if (err == 0)
         err = plog_ready_bytes(p->log, batches, now) < batches.len ? ERR_AGAIN
                                                                    : append_locked(p, batches, now, &wl, why);
-    mutex_unlock(&p->lock);
-    wake_list_send(&wl);
-    return err;
+    return unlock(p, err, &wl);
 }
 
 int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset log_end,
@@ -421,13 +428,20 @@ static void list_transactions(struct partition *p, struct mirror_status *out)
     }
 }
 
+// A promotion takes this for an acknowledgement.
+static log_offset committed_offset(const struct partition *p)
+{
+    log_offset durable = plog_flush_due(p->log) ? plog_durable_offset(p->log) : p->state.log_end;
+    return durable < p->state.high_watermark ? durable : p->state.high_watermark;
+}
+
 static void fill_status(struct partition *p, time_ms now, struct mirror_status *out)
 {
     const struct partition_mirror *m = p->mirror;
     const struct mirror_progress *progress = &m->progress;
     *out = (struct mirror_status){.phase = progress->phase,
                                   .log_start = p->state.log_start,
-                                  .high_watermark = p->state.high_watermark,
+                                  .high_watermark = committed_offset(p),
                                   .log_end = p->state.log_end,
                                   .source_end = progress->source_end,
                                   .lag_records = -1,
