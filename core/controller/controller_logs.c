@@ -2,6 +2,7 @@
 // ReportLogs, and what a registration says about a broker's logs.
 #include "core/controller/controller_logs.h"
 
+#include "core/base/log_digest.h"
 #include "core/base/broker_list.h"
 #include "core/controller/best_log.h"
 #include "core/controller/controller_adoptions.h"
@@ -322,7 +323,9 @@ void controller__note_only_logs(struct controller *c, const struct kp_broker_reg
         struct uuid dir = partition_directory_of(w.partition, in->broker_id);
         if (w.partition->replicas_count > 1 || !is_in_doubt(marks, dir, last_writer))
             continue;
-        if (hmap_get(&synced, partition_key(c, topic_id(w.topic), w.index)))
+        struct uuid digest = log_digest(topic_id(w.topic), w.index, topic_name(w.topic));
+        if (hmap_get(&synced, partition_key(c, topic_id(w.topic), w.index)) ||
+            hmap_get(&synced, partition_key(c, digest, LOG_DIGEST_PARTITION)))
             continue;
         bool is_copy = is_old_copy(marks, dir, previous);
         struct record_loss loss = controller__loss(

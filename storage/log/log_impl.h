@@ -124,13 +124,13 @@ struct partition_log {
     _Atomic bool on_disk;             // the partition's directory exists
     _Atomic bool damaged;             // some segment has a hole above the log start (log_holes.h)
     bool appends_held;                // see plog_hold_appends
-    bool has_led;                     // in this process, or in one whose promise it has kept
-    bool kept_promise;                // see log_synced_kept_promise; constant once the log is open
-    bool future;                      // a copy that is not complete yet (log_future.h)
-    bool no_producers;                // metadata log: no producer ids
-    bool changed;                     // differs from what the manifest or the last close said
-    bool metadata_written;            // partition.metadata is there
-    bool metadata_unsynced;           // and need not be on disk
+    bool may_promise;       // it has led or followed in this process, or has kept the last one's promise
+    bool kept_promise;      // see log_synced_kept_promise; constant once the log is open
+    bool future;            // a copy that is not complete yet (log_future.h)
+    bool no_producers;      // metadata log: no producer ids
+    bool changed;           // differs from what the manifest or the last close said
+    bool metadata_written;  // partition.metadata is there
+    bool metadata_unsynced; // and need not be on disk
 };
 
 // ---- log_loan.c -------------------------------------------------------------------------------------------

@@ -11,6 +11,7 @@
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "core/base/lock_rank.h"
+#include "core/base/log_digest.h"
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/log/log_impl.h"
@@ -52,16 +53,7 @@ struct synced_file {
 // ---- slots ------------------------------------------------------------------------------------------------
 static struct uuid key_of(const struct partition_log *log)
 {
-    uint8_t name[sizeof(struct uuid) + 4 + LOG_DIR_NAME_BYTES];
-    size_t len = strnlen(log->topic, LOG_DIR_NAME_BYTES);
-    memcpy(name, &log->topic_id, sizeof(struct uuid));
-    bytes_store_be32(name + sizeof(struct uuid), (uint32_t)log->partition);
-    memcpy(name + sizeof(struct uuid) + 4, log->topic, len);
-    struct hash128 hash = hash128_seeded(name, sizeof(struct uuid) + 4 + len, 0);
-    struct uuid key;
-    bytes_store_be64(key.b, hash.high);
-    bytes_store_be64(key.b + 8, hash.low);
-    return key;
+    return log_digest(log->topic_id, log->partition, slice_str(log->topic));
 }
 
 static void encode(uint8_t *slot, struct uuid key, struct slot_value value)
@@ -126,7 +118,7 @@ static void erase_note(struct log_dir *d, struct synced_note *note)
     struct synced_file *f = d->synced;
     bool erased = !log_dir_is_offline(d) && write_note(d, note, (struct slot_value){.number = -1}) == 0;
     mutex_lock(&d->mutex);
-    note->claimed = false;
+    note->claimed = note->found.promise = false;
     if (erased) {
         (void)hmap_remove_uuid(&f->notes, note->key);
         note->next_free = f->free;
@@ -210,6 +202,12 @@ int log_synced__open(struct log_dir *d, struct errmsg *msg)
     return rc ? err_set(msg, rc, "cannot write %s: %s", path, err_text(rc)) : 0;
 }
 
+// A log gets its files with its first records, so one that has promised and is not there has never had any.
+static bool is_of_empty_log(const struct synced_note *note)
+{
+    return !note->claimed && note->found.promise && note->found.number == 0;
+}
+
 void log_synced__drop_unclaimed(struct log_dir *d)
 {
     struct synced_file *f = d->synced;
@@ -217,7 +215,7 @@ void log_synced__drop_unclaimed(struct log_dir *d)
     size_t at = 0;
     for (const struct hmap_slot *slot; f->file && (slot = hmap_next(&f->notes, &at)) != NULL;) {
         struct synced_note *note = slot->value;
-        if (!note->claimed) {
+        if (!note->claimed && !is_of_empty_log(note)) {
             note->next_free = unclaimed;
             unclaimed = note;
         }
@@ -319,14 +317,30 @@ void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uui
         if (log_synced_kept_promise(log))
             each(data, log->topic_id, log->partition);
     }
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&d->synced->notes, &at)) != NULL;) {
+        const struct synced_note *note = slot->value;
+        if (is_of_empty_log(note) && log_synced_promised_by(d) >= 0)
+            each(data, note->key, LOG_DIGEST_PARTITION);
+    }
     mutex_unlock(&d->mutex);
 }
 
-// Only a leader promises. The election that made it one has accounted for what earlier crashes took.
+void log_synced_follows(struct partition_log *log)
+{
+    if (log->may_promise)
+        return;
+    log->may_promise = true;
+    log_synced__note(log);
+}
+
+// What earlier crashes took must be accounted for: by the election of this log, or by its catching up before
+// it can be elected. After a power cut of all brokers, the controller may elect a follower that is not back
+// yet.
 static bool can_promise(const struct partition_log *log)
 {
     log_offset durable = plog_durable_offset(log);
-    return log->has_led && log->config->flush_messages == 1 &&
+    return log->may_promise && log->config->flush_messages == 1 &&
            (durable >= log->flushes_each_from || durable >= plog__load(&log->end));
 }
 
@@ -359,7 +373,7 @@ void log_synced__opened(struct partition_log *log, bool cut)
     log->flushes_each_from = plog__load(&log->end);
     log->kept_promise = note && note->found.promise && !cut && log->adoption.kind == PLOG_NOT_ADOPTED &&
                         plog__load(&log->end) >= note->found.number;
-    log->has_led = log_synced_kept_promise(log);
+    log->may_promise = log_synced_kept_promise(log);
 }
 
 log_offset log_synced__found(const struct partition_log *log)

@@ -5,8 +5,8 @@
 // the log's slot of one file, before the flush is acknowledged. That write is not synced: the page cache
 // keeps it through a crash of the process, and log_synced_sync takes it to the disk soon.
 //
-// A slot may also hold a promise: the log has led with flush.messages=1, and has acknowledged nothing that is
-// not synced. Such a log loses no acknowledged record in a power failure.
+// A slot may also hold a promise: the log has led or followed with flush.messages=1, and has acknowledged
+// nothing that is not synced. Such a log loses no acknowledged record in a power failure.
 //
 // A slot may say too little, but never too much. Before an append makes it untrue, it is lowered and synced.
 #ifndef KRAFT_STORAGE_LOG_SYNCED_H
@@ -24,11 +24,12 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg); // slow
 
 // The broker has registered; the promises stand for this registration. Any thread.
 void log_synced_set_epoch(struct log_dir *d, broker_epoch epoch);
+void log_synced_follows(struct partition_log *log); // a leader has answered its fetch; owner's lock
 // The registration that the promises of the last process stood for; -1 none.
 broker_epoch log_synced_promised_by(const struct log_dir *d);
 // Whether the last process left a promise for the log, and recovery found nothing against it.
 bool log_synced_kept_promise(const struct partition_log *log);
-// Calls `each` for those logs, under the directory's mutex.
+// Calls `each` for those logs, under the directory's mutex. One without files is named as in log_digest.h.
 void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uuid topic, partition_id index),
                           void *data);
 

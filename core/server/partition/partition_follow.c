@@ -13,6 +13,7 @@
 #include "storage/log/log_purge.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/log_synced.h"
 
 // Needs no lock: a thread that is stuck on a stalled disk may hold it for ever.
 static bool is_offline(const struct partition *p, struct errmsg *why)
@@ -98,8 +99,10 @@ static int append(struct partition *p, const struct follower_action *a, time_ms 
     plog_purge_inherit(p->log, a->purged_below, a->records);
     plog_inherit_epoch_limit(p->log, a->epoch_limit);
     int err = plog_append_copied(p->log, a->records, now, why);
-    if (err == 0)
+    if (err == 0) {
         partition_appended_locked(p, a->records.len);
+        log_synced_follows(p->log);
+    }
     if (err == ERR_NOSPACE) // a full disk refuses without a message
         (void)err_set(why, err, "%s", err_text(err));
     bool moved = partition_state_learned(s, plog_end_offset(p->log), a->high_watermark, a->stock_leader);

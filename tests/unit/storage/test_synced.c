@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/log_digest.h"
 #include "storage/log/log_damage.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_synced.h"
@@ -215,6 +216,41 @@ static void a_log_in_doubt_makes_none_until_it_is_elected(void **state)
     assert_false(log_synced_kept_promise(t));
 }
 
+static void a_log_in_doubt_makes_one_once_it_follows(void **state)
+{
+    append_and_flush(3);
+    restart(POWER_CUT, -1);
+    log_synced_set_epoch(s.dir, EPOCH);
+    set_flush_messages(1);
+    log_synced_follows(t);
+    append_and_flush(1);
+    sync_notes();
+    restart(POWER_CUT, -1);
+    assert_true(log_synced_kept_promise(t));
+}
+
+static void count_digests(void *data, struct uuid topic, partition_id index)
+{
+    *(int *)data += index == LOG_DIGEST_PARTITION;
+}
+
+static void a_log_that_never_had_files_keeps_it(void **state)
+{
+    set_flush_messages(1);
+    sync_notes();
+    vfs_faulty_write_back(s.disk); // the name of the notes
+    plog_drop(t);
+    store_drop_dir(&s);
+    vfs_faulty_crash_hard(s.disk);
+    store_open_dir(&s);
+    log_dir_loaded(s.dir);
+    int digests = 0;
+    log_synced_each_kept(s.dir, count_digests, &digests);
+    assert_int_equal(digests, 1);
+    t = store_create(&s, "t");
+    assert_true(log_synced_kept_promise(t));
+}
+
 TEST_GROUP("synced")
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -232,6 +268,8 @@ TEST_GROUP("synced")
         TEST(the_first_append_under_another_config_withdraws_it),
         TEST(a_cut_breaks_it),
         TEST(a_log_in_doubt_makes_none_until_it_is_elected),
+        TEST(a_log_in_doubt_makes_one_once_it_follows),
+        TEST(a_log_that_never_had_files_keeps_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
