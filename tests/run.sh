@@ -26,6 +26,7 @@ sim_modes=(
     'sim-autopilot   15 --autopilot --faults-ms 15000'
     'sim-mirror      20 --mirror --faults-ms 15000'
     'sim-mistakes    20 --mistakes --faults-ms 30000'
+    'sim-synced      50 --synced --faults-ms 12000'
     'sim-pauses     182 --pauses'
     'sim-recover     20 --fault recover,crash,cut'
     'sim-copy        30 --fault copy,crash,power,cut --faults-ms 20000'

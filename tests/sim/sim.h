@@ -69,6 +69,12 @@ static inline bool sim_topic_is_reserved(const char *name)
            sim_topic_is_restored(name);
 }
 
+// Whether it has flush.messages=1 by now.
+static inline bool sim_topic_syncs(const struct sim *s, const char *name)
+{
+    return plan_topic_is_flushed(s->plan, name) && world_now(s->world) / 1000 >= s->plan->syncs_from_ms;
+}
+
 static inline bool sim_topic_is_compacted(const struct sim *s, const char *name)
 {
     return sim_topic_is_internal(name) || (s->plan->purge_ms && strcmp(name, PLAN_TXN_TOPIC_NAME) == 0);

@@ -160,11 +160,14 @@ static void check_answer(struct disks *d, const struct sim_note *n)
         sim_ledger_find(sim_checks_ledger(d->sim->checks), n->topic_id, n->partition);
     const struct image *img = sim_reference_image(sim_checks_reference(d->sim->checks));
     const struct image_partition *ip = image_partition(img, n->topic_id, n->partition);
-    if (!p || !ip || p->rotted || plan_is_replicated(d->sim->plan) ||
-        (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)))
+    bool replicated = plan_is_replicated(d->sim->plan);
+    if (!p || !ip || p->rotted || (p->disk_ms && p->disk_ms + UNSURE_MS > now_ms(d)) ||
+        (replicated && (!d->sim->plan->syncs || n->acks != -1)))
         return;
     for (unsigned i = 0; i < sim_cluster_count(d->sim->cluster); i++) {
         const struct sim_node *node = sim_cluster_node(d->sim->cluster, i);
+        if (replicated && !replica_set_must_hold(&p->replicas, node->id))
+            continue;
         if (ip->replicas_count == 1 ? node->id == partition_preferred(ip) : partition_in_isr(ip, node->id))
             check_replica(d, n, node);
     }

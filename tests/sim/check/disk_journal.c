@@ -10,6 +10,7 @@
 #include "storage/log/log_journal.h"
 
 #define PATH_BYTES 160
+#define HEADER_EVERY 8 // draws
 
 struct search {
     struct disk_journal_log log;
@@ -56,30 +57,68 @@ static int by_position(const void *a, const void *b)
     return (x->pos > y->pos) - (x->pos < y->pos);
 }
 
+// The records that count, oldest first.
+struct chain {
+    struct journal_record *records; // malloc'd
+    size_t count;
+    uint64_t ring_bytes;
+    bool is_broken;
+};
+
+static struct chain read_chain(const struct vfs_faulty *disk, const char *root)
+{
+    struct slice file = durable_file(disk, root, JOURNAL_NAME);
+    struct journal_header header;
+    if (!slice_equal_str(durable_file(disk, root, ".kraft-manifest"), JOURNAL_TRIPWIRE))
+        return (struct chain){0};
+    if (!journal_header_decode(file, &header))
+        return (struct chain){.is_broken = true};
+    struct slice ring = slice_of(file.data + JOURNAL_BLOCK_BYTES, file.len - JOURNAL_BLOCK_BYTES);
+    struct journal_record *all = malloc((ring.len / JOURNAL_RECORD_HEADER_BYTES + 1) * sizeof *all);
+    MUST(all != NULL);
+    size_t count = 0;
+    for (size_t at = 0; journal_record_find(header, ring, &at, &all[count]);)
+        count++;
+    qsort(all, count, sizeof *all, by_position);
+    struct chain c = {.records = all, .ring_bytes = header.ring_bytes};
+    uint64_t next = count > 0 ? all[count - 1].tail : 0;
+    uint64_t end = count > 0 ? journal_record_end(&all[count - 1]) : 0;
+    for (size_t i = 0; i < count; i++) {
+        if (all[i].follows == next) {
+            next = journal_record_end(&all[i]);
+            all[c.count++] = all[i];
+        }
+    }
+    c.is_broken = next != end || ring.len != header.ring_bytes;
+    return c;
+}
+
 struct disk_journal_find disk_journal_find(const struct vfs_faulty *disk, const char *root,
                                            struct disk_journal_log log, log_offset offset)
 {
     struct search s = {.log = log, .offset = offset, .end = -1, .first = true, .found.batch = SLICE_NULL};
-    struct slice file = durable_file(disk, root, JOURNAL_NAME);
-    struct journal_header header;
-    if (!journal_header_decode(file, &header) ||
-        !slice_equal_str(durable_file(disk, root, ".kraft-manifest"), JOURNAL_TRIPWIRE))
-        return s.found;
-    struct slice ring = slice_of(file.data + JOURNAL_BLOCK_BYTES, file.len - JOURNAL_BLOCK_BYTES);
-    struct journal_record *records = malloc((ring.len / JOURNAL_RECORD_HEADER_BYTES + 1) * sizeof *records);
-    MUST(records != NULL);
-    size_t count = 0;
-    for (size_t at = 0; journal_record_find(header, ring, &at, &records[count]);)
-        count++;
-    qsort(records, count, sizeof *records, by_position);
-    uint64_t next = count > 0 ? records[count - 1].tail : 0;
-    for (size_t i = 0; i < count; i++) {
-        if (records[i].follows != next)
-            continue;
-        next = journal_record_end(&records[i]);
-        for (struct journal_entry e; journal_entry_next(&records[i].entries, &e);)
+    struct chain c = read_chain(disk, root);
+    for (size_t i = 0; i < c.count; i++)
+        for (struct journal_entry e; journal_entry_next(&c.records[i].entries, &e);)
             take_entry(&s, &e);
-    }
-    free(records);
+    free(c.records);
     return s.found;
+}
+
+bool disk_journal_draw_byte(const struct vfs_faulty *disk, const char *root, uint64_t draw, size_t *out)
+{
+    struct chain c = read_chain(disk, root);
+    const struct journal_record *r =
+        c.count > 0 && draw % HEADER_EVERY != 0 ? &c.records[(draw >> 8) % c.count] : NULL;
+    *out =
+        r ? JOURNAL_BLOCK_BYTES + r->pos % c.ring_bytes + (draw >> 32) % (journal_record_end(r) - r->pos) : 0;
+    free(c.records);
+    return c.ring_bytes > 0;
+}
+
+bool disk_journal_is_broken(const struct vfs_faulty *disk, const char *root)
+{
+    struct chain c = read_chain(disk, root);
+    free(c.records);
+    return c.is_broken;
 }

@@ -20,5 +20,9 @@ struct disk_journal_find {
 // a broken record do not count, and neither does a journal that a start would not replay.
 struct disk_journal_find disk_journal_find(const struct vfs_faulty *disk, const char *root,
                                            struct disk_journal_log log, log_offset offset);
+// Chooses a byte of the header or of a record that counts. False: there is no journal.
+bool disk_journal_draw_byte(const struct vfs_faulty *disk, const char *root, uint64_t draw, size_t *out);
+// Whether it is damaged in a way that an unfinished write cannot explain.
+bool disk_journal_is_broken(const struct vfs_faulty *disk, const char *root);
 
 #endif

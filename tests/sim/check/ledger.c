@@ -464,6 +464,8 @@ static void harm(struct sim_ledger *l, const struct sim_note *n, enum harm how)
         if (!may_hold(l, p, n->node))
             continue;
         if (plan_is_replicated(l->sim->plan)) {
+            if (how == HARM_MACHINE && l->sim->plan->syncs && sim_topic_syncs(l->sim, p->topic))
+                continue; // every replica has synced what is committed
             if (how == HARM_DISK && n->cause == CAUSE_RESTORED)
                 replica_set_restore(&p->replicas, n->node->id);
             replica_set_damage(&p->replicas, img, n->node->id, damage_of(n, ip));

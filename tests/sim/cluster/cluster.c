@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Making the cluster that a plan describes: hosts, roles, properties, formatted disks.
-#include "storage/log/log_journal.h"
 #include "tests/sim/cluster/cluster.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "storage/format/meta_properties.h"
+#include "storage/log/log_journal.h"
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/store.h"
 #include "tests/sim/share.h"
@@ -115,6 +115,7 @@ void cluster_write_properties(struct sim_node *n)
     add_number(b, "leader.imbalance.check.interval.seconds", p->balance_s);
     add_number(b, "kraft.autopilot.interval.ms", p->autopilot_ms);
     add_number(b, "kraft.autopilot.dead.after.ms", p->dead_after_ms);
+    add_number(b, "log.flush.interval.messages", p->syncs && p->syncs_from_ms == 0);
     if (plan_has_transactions(p))
         add_transactions(b, p);
     if (plan_has_group(p) || plan_has_transactions(p))

@@ -200,6 +200,9 @@ static const struct config_choice broker_choices[] = {
     {"log.segment.delete.delay.ms", 100, SIM_DELETE_DELAY_MS_MAX},
 };
 
+static const struct config_choice topic_flushes = {"flush.messages", 2, 60};
+static const struct config_choice broker_flushes = {"log.flush.interval.messages", 1, 1};
+
 const struct config_choice *config_choice(bool of_broker, uint64_t draw)
 {
     return of_broker ? &broker_choices[draw % (sizeof broker_choices / sizeof broker_choices[0])]
@@ -224,7 +227,7 @@ static void create_topic(struct client *c, const char *name, int32_t partitions)
 {
     struct operation *op = operation_add(c, ADMIN_CREATE, name);
     op->admin.partitions = partitions;
-    op->admin.flushed = plan_topic_is_flushed(c->load->sim->plan, name);
+    op->admin.flushed = !c->load->sim->plan->syncs && plan_topic_is_flushed(c->load->sim->plan, name);
     draw_placement(op);
 }
 
@@ -232,6 +235,8 @@ static void change_config(struct client *c, const char *topic, int32_t broker, u
 {
     struct operation *op = operation_add(c, ADMIN_CONFIG, topic);
     const struct config_choice *x = config_choice(topic == NULL, key);
+    if (key == PLAN_KEY_FLUSH_MESSAGES)
+        x = topic ? &topic_flushes : &broker_flushes;
     uint64_t value = client_between(c, (uint64_t)x->min, (uint64_t)x->max);
     op->admin.broker = broker;
     op->admin.remove = remove;

@@ -122,7 +122,7 @@ static struct sim_note note_of(const struct batch *b, enum sim_note_kind kind)
                              .producer_epoch = batch_producer_epoch(b->bytes),
                              .sequence = batch_base_sequence(b->bytes),
                              .acks = p->idempotent ? -1 : l->client->plan.acks,
-                             .flushed = plan_topic_is_flushed(l->client->load->sim->plan, l->topic),
+                             .flushed = sim_topic_syncs(l->client->load->sim, l->topic),
                              .asked_epoch = b->asked_epoch,
                              .first = b->first,
                              .count = b->count,

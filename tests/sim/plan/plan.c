@@ -85,6 +85,9 @@ bool plan_topic_is_flushed(const struct plan *p, const char *name)
         if (strcmp(name, flushed) == 0)
             return true;
     }
+    if (p->syncs && (name[0] == '_' || strcmp(name, PLAN_GROUP_TOPIC_NAME) == 0 ||
+                     strcmp(name, PLAN_TXN_TOPIC_NAME) == 0))
+        return true;
     return strcmp(name, PLAN_COPY_TOPIC_NAME) == 0;
 }
 

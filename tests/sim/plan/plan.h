@@ -50,7 +50,7 @@ enum plan_mode {
 #define PLAN_KINDS(X)                                                                                        \
     /* faults of nodes */                                                                                    \
     X(CRASH, "crash", "process dies; for_ms until it is started again, 0: stays down")                       \
-    X(POWER, "power", "machine dies: what was not synced may go; a: peers are not told; for_ms as above")    \
+    X(POWER, "power", "machine dies; a: peers are not told; b: again at that disk call of its start")        \
     X(CRASH_AT_CALL, "crash-at-call", "dies at the a-th changing disk call; b: machine")                     \
     X(STOP, "stop", "orderly stop; for_ms until it is started again")                                        \
     X(PAUSE, "pause", "process stands still for for_ms")                                                     \
@@ -172,7 +172,14 @@ static inline bool plan_damage_is_in_place(int64_t how)
 {
     return how == PLAN_DAMAGE_FLIP || how >= PLAN_DAMAGE_ZEROS;
 }
-enum plan_damage_time { PLAN_DAMAGE_RUNNING, PLAN_DAMAGE_KILLED, PLAN_DAMAGE_STOPPED }; // down for for_ms
+enum plan_damage_time { // but for the first, it is down for for_ms
+    PLAN_DAMAGE_RUNNING,
+    PLAN_DAMAGE_KILLED,
+    PLAN_DAMAGE_STOPPED,
+    PLAN_DAMAGE_JOURNAL, // it has lost power, and the file is a journal
+};
+// Key numbers of PLAN_CONFIG_SET. Only plans that sync have the second, for a topic or for all brokers.
+enum { PLAN_KEY_MIN_ISR = 7, PLAN_KEY_FLUSH_MESSAGES = 8 };
 const char *plan_kind_word(enum plan_kind k);
 const char *plan_kind_what(enum plan_kind k); // what its numbers mean
 int plan_kind_of(struct slice word);          // -1: none
@@ -233,6 +240,9 @@ struct plan {
     bool dynamic;            // quorum kind
     uint32_t topics;         // topic numbers 0 .. topics - 1 are used
     uint32_t flushed_topics; // the first so many are created with flush.messages=1
+    bool syncs;              // they and the reserved topics get it from log.flush.interval.messages instead
+    uint32_t syncs_from_ms;  // an event has set that by then; 0: it is in the properties
+    bool proves;             // nothing disturbs the brokers' promises, so no loss may be listed
     uint32_t name_bytes;     // length of their names, which differ in one digit; 0: t0, t1 and so on
     uint32_t name_digit;     // position of that digit
     uint32_t replicas;       // replication factor of every topic
@@ -281,6 +291,7 @@ struct plan_filter {
     bool autopilot;               // its times are short enough for it to act; implies `replicated`
     bool mirror;                  // two clusters and a mirror; implies `replicated`
     bool mistakes;                // see the plan; implies `replicated`
+    bool synced;                  // every plan syncs by default, and has power cuts of all nodes
     bool pauses;                  // a scenario of plan_pauses.h; nothing else applies
     bool break_limits;            // PLAN_BREAK
 };

@@ -294,6 +294,11 @@ static bool needs_repair(enum plan_kind k)
 
 static bool makes_sense(const struct plan *p, enum plan_kind k)
 {
+    if (p->proves && k != PLAN_RECORDS_DELETE && k != PLAN_CONFIG_SET && k != PLAN_CONFIG_DELETE)
+        return false;
+    if (p->syncs && (k == PLAN_WIPE || k == PLAN_RESTORE_OLD || k == PLAN_READ_ROT || k == PLAN_CLONE ||
+                     k == PLAN_UNREGISTER))
+        return false;
     if (p->mistakes && (needs_repair(k) || k == PLAN_STOP)) // plan_mistakes.c adds its own
         return false;
     switch (k) {
@@ -344,6 +349,8 @@ static void draw_subset(struct plan_maker *m, const struct plan_filter *f)
     uint32_t operations = shares[plan_between(&m->random, 0, 3)];
     if (m->p->mistakes) // among many faults, some problem is always listed
         share = shares[0];
+    if (m->p->syncs) // the cluster must be up now and then, to have something to lose
+        share = shares[m->p->seed % 2];
     bool operator_named = false;
     for (int k = 0; k < PLAN_KINDS_COUNT; k++)
         operator_named |= f->only && f->kinds[k] && !plan_kind_is_fault((enum plan_kind)k);
@@ -425,6 +432,9 @@ void plan_make_events(struct plan *p, const struct plan_filter *f)
         plan_make_mistakes(&m);
     else
         plan_make_combined(&m);
+    m.random = plan_random_make(p->seed, "synced");
+    if (p->syncs)
+        plan_make_synced(&m);
     if (plan_has_transactions(p))
         move_transactional_topic(&m);
     plan_put_in_order(p);

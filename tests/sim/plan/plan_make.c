@@ -248,6 +248,27 @@ static void draw_mirror(struct plan *p, struct plan_random *r)
         draw_paced_client(p, r, PLAN_TXN_PRODUCER, 0, 20);
 }
 
+// Most plans have every kind of client. The topics that are not flushed change their flush.messages.
+static void draw_syncing(struct plan *p, struct plan_random *r)
+{
+    p->syncs = true;
+    p->proves = p->seed % 4 == 0;
+    p->flushed_topics = p->flushed_topics > 0 ? p->flushed_topics : 1;
+    if (!p->tiered && !plan_has_share_group(p) && plan_chance(r, 40)) {
+        if (plan_chance(r, 50))
+            draw_tiering(p, r);
+        else
+            draw_share_group(p, r);
+    }
+    if (!plan_is_replicated(p))
+        return;
+    p->min_isr = p->min_isr > 1 ? p->min_isr : 2;
+    if (!plan_has_group(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX)
+        draw_group(p, r);
+    if (!plan_has_transactions(p) && p->clients_count + 4 <= PLAN_CLIENTS_MAX)
+        draw_transactions(p, r);
+}
+
 static void draw_epochs(struct plan *p, struct plan_random *r)
 {
     for (struct plan_client *c = p->clients; c < p->clients + p->clients_count; c++) {
@@ -305,6 +326,9 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
     r = plan_random_make(seed, "mirror");
     if (f->mirror && p->mode == PLAN_SURVIVE)
         draw_mirror(p, &r);
+    r = plan_random_make(seed, "syncing");
+    if (f->synced && p->mode == PLAN_SURVIVE && !p->mirror && !p->mistakes)
+        draw_syncing(p, &r);
     r = plan_random_make(seed, "epochs");
     draw_epochs(p, &r);
     r = plan_random_make(seed, "names");
@@ -317,6 +341,7 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         plan_make_mirror_events(p, f);
     else
         plan_make_events(p, f);
-    if ((plan_has_share_group(p) || p->mirror) && !f->only && plan_chance(&r, p->mirror ? 40 : 70))
+    if ((plan_has_share_group(p) || p->mirror) && !f->only && !p->syncs &&
+        plan_chance(&r, p->mirror ? 40 : 70))
         spare_the_disks(p);
 }

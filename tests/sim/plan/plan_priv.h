@@ -25,6 +25,8 @@ int plan_maker_node(struct plan_maker *m);                             // any
 int plan_maker_broker(struct plan_maker *m);                           // any broker
 // Faults that come together on purpose (plan_combined.c).
 void plan_make_combined(struct plan_maker *m);
+// Power cuts of a whole cluster that syncs (plan_synced.c).
+void plan_make_synced(struct plan_maker *m);
 // What an operator gets wrong (plan_mistakes.c).
 void plan_make_mistakes(struct plan_maker *m);
 

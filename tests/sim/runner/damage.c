@@ -11,6 +11,7 @@
 #include "core/record/batch.h"
 #include "storage/layout.h"
 #include "storage/log/log_impl.h"
+#include "tests/sim/check/disk_journal.h"
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/ledger.h"
 #include "tests/sim/check/reference.h"
@@ -143,7 +144,7 @@ static void on_remember(struct run *r, void *data, uint64_t number)
 
 void run_damage_prepare(struct run *r, const struct plan_event *e)
 {
-    if (e->a == PLAN_DAMAGE_STALE && e->node >= 0 && e->at_ms > STALE_MS)
+    if (e->a == PLAN_DAMAGE_STALE && e->b != PLAN_DAMAGE_JOURNAL && e->node >= 0 && e->at_ms > STALE_MS)
         run_after(r, e->at_ms - STALE_MS, on_remember, (void *)(uintptr_t)e, (uint64_t)e->node);
 }
 
@@ -401,6 +402,44 @@ void run_damage_before_start(struct run *r, struct sim_node *n)
     }
 }
 
+// ---- the journal ------------------------------------------------------------------------------------------
+// Only while no other node is damaged: then the other replicas have all that was acknowledged.
+void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_node *n)
+{
+    struct vfs_faulty *disk = world_host_disk(n->host);
+    struct sim_ledger *ledger = sim_checks_ledger(r->sim.checks);
+    const char *root = format_dir_path((unsigned)plan_between(&r->random, 0, n->dirs_count - 1));
+    struct run_damage d = {.event = e, .node = n, .first = -1};
+    size_t pos = 0;
+    bool is_alone = !run_damage_needs_disk(r, n);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        const struct ledger_partition *p = sim_ledger_at(ledger, i);
+        is_alone &= !partition_of(r, p) || !replica_set_lost_a_disk(&p->replicas);
+    }
+    if (!is_alone || !disk_journal_draw_byte(disk, root, plan_draw(&r->random), &pos)) {
+        sim_trace(&r->sim, "skipped", "%u damage: %s", e->id,
+                  is_alone ? "no journal" : "another replica is damaged");
+        return;
+    }
+    (void)snprintf(d.path, sizeof d.path, "%s/" JOURNAL_NAME, root);
+    sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu", n->index, d.path, (int)e->a, pos);
+    if (e->a == PLAN_DAMAGE_CUT)
+        vfs_faulty_replace(disk, d.path, slice_of(vfs_faulty_peek(disk, d.path, false).data, pos));
+    else if (e->a == PLAN_DAMAGE_DELETE)
+        vfs_faulty_replace(disk, d.path, SLICE_NULL);
+    else if (e->a >= PLAN_DAMAGE_ZEROS)
+        spoil_block(r, &d, pos - pos % BLOCK_BYTES);
+    else
+        (void)vfs_faulty_corrupt(disk, d.path, pos, 1);
+    run_node_of(r, n)->journal_unreported |= disk_journal_is_broken(disk, root);
+    for (size_t i = 0; i < sim_ledger_count(ledger); i++) {
+        struct ledger_partition *p = sim_ledger_at(ledger, i);
+        if (partition_of(r, p) && partition_has_replica(partition_of(r, p), n->id))
+            replica_set_damage(&p->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)), n->id,
+                               DAMAGE_OLD_DISK);
+    }
+}
+
 // ---- afterwards -------------------------------------------------------------------------------------------
 // The first damaged offset that the replica still lacks; -1 if there is none.
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
@@ -430,6 +469,9 @@ bool run_damage_needs_disk(struct run *r, const struct sim_node *n)
 // Compacted replicas lack offsets anyway; for them it must be enough that no damage is known.
 const char *run_damage_open(struct run *r)
 {
+    for (unsigned i = 0; i < plan_nodes(r->sim.plan); i++)
+        if (run_node_of(r, sim_cluster_node(r->sim.cluster, i))->journal_unreported)
+            return "a damaged journal was not reported";
     for (const struct run_damage *d = r->damages; d; d = d->next) {
         const struct partition *p =
             d->first < 0 ? NULL : sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);

@@ -196,6 +196,10 @@ static void ends(struct run *r, const struct plan_event *e, struct sim_node *n)
 static void crash(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
     run_node_of(r, n)->down_to_end = e->for_ms == 0;
+    if (e->kind == PLAN_POWER && e->b > 0) {
+        run_node_of(r, n)->start_calls = (uint64_t)e->b;
+        run_node_of(r, n)->call_down_ms = e->for_ms;
+    }
     if (e->kind == PLAN_POWER && e->a)
         sim_node_power_off(n);
     else
@@ -315,6 +319,11 @@ static void clock_fault(struct run *r, const struct plan_event *e, struct sim_no
 
 static void damage(struct run *r, const struct plan_event *e, struct sim_node *n)
 {
+    if (e->b == PLAN_DAMAGE_JOURNAL) {
+        crash(r, e, n);
+        run_damage_journal(r, e, n);
+        return;
+    }
     run_damage(r, e, n);
     if (e->b == PLAN_DAMAGE_STOPPED) {
         stop(r, e, n);

@@ -16,6 +16,9 @@ static void on_restart(struct run *r, void *data, uint64_t number)
     run_damage_before_start(r, n);
     x->served = false;
     x->failed_at_start = vfs_faulty_failed(world_host_disk(n->host));
+    if (x->start_calls > 0 && !r->faults_over)
+        sim_node_crash_at_call(n, x->start_calls, true);
+    x->start_calls = 0;
     sim_node_start(n);
 }
 

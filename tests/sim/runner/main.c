@@ -26,6 +26,8 @@ static const char usage[] =
     "  --autopilot       replicated topics, and times so short that the autopilot acts (not with --break)\n"
     "  --mirror          two clusters, a mirror, promotions and failbacks (not with --break or --share)\n"
     "  --mistakes        an operator who errs and follows only health (not with --break or --mirror)\n"
+    "  --synced          a cluster that syncs by default, and power cuts of all nodes (not with the last "
+    "two)\n"
     "  --pauses          the pauses that docs/failover.md promises, a scenario for each seed (with no other "
     "mode)\n"
     "  --faults-ms N     length of the part with faults\n"
@@ -167,6 +169,9 @@ static bool read_flag(struct options *o, const char *name)
         add_how(o, name, NULL);
     } else if (strcmp(name, "--mistakes") == 0) {
         o->filter.mistakes = true;
+        add_how(o, name, NULL);
+    } else if (strcmp(name, "--synced") == 0) {
+        o->filter.synced = true;
         add_how(o, name, NULL);
     } else if (strcmp(name, "--pauses") == 0) {
         o->filter.pauses = true;

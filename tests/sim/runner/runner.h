@@ -57,6 +57,8 @@ struct run_node {
     bool held;                  // it stays down for a recovery of the quorum, or a restore
     uint64_t restart;           // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;      // how long it stays down when it dies at a call
+    uint64_t start_calls;       // its next start loses power at this disk call; 0: it does not
+    bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps
     bool lost;                  // PLAN_BREAK: its disk was hit and is not whole again
@@ -123,6 +125,7 @@ struct run {
     uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
     bool over;                   // callbacks that are still due do nothing
     bool copy_looked_lost;       // a restored log was a shorter one or another topic's to its broker
+    char cut_logs[4096];         // " log=NAME " of those whose end a recovery has cut off
     bool power_cut_at_call;      // such an event has been armed
     bool faults_over;            // everything was healed
     uint64_t last_us, same_time; // hang: events at one time
@@ -192,6 +195,7 @@ void run_damage_prepare(struct run *r, const struct plan_event *e); // before th
 void run_damage(struct run *r, const struct plan_event *e,
                 struct sim_node *n); // now, or before n's next start
 void run_damage_before_start(struct run *r, struct sim_node *n);
+void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_node *n); // it is down
 bool run_damage_needs_disk(struct run *r, const struct sim_node *n); // another node's repair may need it
 const char *run_damage_open(struct run *r);                          // what is not repaired; NULL: nothing
 void run_damage_free(struct run *r);

@@ -133,6 +133,17 @@ static bool may_have_lost_records(const struct run *r)
 void run_truth_logged(struct run *r, const struct sim_note *n)
 {
     bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
+    const char *cut = strstr(n->text, "log: truncated") ? strstr(n->text, " log=") : NULL;
+    size_t len = strlen(r->cut_logs);
+    if (cut)
+        (void)snprintf(r->cut_logs + len, sizeof r->cut_logs - len, "%.*s ", (int)strcspn(cut + 1, " ") + 1,
+                       cut);
+    if (strstr(n->text, "the journal cannot be read whole")) {
+        if (r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0)
+            sim_fail(&r->sim, "crash-is-no-loss", "no file was damaged, and n%u says: %s", n->node->index,
+                     n->text);
+        run_node_of(r, n->node)->journal_unreported = false;
+    }
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
     r->copy_looked_lost |= (restored && strstr(n->text, "differs from what the last process wrote")) ||
@@ -140,6 +151,16 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
     if (doubts && !restored && !may_have_lost_records(r))
         sim_fail(&r->sim, "crash-is-no-loss", "only processes have died, and n%u says: %s", n->node->index,
                  n->text);
+}
+
+// A broker of a cluster that syncs proves that a power cut took nothing, unless recovery has cut the log.
+static bool may_be_listed(const struct run *r, const struct ledger_partition *p)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, " log=%s-%d ", p->topic, p->partition);
+    if (r->sim.plan->proves && sim_topic_syncs(&r->sim, p->topic))
+        return strstr(r->cut_logs, name) != NULL;
+    return may_have_lost_records(r) || (sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0);
 }
 
 static int64_t count_losses_in_health(struct run *r, struct arena *arena)
@@ -167,7 +188,7 @@ void run_truth_see_losses(struct run *r)
         partitions += i == 0 || !uuid_equal(losses[i - 1].topic_id, p->topic_id) ||
                       losses[i - 1].partition != p->partition;
         p->listed_ms = world_now(r->sim.world) / 1000;
-        if (!may_have_lost_records(r) && !(sim_topic_is_restored(p->topic) && r->sim.counts[PLAN_COPY] > 0))
+        if (!may_be_listed(r, p))
             sim_fail(&r->sim, "loss-is-listed",
                      "%s-%d is listed for " SLICE_FMT ", but no fault has cost a record", p->topic,
                      p->partition, SLICE_ARG(losses[i].cause));
