@@ -51,10 +51,14 @@ PAUSES = 'tests/sim/runner/sim_run --quiet --jobs 1 --pauses --first 42 --seeds 
 OLD_VOTERS = 'tests/sim/runner/sim_run --plan tests/sim/corpus/old-voters-return.plan'
 WRONG_CLOCK = 'tests/sim/runner/sim_run --quiet --jobs 1 --replicated --faults-ms 15000 --fault clock-wrong --seeds 20'
 TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 --fault power,wipe,store-error --seeds 30'
+SYNCED = 'tests/sim/runner/sim_run --quiet --jobs 1 --synced --faults-ms 12000 --seeds 40'
+JOURNAL_TESTS = 'tests/unit/storage/test_storage journal'
+MIRROR = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 8000 --fault none --seeds 10'
 TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 HOLES = 'tests/unit/storage/test_storage patch'
 
 STATE = 'core/replica/partition_state.c'
+JOURNAL = 'storage/log/log_journal.c'
 
 BUGS = [
     # Syncs of partition logs and small files
@@ -76,8 +80,7 @@ BUGS = [
     Bug('checkpoint-not-synced', 'storage/log/log_dir_checkpoint.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('meta-properties-not-synced', 'storage/format/meta_properties.c', 'strbuf_slice(&text), true', 'strbuf_slice(&text), false', LOG),
     Bug('format-skips-names', 'storage/format/meta_properties.c', 'int rc = fs->ops->sync_fs(fs, m->path);', 'int rc = 0;', FORMAT),
-    Bug('group-flush-not-synced', 'core/server/replicas/replica_flush.c', 'log_dir_sync_all(f->dir, NULL)', '0', FLUSHES),
-    Bug('single-flush-not-synced', 'core/server/replicas/replica_flush.c', 'plog_flush_run(&x->f, NULL)', '0', FLUSHES),
+    Bug('single-flush-not-synced', 'core/server/replicas/replica_flush.c', 'plog_flush_run(&f, NULL)', '0', FLUSHES),
 
     # Syncs of the metadata log
     Bug('raft-log-not-synced', 'raft/metadata_log_disk.c', 'if (!err && dirty) err', 'if (false) err', RAFT_WILD),
@@ -226,6 +229,30 @@ BUGS = [
         'return partition_change__acceptable(b, id) &&', SIM, 'partition_invariant.c'),
     Bug('roll-skips-an-offset', 'storage/log/log_prepare.c', 'create_segment(&r->at, r->base,', 'create_segment(&r->at, r->base + 1,',
         LOG, 'log_invariant.c'),
+
+    # The journal, and a cluster that syncs
+    Bug('journal-not-synced', 'storage/log/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file);', '', SYNCED),
+    Bug('journal-tail-freed-early', JOURNAL, 'tail = from != 0 && from < tail ? from : tail;', '', JOURNAL_TESTS),
+    Bug('journal-not-replayed', 'storage/log/journal_replay.c', 'return r->may_append && r->aside.len == 0', 'return false', SYNCED),
+    Bug('journal-forgets-a-new-log', 'storage/log/journal_replay.c', 'f->outdated ? 0 : put_back_directories(d, msg)', '0', SYNCED),
+    Bug('replay-not-synced', 'storage/log/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
+    Bug('journal-damage-not-reported', 'storage/log/journal_scan.c', 'if (r.follows != *next)', 'if (false)', SYNCED),
+    Bug('follower-fetches-before-its-commit', 'core/server/partition/partition_follow.c', 'bool is_due = plog_flush_due(p->log) ||',
+        'bool is_due =', SYNCED),
+    Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
+        '.flush = false', SYNCED),
+    Bug('mirror-does-not-flush', 'core/server/partition/partition_mirror.c', 'bool is_due = err == 0 &&', 'bool is_due = false &&', MIRROR),
+    Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
+    Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
+    Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !note->claimed && note->found.promise', 'return false', SYNC_NOTES),
+    Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__void(log, msg);', 'return rc;', JOURNAL_TESTS),
+    Bug('deletion-not-voided', 'storage/log/log_open.c', '(void)log_journal__void(log, NULL);', ';', JOURNAL_TESTS),
+    Bug('journal-takes-an-earlier-lap', 'storage/log/journal_scan.c', 'r.pos / header.ring_bytes != lap || r.pos < *next', 'false',
+        'tests/unit/storage/test_storage journal_ring'),
+    Bug('commit-after-an-unsynced-cut', JOURNAL, '&& !s->cut_unsynced', '', JOURNAL_TESTS),
+    Bug('retention-passes-the-recovery-point', 'storage/log/log_retain.c', '!log_journal_is_needed_by(r->log)', 'true', JOURNAL_TESTS),
+    Bug('stored-start-passes-the-recovery-point', 'storage/log/log_dir_checkpoint.c', 'log_journal_is_needed_by(log) &&', 'false &&',
+        JOURNAL_TESTS),
 
     # Locks
     Bug('locks-taken-in-reverse', 'core/server/upkeep/upkeep.c', 'mutex_lock(&p->io_lock); mutex_lock(&p->lock);',
