@@ -281,17 +281,20 @@ static int write_checkpoints(struct log_dir *d, bool hw, bool rest, struct manif
     if (rc == 0) // the notes of truncated and deleted logs must not outlast their entries
         rc = log_synced_sync(d, msg);
     rc = write_one(d, CHECKPOINT_RECOVERY_POINT, &t.recovery, rest, &sums->recovery, rc, msg);
+    bool has_recovery_points = rc == 0 && rest;
     rc = write_one(d, CHECKPOINT_HIGH_WATERMARK, &t.watermark, hw, &sums->watermark, rc, msg);
     rc = write_one(d, CHECKPOINT_LOG_START, &t.start, rest, &sums->start, rc, msg);
     uint32_t cleaner_sum;
     d->has_cleaner_file |= t.cleaner.count > 0;
     rc = write_one(d, CHECKPOINT_CLEANER, &t.cleaner, rest && d->has_cleaner_file, &cleaner_sum, rc, msg);
     mutex_lock(&d->mutex);
-    if (rc == 0 && rest)
+    if (has_recovery_points)
         LIST_FOR_EACH(it, &d->logs)
         {
             struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-            plog__store(&log->recovery_on_disk, log->recovery_pending);
+            // A lower one counts only with the other files, so that a failed write is made again.
+            if (rc == 0 || log->recovery_pending > plog__load(&log->recovery_on_disk))
+                plog__store(&log->recovery_on_disk, log->recovery_pending);
         }
     if (rc == 0 && rest && hw) {
         walk_gone(d, true);

@@ -451,9 +451,29 @@ static void a_checkpoint_that_finds_no_descriptor_is_written_later(void **state)
     store_fini(&s);
 }
 
+static void the_recovery_point_of_a_half_written_checkpoint_is_lowered_before_an_append(void **unused)
+{
+    (void)unused;
+    struct store own;
+    store_init(&own, 1);
+    struct partition_log *log = store_create(&own, "t");
+    store_fill(&own, log, 5, 1);
+    assert_int_equal(plog_flush_all(log, NULL), 0);
+    vfs_faulty_fail_path(own.disk, "replication-offset-checkpoint");
+    vfs_faulty_fail(own.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, false, false);
+    assert_int_equal(log_dir_checkpoint(own.dir, NULL), ERR_NOSPACE);
+    assert_int_equal(plog_truncate_to(log, 2, NULL), 0);
+    store_fill(&own, log, 1, 1);
+    struct slice text = vfs_faulty_peek(own.disk, "/data/recovery-point-offset-checkpoint", true);
+    assert_non_null(memmem(text.data, text.len, "t 0 2\n", 6));
+    plog_drop(log);
+    store_fini(&own);
+}
+
 TEST_GROUP("log_dir")
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_recovery_point_of_a_half_written_checkpoint_is_lowered_before_an_append),
         cmocka_unit_test(appends_leave_the_space_that_is_to_be_kept),
         cmocka_unit_test(a_directory_is_used_by_one_process),
         cmocka_unit_test(the_clean_mark_is_not_written_before_everything_was_loaded),
