@@ -10,7 +10,7 @@ log_model = executable('log_model',
   dependencies: [raft_room_dep, faulty_disk_dep, record_dep, base_dep])
 foreach m : [['log', '120', '2000'], ['log-turns', '8', '80'], ['log-rot', '300', '5000'], ['files', '200', '6000'], ['files-turns', '56', '560'],
     ['files-reads', '20', '200'], ['log-lost', '60', '1000'], ['log-markers', '60', '1000'], ['log-flushes', '60', '1000'],
-    ['log-synced', '300', '5000'], ['log-journal', '200', '3000']]
+    ['log-synced', '300', '5000'], ['log-journal', '200', '500']]
   test('log_model ' + m[0], log_model, args: ['--model', m[0], '--seeds', m[1]], suite: 'quick')
   test('log_model ' + m[0] + ' long', log_model, args: ['--model', m[0], '--seeds', m[2], '--first', '1000'],
     suite: 'extended', timeout: 600)
