@@ -409,6 +409,11 @@ int plog_flush_end(struct plog_flush *f,
                    struct errmsg *msg); // notes the result; an error takes the directory offline
 int plog_flush_all(struct partition_log *log,
                    struct errmsg *msg); // the three in one, for owners with a thread of their own. Slow.
+// A flush of many logs with one sync: mark each, call log_dir_sync_all, and tell each whether that has
+// succeeded. One thread of a directory at a time. The first writes side files, and returns false if it
+// cannot.
+bool plog_flush_mark(struct partition_log *log);
+void plog_flush_to_mark(struct partition_log *log, bool synced);
 // Is flush.messages reached by what is not durable yet? Owner's lock. An answer that names records waits for
 // the flush then.
 bool plog_flush_due(const struct partition_log *log);

@@ -359,6 +359,8 @@ int plog_append(struct partition_log *log, const struct slice *batches, unsigned
         return plog__failed(log, rc, msg, "append failed");
     }
     l->point.outdated = true;
+    if (log->config->flush_messages == 1 || l->kept.batches)
+        log_journal__appended(log, batches, count, bytes);
     if (l->unflushed_since < 0)
         l->unflushed_since = now;
     out->first_offset = batch_base_offset(batches[0].data);

@@ -73,6 +73,17 @@ static int take_segment(struct partition_log *log, struct plog_flush *f, const s
     return rc;
 }
 
+static int write_side_files(struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    struct errmsg msg;
+    plog__snapshots_drop_stale(log);
+    int rc = plog__write_epochs(log, false, &msg);
+    if (rc == 0)
+        rc = plog__write_aborted(log, &msg);
+    return rc == 0 && l->checksums.names != l->names_changed ? plog__checksums_write(log, &msg) : rc;
+}
+
 // Leaves out the segments from index `stop` on.
 static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f)
 {
@@ -85,13 +96,7 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     plog__place(log, dir, &at);
     f->generation = l->generation;
     f->cuts = l->cuts;
-    struct errmsg msg;
-    plog__snapshots_drop_stale(log);
-    f->result = plog__write_epochs(log, false, &msg);
-    if (f->result == 0)
-        f->result = plog__write_aborted(log, &msg);
-    if (f->result == 0 && l->checksums.names != l->names_changed)
-        f->result = plog__checksums_write(log, &msg);
+    f->result = write_side_files(log);
     f->epochs = l->epochs_written;
     f->epochs_behind = l->epochs_written != l->epochs_synced;
     static const char *const small_files[] = {EPOCH_CACHE_NAME, CHECKSUMS_NAME, PRODUCER_BATCHES_NAME};
@@ -167,6 +172,17 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
     return f->result;
 }
 
+static void raise_recovery_point(struct partition_log *log, log_offset to)
+{
+    if (to > plog__load(&log->recovery)) {
+        plog__store(&log->recovery, to);
+        log_dir__touch(log->dir, false);
+        log_synced__note(log);
+    }
+    if (plog__load(&log->end) <= to)
+        log->loaded->unflushed_since = -1;
+}
+
 int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
 {
     struct partition_log *log = f->log;
@@ -196,14 +212,8 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
             if (!was_active || i + 1 == l->count)
                 s->index_unsynced = false;
         }
-        if (f->up_to > plog__load(&log->recovery)) {
-            plog__store(&log->recovery, f->up_to);
-            log_dir__touch(log->dir, false);
-            log_synced__note(log);
-        }
+        raise_recovery_point(log, f->up_to);
         log_journal__flushed(log, f->journal, f->covers_journal);
-        if (plog__load(&log->end) <= f->up_to)
-            l->unflushed_since = -1;
     }
     mem_free(f->sync_dir);
     f->sync_dir = NULL;
@@ -241,6 +251,39 @@ int plog__flush_all(struct partition_log *log, struct mutex *lock, struct errmsg
             break; // only names or side files were behind
     }
     return rc ? rc : plog__need_online(log, msg); // writing a sync note may have failed
+}
+
+bool plog_flush_mark(struct partition_log *log)
+{
+    const struct segment *s = plog__active(log);
+    if (!s || log_dir_is_offline(log->dir) || write_side_files(log) != 0)
+        return false;
+    struct log_loaded *l = log->loaded;
+    l->mark = (struct flush_mark){.end = plog__load(&log->end),
+                                  .active = s->base,
+                                  .size = s->size,
+                                  .generation = l->generation,
+                                  .journal = log_journal__position(log->dir)};
+    return true;
+}
+
+// The side files still count as unsynced, because they may have been written again since the mark.
+void plog_flush_to_mark(struct partition_log *log, bool synced)
+{
+    struct log_loaded *l = log->loaded;
+    if (!l)
+        return;
+    struct flush_mark mark = l->mark;
+    l->mark.end = 0;
+    if (!synced || mark.end == 0 || mark.generation != l->generation || log_dir__has_failed(log->dir))
+        return;
+    for (unsigned i = 0; i < l->count && l->segments[i]->base <= mark.active; i++) {
+        struct segment *s = l->segments[i];
+        uint64_t size = s->base == mark.active ? mark.size : s->size;
+        s->synced = size > s->synced ? size : s->synced;
+    }
+    raise_recovery_point(log, mark.end);
+    log_journal__flushed(log, mark.journal, true);
 }
 
 bool plog_flush_promised(const struct partition_log *log, time_ms now)

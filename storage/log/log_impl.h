@@ -40,6 +40,15 @@ struct log_sync_point {
     bool outdated; // records were appended since
 };
 
+// The end of a log before a sync of its file system.
+struct flush_mark {
+    log_offset end;      // 0: there is no mark
+    log_offset active;   // base of the active segment
+    uint64_t size;       // of that
+    uint64_t generation; // of the log
+    uint64_t journal;    // position
+};
+
 // What a log has in memory once it is in use.
 struct log_loaded {
     struct segment **segments; // by base offset; the last one is active; may be none before the first append
@@ -78,6 +87,8 @@ struct log_loaded {
     bool holes_unstored;                           // the last attempt to store the holes has failed
     struct log_sync_point point;                   // the last one
     struct journaled_offsets journaled;            // what it has committed to the journal
+    struct journal_kept kept;                      // and may commit next
+    struct flush_mark mark;                        // see plog_flush_mark
     struct log_checksums checksums;                // of the side files
     struct log_purge purge;                        // `below` may exceed the end of an incomplete copy
     struct compaction *compaction;                 // the pass that is under way, or NULL; not owned

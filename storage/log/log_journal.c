@@ -16,6 +16,7 @@
 #define ENTRY_BYTES_MAX (256U << 10) // beyond that, writing twice costs more than syncing the segment
 #define ENTRIES_IN_RING_MIN 8        // limits an entry in a small journal
 #define UNUSED_BYTES_MAX 512         // at the end of a lap, in front of a record that voids a log
+#define KEPT_BYTES_MAX (8U << 10)    // beyond that, reading the segment costs little for each byte
 #define FREE_JOURNALS_MIN 2          // the disk must have room for this many
 
 static const char readme[] =
@@ -274,18 +275,49 @@ static bool may_commit(const struct partition_log *log, log_offset from)
            !uuid_is_zero(log->topic_id) && plog_start_offset(log) <= plog_recovery_point(log);
 }
 
-static bool copy_batches(struct partition_log *log, log_offset from, uint64_t pos, uint8_t *to)
+void log_journal__drop_kept(struct partition_log *log)
+{
+    mem_free(log->loaded->kept.batches);
+    log->loaded->kept = (struct journal_kept){0};
+}
+
+void log_journal__appended(struct partition_log *log, const struct slice *batches, unsigned count,
+                           size_t bytes)
+{
+    struct journal_kept *k = &log->loaded->kept;
+    bool keeps = log->config->flush_messages == 1 && k->len + bytes <= KEPT_BYTES_MAX;
+    if (!keeps || k->generation != log->loaded->generation)
+        log_journal__drop_kept(log);
+    if (!keeps)
+        return;
+    k->generation = log->loaded->generation;
+    k->batches = mem_realloc(k->batches, k->len + bytes);
+    for (unsigned i = 0; i < count; k->len += batches[i++].len)
+        memcpy(k->batches + k->len, batches[i].data, batches[i].len);
+}
+
+static bool read_batches(struct partition_log *log, uint64_t pos, uint8_t *to)
 {
     struct segment *s = plog__active(log);
+    const struct journal_kept *k = &log->loaded->kept;
     struct plog_range range = {.pos = pos, .len = s->size - pos};
+    if (k->len >= range.len && k->generation == log->loaded->generation) {
+        memcpy(to, k->batches + k->len - range.len, range.len);
+        return true;
+    }
     if (plog__open(log, s, &range.file, NULL) != 0)
         return false;
-    log_offset end = -1;
-    bool copied = plog_range_copy(&range, to) == 0 &&
-                  journal_batches_are_sound(slice_of(to, range.len), &end) && batch_base_offset(to) == from &&
-                  end == plog_end_offset(log);
+    int rc = plog_range_copy(&range, to);
     plog_range_release(&range);
-    return copied;
+    return rc == 0;
+}
+
+static bool copy_batches(struct partition_log *log, log_offset from, uint64_t pos, uint8_t *to)
+{
+    log_offset end = -1;
+    return read_batches(log, pos, to) &&
+           journal_batches_are_sound(slice_of(to, plog__active(log)->size - pos), &end) &&
+           batch_base_offset(to) == from && end == plog_end_offset(log);
 }
 
 // Under the journal's lock.
@@ -314,7 +346,7 @@ static enum journal_step add_entry(struct log_journal *j, struct partition_log *
     return JOURNAL_ADDED;
 }
 
-enum journal_step log_journal_add(struct partition_log *log)
+static enum journal_step add_log(struct partition_log *log)
 {
     const struct segment *s = plog__active(log);
     if (s == NULL || log_dir_is_offline(log->dir))
@@ -335,6 +367,14 @@ enum journal_step log_journal_add(struct partition_log *log)
     mutex_lock(&j->lock);
     enum journal_step step = add_entry(j, log, from, pos);
     mutex_unlock(&j->lock);
+    return step;
+}
+
+enum journal_step log_journal_add(struct partition_log *log)
+{
+    enum journal_step step = add_log(log);
+    if (log->loaded && (step == JOURNAL_ADDED || step == JOURNAL_BYPASS))
+        log_journal__drop_kept(log);
     return step;
 }
 

@@ -71,7 +71,17 @@ struct journaled_offsets {
 // The most of `start` that a checkpoint may store before the log is flushed. No lock.
 log_offset log_journal__cap_start(const struct partition_log *log, log_offset start);
 
+// A copy of the last appends, which spares the next commit a read of the segment.
+struct journal_kept {
+    uint8_t *batches; // mem_alloc; NULL none
+    size_t len;
+    uint64_t generation; // of the log
+};
+
 // Under the log's lock.
+void log_journal__appended(struct partition_log *log, const struct slice *batches, unsigned count,
+                           size_t bytes);
+void log_journal__drop_kept(struct partition_log *log);
 uint64_t log_journal__position(const struct log_dir *d); // that no later entry is in front of
 // A flush that began at that position has ended. `covered`: it took all that the log had added by then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);

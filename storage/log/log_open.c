@@ -63,6 +63,7 @@ void plog__unload(struct partition_log *log)
     mem_free(l->stale);
     mem_free(l->checksums.recorded.segments);
     mem_free(l->iov);
+    log_journal__drop_kept(log);
     mem_free(l->compaction_failure);
     mem_free(l);
     log->loaded = NULL;

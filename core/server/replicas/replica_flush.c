@@ -6,7 +6,8 @@
 //
 // Sweep. One more job flushes rolled segments, and asks for a commit of the logs whose flush.ms has passed.
 //
-// Freeing. Another flushes every log that relies on the journal.
+// Freeing. Another flushes every log that relies on the journal. For many logs it syncs the file system,
+// which is far cheaper than a sync of each, but also writes what others have left in the page cache.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
@@ -17,6 +18,9 @@
 #include "storage/log/log_prepare.h"
 #include "storage/log/log_sync_point.h"
 #include "storage/log/log_write_back.h"
+
+#define SYNC_ALL_FROM 32                   // logs
+#define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
 
 struct lane {
     struct node_job job;     // runs until both queues are empty
@@ -37,6 +41,9 @@ struct flusher {
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
     struct node_job freeing;
     atomic_bool is_freeing;
+    unsigned relying;     // logs, as the freeing has counted them
+    bool marked_all;      // it has marked all of them
+    bool synced_all;      // its sync of the file system has succeeded
     atomic_bool stopping; // freeing ends early
 };
 
@@ -252,10 +259,36 @@ static bool relies_on_journal(struct flusher *f, struct partition *p)
     return relies;
 }
 
-static void start_if_journaled(void *data, struct partition *p)
+static void count_if_journaled(void *data, struct partition *p)
 {
-    if (relies_on_journal(data, p))
-        start_writing(p);
+    struct flusher *f = data;
+    f->relying += relies_on_journal(f, p);
+}
+
+static void mark_if_journaled(void *data, struct partition *p)
+{
+    struct flusher *f = data;
+    if (!relies_on_journal(f, p))
+        return;
+    mutex_lock(&p->io_lock);
+    mutex_lock(&p->lock);
+    if (p->log != NULL && plog_dir(p->log) == f->dir) {
+        plog_prepare_flush(p->log, &p->lock);
+        f->marked_all &= plog_flush_mark(p->log);
+    }
+    mutex_unlock(&p->lock);
+    mutex_unlock(&p->io_lock);
+}
+
+static void flush_to_mark(void *data, struct partition *p)
+{
+    const struct flusher *f = data;
+    if (atomic_load(&p->dir) != f->dir)
+        return;
+    mutex_lock(&p->lock);
+    if (p->log != NULL && plog_dir(p->log) == f->dir)
+        plog_flush_to_mark(p->log, f->synced_all);
+    mutex_unlock(&p->lock);
 }
 
 static void flush_if_journaled(void *data, struct partition *p)
@@ -264,11 +297,25 @@ static void flush_if_journaled(void *data, struct partition *p)
         flush_to_end(p);
 }
 
+// False: some logs are left to be flushed one by one.
+static bool flush_together(struct flusher *f)
+{
+    f->marked_all = true;
+    replica_manager_each(f->manager, mark_if_journaled, f);
+    f->synced_all = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
+    replica_manager_each(f->manager, flush_to_mark, f);
+    return f->marked_all && f->synced_all;
+}
+
 static void run_freeing(struct node_job *j)
 {
     struct flusher *f = LIST_ENTRY(j, struct flusher, freeing);
-    replica_manager_each(f->manager, start_if_journaled, f);
-    replica_manager_each(f->manager, flush_if_journaled, f);
+    f->relying = 0;
+    replica_manager_each(f->manager, count_if_journaled, f);
+    bool are_many = f->relying >= SYNC_ALL_FROM ||
+                    f->relying >= f->manager->env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
+    if (!are_many || !flush_together(f))
+        replica_manager_each(f->manager, flush_if_journaled, f);
     committer_ask(replica_dir_of(f->manager->env, f->dir)->committer, COMMITTER_REVIEW);
     atomic_store(&f->is_freeing, false);
 }
