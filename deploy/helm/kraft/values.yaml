@@ -54,6 +54,9 @@ brokers:
   volumes: []
   volumeMounts: []
 
+# Answer a write only once it is on the disk of every in-sync replica, so that it survives a power cut of all of them.
+syncWrites: false
+
 # Keys of server.properties, for all nodes. They override the chart's own. Write text and numbers above 2^53 in quotes.
 config: {}
 

@@ -92,6 +92,9 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:kraft-node{{ with index .Values.config "super.users" }};{{ . }}{{ end }}
 {{- end }}
 {{- end }}
+{{- if .Values.syncWrites }}
+log.flush.interval.messages=1
+{{- end }}
 {{- range $key, $value := .Values.config }}
 {{- if not (kindIs "string" $value) }}
 {{ $key }}={{ toJson $value }}
