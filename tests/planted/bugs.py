@@ -246,12 +246,12 @@ BUGS = [
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !note->claimed && note->found.promise', 'return false', SYNC_NOTES),
     Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__void(log, msg);', 'return rc;', JOURNAL_TESTS),
-    Bug('deletion-not-voided', 'storage/log/log_open.c', '(void)log_journal__void(log, NULL);', ';', JOURNAL_TESTS),
+    Bug('deletion-not-voided', 'storage/log/log_open.c', 'rc = log_journal__void(log, msg);', ';', JOURNAL_TESTS),
     Bug('journal-takes-an-earlier-lap', 'storage/log/journal_scan.c', 'r.pos / header.ring_bytes != lap || r.pos < *next', 'false',
         'tests/unit/storage/test_storage journal_ring'),
     Bug('commit-after-an-unsynced-cut', JOURNAL, '&& !s->cut_unsynced', '', JOURNAL_TESTS),
     Bug('retention-passes-the-recovery-point', 'storage/log/log_retain.c', '!log_journal_is_needed_by(r->log)', 'true', JOURNAL_TESTS),
-    Bug('stored-start-passes-the-recovery-point', 'storage/log/log_dir_checkpoint.c', 'log_journal_is_needed_by(log) &&', 'false &&',
+    Bug('stored-start-passes-the-recovery-point', JOURNAL, 'log_journal_is_needed_by(log) && start >', 'false && start >',
         JOURNAL_TESTS),
 
     # Locks

@@ -503,6 +503,30 @@ static void trimmed_records_stay_away(void **unused)
     assert_int_equal(replayed.aside_logs, 0);
 }
 
+// A crash could leave the old batches, and a replay does not write over them.
+static void a_log_with_an_unsynced_cut_bypasses_it(void **unused)
+{
+    (void)unused;
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
+    assert_int_equal(append(t, 2, 100), 0);
+    assert_int_equal(log_journal_add(t), JOURNAL_BYPASS);
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    assert_int_equal(commit_to(t, 2, 100), 0);
+}
+
+static void retention_keeps_the_segment_that_a_replay_would_continue(void **unused)
+{
+    (void)unused;
+    struct plog_doomed doomed;
+    assert_int_equal(plog_roll(t, s.now, NULL), 0);
+    plog_set_high_watermark(t, BATCHES);
+    assert_int_equal(plog_advance_start(t, BATCHES, NULL), 0);
+    assert_int_equal(plog_retain(t, s.now, BATCHES, &doomed, NULL), 0);
+    assert_int_equal(doomed.count, 0);
+    assert_true(vfs_faulty_exists(s.disk, SEGMENT));
+}
+
 static void assert_set_aside(log_offset end, const char *kept)
 {
     assert_t_has(end);
@@ -643,6 +667,8 @@ TEST_GROUP("journal")
         TEST(a_disk_without_room_for_it_stays_online),
         TEST(a_replay_on_a_full_disk_takes_the_reserve_or_keeps_the_journal),
         TEST(trimmed_records_stay_away),
+        TEST(a_log_with_an_unsynced_cut_bypasses_it),
+        TEST(retention_keeps_the_segment_that_a_replay_would_continue),
         TEST(a_copy_that_is_put_in_place_after_the_crash_is_not_continued),
         TEST(a_journal_that_other_software_has_outdated_is_not_replayed),
         TEST(the_batches_of_a_directory_that_was_taken_away_become_a_stray),
