@@ -527,6 +527,17 @@ static void retention_keeps_the_segment_that_a_replay_would_continue(void **unus
     assert_true(vfs_faulty_exists(s.disk, SEGMENT));
 }
 
+static void a_checkpoint_stores_no_start_that_the_segments_may_not_reach(void **unused)
+{
+    (void)unused;
+    plog_set_high_watermark(t, BATCHES);
+    assert_int_equal(plog_advance_start(t, 4, NULL) | log_dir_checkpoint(s.dir, NULL), 0);
+    cut_power();
+    start();
+    assert_int_equal(plog_start_offset(t), 2);
+    assert_t_has(BATCHES);
+}
+
 static void assert_set_aside(log_offset end, const char *kept)
 {
     assert_t_has(end);
@@ -667,6 +678,7 @@ TEST_GROUP("journal")
         TEST(a_disk_without_room_for_it_stays_online),
         TEST(a_replay_on_a_full_disk_takes_the_reserve_or_keeps_the_journal),
         TEST(trimmed_records_stay_away),
+        TEST(a_checkpoint_stores_no_start_that_the_segments_may_not_reach),
         TEST(a_log_with_an_unsynced_cut_bypasses_it),
         TEST(retention_keeps_the_segment_that_a_replay_would_continue),
         TEST(a_copy_that_is_put_in_place_after_the_crash_is_not_continued),
