@@ -90,10 +90,11 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
     if (p->log != NULL && plog_recovery_point(p->log) >= plog_end_offset(p->log))
         p->behind.unwritten = 0;
     bool more_wait = partition_flush_done_locked(p, flush_error(err), wl);
+    bool is_due = p->log != NULL && plog_flush_due(p->log);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
     // A flush takes so many files and no more: those whose records are not among them go on waiting.
-    if (more_wait && begun && err == 0)
+    if ((more_wait || is_due) && begun && err == 0)
         committer_want(p);
     return flush_error(err);
 }
