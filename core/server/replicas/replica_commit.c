@@ -87,12 +87,18 @@ static bool create_journal(struct committer *c)
     return err == 0;
 }
 
+// Other topics are flushed only on rare occasions, which are not worth a journal.
+static bool is_synced(const struct log_config *config)
+{
+    return config->flush_messages != INT64_MAX || config->flush_ms != INT64_MAX;
+}
+
 static enum journal_step add(const struct committer *c, struct partition *p)
 {
     p->flushes_served = atomic_load(&p->flushes_asked);
     mutex_lock(&p->lock);
     bool is_here = p->log != NULL && plog_dir(p->log) == c->dir; // it may have moved while it was queued
-    enum journal_step step = is_here ? log_journal_add(p->log) : JOURNAL_BYPASS;
+    enum journal_step step = is_here && is_synced(p->rules->log) ? log_journal_add(p->log) : JOURNAL_BYPASS;
     mutex_unlock(&p->lock);
     return step;
 }

@@ -20,6 +20,7 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_purge.h"
+#include "storage/log/log_journal.h"
 #include "tests/sim/disk/vfs_faulty.h"
 #include "tests/unit/core/locked.h"
 #include "tests/unit/core/server/tier_fixture.h"
@@ -643,6 +644,7 @@ static bool fill_disk_during_the_copy(uint64_t call)
     assert_int_equal(world_host_death(s->host), WORLD_LIVES);
     tier_run(TIER_SETTLE_MS);
     check_whole(s, 0);
+    assert_false(log_journal_exists(s->server->broker.env.dirs[0].dir)); // the topic is not synced
     return failed;
 }
 
