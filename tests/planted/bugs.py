@@ -236,7 +236,7 @@ BUGS = [
     Bug('journal-not-replayed', 'storage/log/journal_replay.c', 'return r->may_append && r->aside.len == 0', 'return false', SYNCED),
     Bug('journal-forgets-a-new-log', 'storage/log/journal_replay.c', 'f->outdated ? 0 : put_back_directories(d, msg)', '0', SYNCED),
     Bug('replay-not-synced', 'storage/log/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
-    Bug('journal-damage-not-reported', 'storage/log/journal_scan.c', 'if (r.follows != *next)', 'if (false)', SYNCED),
+    Bug('journal-damage-not-reported', 'storage/log/journal_scan.c', 'if (r.follows != *next)', 'if (false)', JOURNAL_TESTS),
     Bug('follower-fetches-before-its-commit', 'core/server/partition/partition_follow.c', 'bool is_due = plog_flush_due(p->log) ||',
         'bool is_due =', SYNCED),
     Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
