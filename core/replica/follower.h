@@ -17,6 +17,7 @@ struct follower_position {
     log_offset high_watermark;   // as far as it knows
     bool in_isr;                 // as far as it knows
     bool throttled;              // it is listed as a throttled follower and is not in the ISR
+    bool synced;                 // each append must be durable before the next fetch reports it
     bool all_remote;             // the store has all of its records, and its disk none
     enum remote_restart restart; // whether it should continue at the remote end instead
 

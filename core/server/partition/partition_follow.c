@@ -62,6 +62,7 @@ static enum follow_result read_position(struct partition *p, struct follower_pos
     at->restart = partition_restart_locked(p);
     at->retention_ms = p->rules->log->cleanup_delete ? p->rules->log->retention_ms : -1;
     at->in_isr = partition_state_in_isr(&p->state, p->state.self);
+    at->synced = p->rules->log->flush_messages == 1;
     at->throttled = !at->in_isr && throttled_partitions_has(&p->rules->throttled_followers, p->index);
     if (!plog_is_loaded(p->log))
         return FOLLOW_READY;

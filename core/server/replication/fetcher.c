@@ -65,10 +65,12 @@ static void interrupt_long_poll(struct fetcher *f)
 
 void fetcher_advance(struct fetcher *f)
 {
+    fetcher__start_flushes(f);
     // A fetch in flight could still report an older position to the leader.
     if (!f->pending.active && fetcher__has(f, FOLLOWED_CROSSING)) {
         fetcher__cross(f);
-        fetcher_advance(f->twin);
+        fetcher_advance_set(f->set);
+        return;
     }
     if (f->line.state == PEER_LINE_READY && !f->pending.active)
         fetcher__apply_throttle(f);
@@ -92,6 +94,12 @@ void fetcher_advance(struct fetcher *f)
         interrupt_long_poll(f);
 }
 
+void fetcher_advance_set(struct fetcher *f)
+{
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        fetcher_advance(&f[kind]);
+}
+
 static void backoff_cb(struct node_timer *t)
 {
     fetcher_advance(LIST_ENTRY(t, struct fetcher, backoff));
@@ -99,7 +107,9 @@ static void backoff_cb(struct node_timer *t)
 
 static void disk_wait_cb(struct node_timer *t)
 {
-    fetcher_advance(LIST_ENTRY(t, struct fetcher, disk_wait));
+    struct fetcher *f = LIST_ENTRY(t, struct fetcher, disk_wait);
+    fetcher__stop_awaiting(f);
+    fetcher_advance(f);
 }
 
 static void disconnect(struct fetcher *f)
@@ -172,23 +182,26 @@ static void locate(struct fetcher *f, const struct image *image)
 
 void fetcher_locate(struct fetcher *f, const struct image *image)
 {
-    locate(f, image);
-    locate(f->twin, image);
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        locate(&f[kind], image);
 }
 
-static struct fetcher *create(struct broker_loop *home, broker_id leader, unsigned lane, bool catches_up)
+static void init(struct fetcher *set, enum fetcher_kind kind, struct broker_loop *home, broker_id leader,
+                 unsigned lane)
 {
-    struct fetcher *f = mem_alloc(sizeof *f);
+    static const char *const names[FETCHER_KINDS] = {"fetcher", "synced", "catch-up"};
+    struct fetcher *f = &set[kind];
     *f = (struct fetcher){.broker = home->broker,
                           .home = home,
                           .loop = home->requests.loop,
-                          .catches_up = catches_up,
+                          .set = set,
+                          .kind = kind,
                           .leader = leader,
                           .leader_registration = -1,
                           .backoff.fire = backoff_cb,
                           .disk_wait.fire = disk_wait_cb};
-    (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-%s-%u", f->broker->settings.id,
-                   catches_up ? "catch-up" : "fetcher", lane);
+    (void)snprintf(f->client_id, sizeof f->client_id, "broker-%d-%s-%u", f->broker->settings.id, names[kind],
+                   lane);
     // The first batch is returned whole even if it exceeds the limit of the response.
     const struct server_config *c = f->broker->config;
     uint64_t frame_bytes =
@@ -207,20 +220,29 @@ static struct fetcher *create(struct broker_loop *home, broker_id leader, unsign
         list_init(&f->in_state[i]);
     list_init(&f->changed);
     list_init(&f->throttled);
+    list_init(&f->flushes_due);
+    list_init(&f->awaited);
     arena_init(&f->arena);
     f->arena.limit = HEADERS_BYTES_MAX;
-    return f;
 }
 
 struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane)
 {
-    struct fetcher *f = create(home, leader, lane, false);
-    f->twin = create(home, leader, lane, true);
-    f->twin->twin = f;
-    return f;
+    struct fetcher *set = mem_calloc(FETCHER_KINDS, sizeof *set);
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        init(set, kind, home, leader, lane);
+    return set;
 }
 
-static void destroy(struct fetcher *f)
+bool fetcher_set_is_empty(const struct fetcher *f)
+{
+    size_t count = 0;
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        count += f[kind].count;
+    return count == 0;
+}
+
+static void fini(struct fetcher *f)
 {
     disconnect(f);
     node_timer_stop(f->loop, &f->backoff);
@@ -232,11 +254,11 @@ static void destroy(struct fetcher *f)
     hmap_fini(&f->partitions);
     arena_fini(&f->arena);
     mem_free(f->host);
-    mem_free(f);
 }
 
 void fetcher_destroy(struct fetcher *f)
 {
-    destroy(f->twin);
-    destroy(f);
+    for (unsigned kind = 0; kind < FETCHER_KINDS; kind++)
+        fini(&f[kind]);
+    mem_free(f);
 }

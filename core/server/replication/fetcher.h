@@ -12,10 +12,9 @@
 //   FETCHING --offset out of range--> ASKING_END --> ASKING_START --> ON_DISK or DELAYED
 //   log start from disk --> ASKING_START --> ASKING_UNEXPIRED --> FETCHING, or ON_DISK to start over
 //   any --epoch is over--> STOPPED --new epoch--> FETCHING            any --other leader--> REMOVED
-//   FETCHING --belongs to the twin--> CROSSING --no request in flight--> REMOVED, and FETCHING there
+//   FETCHING --belongs to another kind--> CROSSING --no request in flight--> REMOVED, and FETCHING there
 //
-// Fetchers come in pairs on one loop. The catch-up fetcher copies the replicas that are outside the ISR and
-// behind the high watermark, in small responses. Its twin copies those that acknowledgements may wait for.
+// Fetchers come in sets on one loop, with one of each kind. Only those that have partitions connect.
 #ifndef KRAFT_SERVER_FETCHER_H
 #define KRAFT_SERVER_FETCHER_H
 
@@ -24,6 +23,13 @@
 #include "core/server/link/peer_line.h"
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_follow.h"
+
+enum fetcher_kind {
+    FETCHER_PLAIN,    // for the replicas that acknowledgements may wait for
+    FETCHER_SYNCED,   // the same with flush.messages=1; it commits a response before it fetches again
+    FETCHER_CATCH_UP, // for those outside the ISR and behind the high watermark, in small responses
+    FETCHER_KINDS
+};
 
 enum followed_state {
     FOLLOWED_STOPPED,
@@ -68,8 +74,8 @@ struct fetcher {
     struct broker *broker;                 // whose
     struct broker_loop *home;              // the data loop it runs on
     struct node_loop *loop;                // of `home`
-    struct fetcher *twin;                  // the other one of the pair
-    bool catches_up;                       // which one this is
+    struct fetcher *set;                   // the array that it is in
+    enum fetcher_kind kind;                // its index there
     broker_id leader;                      // whom it fetches from
     broker_epoch leader_registration;      // which `host` and `port` come from
     bool stock_leader;                     // it is Apache Kafka, or Kraft before 0.2
@@ -87,8 +93,9 @@ struct fetcher {
     struct node_timer throttle_timer;      // ends THROTTLED
     int32_t throttled_bytes_max;           // for each of them in the next fetch
     size_t copied_bytes;                   // of records that disk tasks hold
-    size_t disk_tasks;                     // that its partitions wait for
-    struct node_timer disk_wait;           // the next fetch waits for them while it runs
+    struct list flushes_due;               // disk tasks that begin once the response is written
+    struct list awaited;                   // disk tasks that the next fetch waits for
+    struct node_timer disk_wait;           // limits that wait
     int32_t session_id;                    // 0 none
     int32_t session_epoch;                 // of the next fetch; 0 asks for a new session
     struct {
@@ -106,13 +113,14 @@ struct fetcher {
     struct log_limit log_limit; // of warnings
 };
 
-// fetcher.c: the connection. The first three functions take or return the in-sync fetcher and act on the
-// pair.
+// fetcher.c: the connection. The first five functions take or return the first fetcher and act on the set.
 struct fetcher *fetcher_create(struct broker_loop *home, broker_id leader, unsigned lane);
 void fetcher_destroy(struct fetcher *f);
 void fetcher_locate(struct fetcher *f,
                     const struct image *image); // takes the leader's address from the image
-void fetcher_advance(struct fetcher *f);        // dials or sends what is due; call it after any change
+bool fetcher_set_is_empty(const struct fetcher *f);
+void fetcher_advance_set(struct fetcher *f);
+void fetcher_advance(struct fetcher *f); // dials or sends what is due; call it after any change
 void fetcher__send(struct fetcher *f, int16_t api, int16_t version, struct rope *body);
 void fetcher__back_off(struct fetcher *f, const char *reason);
 bool fetcher__may_log(struct fetcher *f);
@@ -120,9 +128,8 @@ bool fetcher__may_log(struct fetcher *f);
 // fetcher_partition.c: the states of a partition
 void fetcher_follow(struct fetcher *f, struct partition *p, leader_epoch epoch); // adds or updates
 void fetcher_unfollow(struct fetcher *f, const struct partition_key *key);
-struct fetcher *fetcher_of_pair(struct fetcher *f,
-                                const struct partition_key *key); // its holder, or else `f`
-void fetcher__cross(struct fetcher *f);                           // hands the CROSSING partitions to the twin
+struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *key); // its holder, or else `f`
+void fetcher__cross(struct fetcher *f); // hands the CROSSING partitions to the fetchers of their kinds
 struct followed *fetcher__find(struct fetcher *f, struct uuid topic_id, partition_id index); // NULL: none
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why);
 void followed__resume(struct followed *e);       // fetches from where the log ends now
@@ -134,7 +141,9 @@ void followed__free(struct followed *e);
 // fetcher_disk.c: work that waits for the disk. These tasks end with followed__resume or followed__retry.
 bool followed__can_copy(const struct followed *e, const struct follower_action *a); // for start_blocking
 void followed__start_blocking(struct followed *e, const struct follower_action *a);
-void followed__start_flush(struct followed *e);
+void followed__want_flush(struct followed *e);
+void fetcher__start_flushes(struct fetcher *f); // together, so that one commit takes them all
+void fetcher__stop_awaiting(struct fetcher *f); // any of the present tasks
 void followed__start_realign(struct followed *e);
 void followed__abandon_task(struct followed *e);
 // Saves the log start in the background, unless that is under way, and then has it reported.

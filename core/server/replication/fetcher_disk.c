@@ -11,6 +11,7 @@
 
 #define COPIED_BYTES_MAX (16U << 20) // of a fetcher's records that wait for new files, beyond one partition's
 #define DISK_WAIT_MS 200             // a Kafka leader's other partitions wait this long for a slow disk task
+#define COMMIT_WAIT_MS 20            // and a synced fetcher's this long for a slow commit
 #define REALIGN_PAUSE_US 30000000    // before a follower that can do without the store tries it again
 
 // It may outlive its fetcher. The partition checks the epoch, so an abandoned task does no harm.
@@ -23,37 +24,50 @@ struct disk_task {
     struct follower_position at;   // where `action` was decided
     struct follower_action action; // its records are in `records`
     struct waiter waiter;          // woken by the flush
+    struct list_node due_link;     // in the fetcher's `flushes_due`
+    struct list_node awaited_link; // in its `awaited`
     struct partition_ack flush;    // waits for the flush
     uint8_t records[];             // a copy, since the response is gone after the turn
 };
 
+static void await(struct disk_task *t, uint32_t ms)
+{
+    struct fetcher *f = t->owner->fetcher;
+    if (list_is_empty(&f->awaited))
+        node_timer_start(f->loop, &f->disk_wait, ms);
+    list_add_tail(&f->awaited, &t->awaited_link);
+}
+
+void fetcher__stop_awaiting(struct fetcher *f)
+{
+    while (!list_is_empty(&f->awaited))
+        list_remove(list_first(&f->awaited));
+}
+
 // A Kafka leader does not end a long poll early. A fetch sent without this partition would delay it until
 // the poll ends, so the fetch waits for the task instead.
-static void count_task(struct fetcher *f)
-{
-    f->disk_tasks++;
-    if (f->stock_leader && !node_timer_running(&f->disk_wait))
-        node_timer_start(f->loop, &f->disk_wait, DISK_WAIT_MS);
-}
-
-static void uncount_task(struct fetcher *f)
-{
-    if (--f->disk_tasks == 0)
-        node_timer_stop(f->loop, &f->disk_wait);
-}
-
 static struct disk_task *task_new(struct followed *e, size_t records_bytes)
 {
-    count_task(e->fetcher);
     struct disk_task *t = mem_alloc(sizeof *t + records_bytes);
     *t = (struct disk_task){.owner = e, .partition = partition_ref(e->partition)};
+    if (e->fetcher->stock_leader)
+        await(t, DISK_WAIT_MS);
     return t;
+}
+
+static void unlist(struct disk_task *t)
+{
+    struct fetcher *f = t->owner->fetcher;
+    list_remove(&t->due_link);
+    list_remove(&t->awaited_link);
+    if (list_is_empty(&f->awaited))
+        node_timer_stop(f->loop, &f->disk_wait);
 }
 
 static void disown(struct disk_task *t)
 {
     t->owner->fetcher->copied_bytes -= t->action.records.len;
-    uncount_task(t->owner->fetcher);
+    unlist(t);
     t->owner->task = NULL;
     t->owner = NULL;
 }
@@ -182,7 +196,7 @@ void followed__abandon_saving(struct followed *e)
 {
     if (!e->saving)
         return;
-    uncount_task(e->fetcher);
+    unlist(e->saving);
     e->saving->owner = NULL;
     e->saving = NULL;
 }
@@ -205,7 +219,8 @@ static void flush_done(struct waiter *w)
     task_finish(t);
 }
 
-void followed__start_flush(struct followed *e)
+// A fetch that did not wait would have to drop the partition from the session, and be interrupted for it.
+void followed__want_flush(struct followed *e)
 {
     struct disk_task *t = e->task = task_new(e, 0);
     t->waiter = (struct waiter){.home = &e->fetcher->home->data->woken, .wake = flush_done};
@@ -213,11 +228,20 @@ void followed__start_flush(struct followed *e)
                                       .partition = t->partition,
                                       .last_offset = e->at.log_end - 1,
                                       .epoch = e->at.epoch};
-    if (!partition_await_flush(t->partition, &t->flush)) {
-        struct wake_list wl = {.count = 0};
-        waiter_push(&t->waiter, &wl);
-        wake_list_send(&wl);
+    list_add_tail(&e->fetcher->flushes_due, &t->due_link);
+    if (e->fetcher->kind == FETCHER_SYNCED && !list_is_linked(&t->awaited_link))
+        await(t, COMMIT_WAIT_MS);
+}
+
+void fetcher__start_flushes(struct fetcher *f)
+{
+    struct wake_list wl = {.count = 0};
+    while (!list_is_empty(&f->flushes_due)) {
+        struct disk_task *t = LIST_ENTRY(list_pop(&f->flushes_due), struct disk_task, due_link);
+        if (!partition_await_flush(t->partition, &t->flush))
+            waiter_push(&t->waiter, &wl);
     }
+    wake_list_send(&wl);
 }
 
 void followed__abandon_task(struct followed *e)

@@ -34,14 +34,23 @@ static bool is_throttled(const struct followed *e)
 }
 
 // Kafka cannot be asked to end a long poll, so a partition would fall behind again while it crosses.
-static bool is_catching_up(const struct followed *e)
+static enum fetcher_kind kind_of(const struct followed *e)
 {
-    return !e->at.in_isr && e->behind && !e->fetcher->stock_leader;
+    if (e->fetcher->stock_leader)
+        return FETCHER_PLAIN;
+    if (!e->at.in_isr && e->behind)
+        return FETCHER_CATCH_UP;
+    return e->at.synced ? FETCHER_SYNCED : FETCHER_PLAIN;
+}
+
+static bool catches_up(const struct followed *e)
+{
+    return e->fetcher->kind == FETCHER_CATCH_UP;
 }
 
 static bool is_misplaced(const struct followed *e)
 {
-    return is_catching_up(e) != e->fetcher->catches_up;
+    return kind_of(e) != e->fetcher->kind;
 }
 
 static void mark_changed(struct followed *e)
@@ -122,7 +131,7 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
         realign(e);
     } else if (result == FOLLOW_READY && is_misplaced(e)) {
         enter(e, FOLLOWED_CROSSING);
-    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition, e->fetcher->catches_up) > 0) {
+    } else if (result == FOLLOW_READY && write_behind_congestion(e->partition, catches_up(e)) > 0) {
         delay(e, WRITE_BEHIND_RETRY_MS);
     } else if (result == FOLLOW_READY) {
         if (e->at.log_start > e->saved_start) // the fetch that reports it acknowledges DeleteRecords
@@ -132,7 +141,7 @@ static void proceed(struct followed *e, enum follow_result result, const struct 
         enter(e, FOLLOWED_FETCHING);
     } else if (result == FOLLOW_UNFLUSHED) {
         enter(e, FOLLOWED_ON_DISK);
-        followed__start_flush(e);
+        followed__want_flush(e);
     } else if (result == FOLLOW_FAILED) {
         followed__retry(e, why->text);
     } else {
@@ -197,7 +206,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     enum follow_result result =
         partition_follow(e->partition, &e->at, a, data_plane_wall(e->fetcher->home->data), &wl, why);
     wake_list_send(&wl);
-    if (!e->fetcher->catches_up && a->records.len > 0)
+    if (!catches_up(e) && a->records.len > 0)
         e->fetcher->home->data->awaited_at = node_now(e->fetcher->loop);
     if (list_is_linked(&e->throttle_link))
         throttle_charge(throttle_of(e->fetcher), (int64_t)a->records.len);
@@ -274,7 +283,7 @@ static void check_health(struct followed *e)
         return;
     if (partition_follow_position(e->partition, &at, &why) == FOLLOW_FAILED)
         followed__retry(e, why.text);
-    else if (at.log_end != e->at.log_end || (at.in_isr && e->fetcher->catches_up))
+    else if (at.log_end != e->at.log_end || (at.in_isr && catches_up(e)))
         followed__resume(e);
 }
 
@@ -290,10 +299,14 @@ static struct followed *find_or_add(struct fetcher *f, const struct partition *p
     return e;
 }
 
-struct fetcher *fetcher_of_pair(struct fetcher *f, const struct partition_key *key)
+struct fetcher *fetcher_of_set(struct fetcher *f, const struct partition_key *key)
 {
-    const struct followed *e = fetcher__find(f->twin, key->topic_id, key->index);
-    return e && e->state != FOLLOWED_REMOVED ? f->twin : f;
+    for (unsigned kind = 1; kind < FETCHER_KINDS; kind++) {
+        const struct followed *e = fetcher__find(&f[kind], key->topic_id, key->index);
+        if (e && e->state != FOLLOWED_REMOVED)
+            return &f[kind];
+    }
+    return f;
 }
 
 void fetcher__cross(struct fetcher *f)
@@ -301,8 +314,12 @@ void fetcher__cross(struct fetcher *f)
     while (fetcher__has(f, FOLLOWED_CROSSING)) {
         struct followed *from =
             LIST_ENTRY(list_first(&f->in_state[FOLLOWED_CROSSING]), struct followed, link);
-        struct followed *to = find_or_add(f->twin, from->partition);
-        f->twin->count++;
+        if (!is_misplaced(from)) { // the leader has been replaced by another release meanwhile
+            followed__resume(from);
+            continue;
+        }
+        struct followed *to = find_or_add(&f->set[kind_of(from)], from->partition);
+        to->fetcher->count++;
         to->partition = partition_ref(from->partition);
         to->at = from->at;
         to->source = from->source;

@@ -131,7 +131,7 @@ static void fill_header(const struct fetcher *f, struct kp_fetch_request *r, int
         r->max_wait_ms = SHORT_WAIT_MS;
     r->min_bytes = c->replica_fetch_min_bytes;
     r->max_bytes = c->replica_fetch_response_max_bytes;
-    if (f->catches_up) {
+    if (f->kind == FETCHER_CATCH_UP) {
         bool idle = node_now(f->loop) >= f->home->data->awaited_at + IDLE_US;
         uint64_t least = idle ? CATCH_UP_BYTES_IDLE : CATCH_UP_BYTES_MIN;
         uint64_t bytes = f->round_trip * CATCH_UP_BYTES_PER_US;

@@ -70,9 +70,9 @@ static void apply_change(struct loop_fetchers *l, const struct change *c, const 
         fetcher_locate(f, image);
     }
     if (c->partition)
-        fetcher_follow(fetcher_of_pair(f, &c->key), c->partition, c->epoch);
+        fetcher_follow(fetcher_of_set(f, &c->key), c->partition, c->epoch);
     else if (f)
-        fetcher_unfollow(fetcher_of_pair(f, &c->key), &c->key);
+        fetcher_unfollow(fetcher_of_set(f, &c->key), &c->key);
 }
 
 static void update_cb(struct node_task *t)
@@ -87,12 +87,11 @@ static void update_cb(struct node_task *t)
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&l->fetchers, &at)) != NULL;) {
         struct fetcher *f = slot->value;
-        if (f->count + f->twin->count == 0) {
+        if (fetcher_set_is_empty(f)) {
             fetcher_destroy(hmap_remove_u64(&l->fetchers, slot->key.u64));
         } else {
             fetcher_locate(f, u->image);
-            fetcher_advance(f);
-            fetcher_advance(f->twin);
+            fetcher_advance_set(f);
         }
     }
     image_unref(u->image);
@@ -186,7 +185,7 @@ static void cut_cb(struct node_task *t)
     struct cut *c = LIST_ENTRY(t, struct cut, task);
     struct partition *p = c->where.partition;
     struct fetcher *f = hmap_get_u64(&c->target->fetchers, c->where.fetcher_id);
-    f = f ? fetcher_of_pair(f, &c->where.key) : NULL;
+    f = f ? fetcher_of_set(f, &c->where.key) : NULL;
     struct followed *e = f ? fetcher__find(f, p->topic_id, p->index) : NULL;
     bool due = e && e->partition == p && e->at.epoch == c->where.epoch &&
                (e->state == FOLLOWED_FETCHING || e->state == FOLLOWED_DELAYED ||
