@@ -8,6 +8,7 @@
 #include "core/record/batch.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/journal_scan.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_salvage.h"
 #include "storage/small_file.h"
@@ -64,7 +65,7 @@ static int put_back_directories(struct log_dir *d, struct errmsg *msg)
     LIST_FOR_EACH(it, &d->journal_found->scan.logs)
     {
         const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);
-        if (log->count == 0 || log->entries[0].kind != JOURNAL_FIRST_BATCHES)
+        if (log->count == 0 || log->may_be_void || log->entries[0].kind != JOURNAL_FIRST_BATCHES)
             continue;
         int rc = put_back_directory(d, log, msg);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
@@ -89,7 +90,7 @@ int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg)
         return err_set(msg, rc, "cannot read %s: %s", path, err_text(rc));
     }
     struct journal_found *f = d->journal_found = mem_dup(&found, sizeof found);
-    journal_scan_init(&f->scan, slice_of(f->bytes, len));
+    journal_scan_init(&f->scan, slice_of(f->bytes, len), log_synced__journal(d));
     if (rc)
         (void)err_set(&f->scan.damage, rc, "it was deleted");
     if (f->unreadable)
@@ -131,11 +132,22 @@ static bool has_or_deleted(const struct replay *r, const uint8_t *batch)
     return last < plog_start_offset(r->log) || has_epoch_at(r->log, last, batch_leader_epoch(batch));
 }
 
+static bool is_damaged(const struct partition_log *log, const uint8_t *batch)
+{
+    const struct log_loaded *l = log->loaded;
+    for (unsigned i = 0; i < l->count && plog_is_damaged(log); i++)
+        for (unsigned k = 0; k < l->segments[i]->holes_count; k++) {
+            const struct batch_hole *hole = &l->segments[i]->holes[k];
+            if (hole->from <= batch_last_offset(batch) && batch_base_offset(batch) < hole->to)
+                return batch_last_offset(batch) >= plog_start_offset(log);
+        }
+    return false;
+}
+
 static bool continues(const struct replay *r, const uint8_t *batch, leader_epoch epoch_before)
 {
     log_offset base = batch_base_offset(batch);
-    return r->may_append && r->aside.len == 0 && base == plog_end_offset(r->log) &&
-           has_epoch_at(r->log, base - 1, epoch_before);
+    return r->may_append && base == plog_end_offset(r->log) && has_epoch_at(r->log, base - 1, epoch_before);
 }
 
 static int append(struct replay *r, struct slice batch, struct errmsg *msg)
@@ -154,10 +166,14 @@ static int replay_entry(struct replay *r, const struct journal_entry *e, struct 
     leader_epoch epoch_before = e->epoch_before;
     int rc = 0;
     for (struct batch_iter it = batch_iter_of(e->batches); rc == 0 && batch_iter_next(&it);) {
-        if (continues(r, it.batch, epoch_before))
+        if (continues(r, it.batch, epoch_before)) {
             rc = append(r, slice_of(it.batch, it.size), msg);
-        else if (!has_or_deleted(r, it.batch))
+        } else if (!has_or_deleted(r, it.batch)) {
             strbuf_add(&r->aside, it.batch, it.size);
+            r->may_append = false;
+        } else if (is_damaged(r->log, it.batch)) {
+            strbuf_add(&r->aside, it.batch, it.size);
+        }
         epoch_before = batch_leader_epoch(it.batch);
     }
     return rc;
@@ -199,7 +215,12 @@ static int set_aside(struct log_dir *d, const struct journal_log *from, const st
     return log_salvage_batches(&at, batches, msg);
 }
 
-// What recovery has cut or lowered, the journal has put back.
+bool journal_replay_has_mended(const struct partition_log *log)
+{
+    return plog_end_offset(log) >= log->cut_end;
+}
+
+// What recovery has cut or lowered, the journal has put back, or it was never committed.
 static void renew_offsets(struct partition_log *log)
 {
     struct log_dir_saved saved;
@@ -207,31 +228,34 @@ static void renew_offsets(struct partition_log *log)
     if (saved.watermark > plog_high_watermark(log))
         plog__store(&log->watermark,
                     saved.watermark < plog_end_offset(log) ? saved.watermark : plog_end_offset(log));
-    log_synced__opened(log, false);
+    log_synced__opened(log, !journal_replay_has_mended(log));
 }
 
 static int replay_log(struct log_dir *d, const struct journal_log *from, struct partition_log *log,
                       struct journal_replayed *out, struct errmsg *msg)
 {
     const struct journal_found *f = d->journal_found;
-    if (log == NULL && f->outdated) // the other software has deleted it
-        return 0;
     int rc = log ? plog_load(log, msg) : 0;
     struct replay r = {.log = log, .now = f->written_at};
-    r.may_append =
-        log && !f->outdated && log->adoption.kind == PLOG_NOT_ADOPTED && !plog__checkpoint_is_ahead(log);
+    r.may_append = log && !f->outdated && !from->may_be_void && log->adoption.kind == PLOG_NOT_ADOPTED &&
+                   !plog__checkpoint_is_ahead(log);
     strbuf_init(&r.aside);
     for (unsigned i = 0; i < from->count && rc == 0; i++)
         rc = replay_entry(&r, &from->entries[i], msg);
-    if (rc == 0 && r.appended > 0) {
+    if (rc == 0 && (r.may_append || r.appended > 0))
         renew_offsets(log);
+    if (rc == 0 && r.appended > 0) {
         out->logs++;
         out->bytes += r.appended;
     }
     if (rc == 0 && r.aside.len > 0) {
         rc = set_aside(d, from, &r, msg);
+        if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
+            rc = set_aside(d, from, &r, msg);
         if (log)
             log->kept_promise = false;
+        else // its note may say that it never had records
+            log_synced__distrust_promises(d);
         out->aside_logs++;
         out->aside_bytes += r.aside.len;
     }

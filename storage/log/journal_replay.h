@@ -22,6 +22,9 @@ struct journal_replayed {
 // After an error the journal stays, and the directory must not be used. Slow.
 int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errmsg *msg);
 
+// Whether the log has all intact batches again that recovery had cut off. Right after the replay.
+bool journal_replay_has_mended(const struct partition_log *log);
+
 // ---- inside storage/log -----------------------------------------------------------------------------------
 // Reads the journal into memory, and puts back the directories of new logs. `armed`: its tripwire is there.
 int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg);

@@ -111,16 +111,6 @@ int journal_ring_reserve(struct journal_ring *r, size_t bytes, uint64_t spare, u
     return 0;
 }
 
-bool journal_ring_skip_block(struct journal_ring *r, uint64_t spare)
-{
-    MUST(!journal_ring_has_entries(r));
-    uint64_t pos = round_up(r->open, JOURNAL_BLOCK_BYTES);
-    if (!leaves(r, pos + JOURNAL_RECORD_HEADER_BYTES, spare))
-        return false;
-    open_record(r, pos);
-    return true;
-}
-
 int journal_ring_write(struct journal_ring *r, uint64_t tail)
 {
     uint64_t first = round_down(r->open, JOURNAL_BLOCK_BYTES);

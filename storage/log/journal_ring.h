@@ -36,8 +36,6 @@ static inline bool journal_ring_has_entries(const struct journal_ring *r)
 {
     return r->added > r->open + JOURNAL_RECORD_HEADER_BYTES;
 }
-// Moves an empty open record to the next block. False: that would leave less than `spare`.
-bool journal_ring_skip_block(struct journal_ring *r, uint64_t spare);
 // Writes and syncs the open record, even if it is empty. Slow.
 int journal_ring_write(struct journal_ring *r, uint64_t tail);
 

@@ -8,8 +8,19 @@
 
 #define NAME_BYTES 264 // "TOPIC-N" with its NUL
 
+static void doubt_all(struct journal_scan *s)
+{
+    LIST_FOR_EACH(it, &s->logs)
+    {
+        LIST_ENTRY(it, struct journal_log, link)->may_be_void = true;
+    }
+}
+
+// The records from `pos` on are missing, up to the next one that is taken.
 static void note_damage(struct journal_scan *s, uint64_t pos, uint64_t ring_bytes)
 {
+    if (s->last_void >= pos)
+        doubt_all(s);
     if (!s->damage.text[0])
         (void)err_set(&s->damage, ERR_CORRUPT, "it is damaged at byte %llu",
                       (unsigned long long)(JOURNAL_BLOCK_BYTES + pos % ring_bytes));
@@ -32,6 +43,7 @@ static struct journal_log *obtain_log(struct journal_scan *s, const struct journ
 static void add_entry(struct journal_scan *s, const struct journal_entry *e)
 {
     struct journal_log *log = obtain_log(s, e);
+    log->may_be_void = false; // after a void it was flushed before it came back, so they would change nothing
     if (e->kind == JOURNAL_END || (log->count > 0 && !uuid_equal(log->entries[0].topic_id, e->topic_id)))
         log->count = 0;
     if (e->kind == JOURNAL_END)
@@ -74,9 +86,23 @@ static void take_lap(struct journal_scan *s, struct journal_header header, struc
     }
 }
 
-void journal_scan_init(struct journal_scan *s, struct slice file)
+// Returns where the last record ends; 0 if there is none.
+static uint64_t take_records(struct journal_scan *s, struct journal_header header, struct slice ring)
 {
-    *s = (struct journal_scan){.damage = {""}};
+    struct journal_record newest;
+    if (!find_newest(header, ring, &newest))
+        return 0;
+    uint64_t next = newest.tail;
+    uint64_t lap = newest.pos / header.ring_bytes;
+    if (next / header.ring_bytes < lap)
+        take_lap(s, header, ring, lap - 1, &next);
+    take_lap(s, header, ring, lap, &next);
+    return journal_record_end(&newest);
+}
+
+void journal_scan_init(struct journal_scan *s, struct slice file, struct journal_note note)
+{
+    *s = (struct journal_scan){.last_void = note.last_void, .damage = {""}};
     list_init(&s->logs);
     hmap_init(&s->by_name, HMAP_SLICE);
     struct journal_header header;
@@ -87,14 +113,13 @@ void journal_scan_init(struct journal_scan *s, struct slice file)
     struct slice ring = slice_of(file.data + JOURNAL_BLOCK_BYTES, file.len - JOURNAL_BLOCK_BYTES);
     if (ring.len != header.ring_bytes)
         (void)err_set(&s->damage, ERR_CORRUPT, "its size has changed");
-    struct journal_record newest;
-    if (!find_newest(header, ring, &newest))
-        return;
-    uint64_t next = newest.tail;
-    uint64_t lap = newest.pos / header.ring_bytes;
-    if (next / header.ring_bytes < lap)
-        take_lap(s, header, ring, lap - 1, &next);
-    take_lap(s, header, ring, lap, &next);
+    uint64_t end = take_records(s, header, ring);
+    if (note.salt != 0 && note.salt != header.salt) {
+        (void)err_set(&s->damage, ERR_CORRUPT, "it is not the one that was last in use");
+        doubt_all(s);
+    } else if (end < note.head) {
+        note_damage(s, end, header.ring_bytes);
+    }
 }
 
 void journal_scan_fini(struct journal_scan *s)

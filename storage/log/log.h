@@ -168,8 +168,9 @@ struct plog_adoption plog_adoption(const struct partition_log *log);
 // again. Slow.
 void plog_adoption_save(struct partition_log *log);
 // If the log start has risen, writes it into the log's directory and syncs that, so that a copy from before
-// differs from it even after a power failure. `lock` is as in log_prepare.h. Slow.
-void plog_note_start(struct partition_log *log, struct mutex *lock);
+// differs from it even after a power failure. `lock` is as in log_prepare.h. After an error, a checkpoint
+// would store a lower start. Slow.
+int plog_note_start(struct partition_log *log, struct mutex *lock);
 
 // The offset below which the leader epochs of a loaded log may fall, and prove nothing; 0 none.
 log_offset plog_epoch_limit(const struct partition_log *log);
@@ -391,6 +392,7 @@ struct plog_flush {
     bool epochs_behind;                       // the epoch, checksums and producer-batches files are to sync
     uint32_t epochs;                          // epochs_written of the log then
     uint32_t names;                           // names_changed of the log then
+    unsigned marks;                           // and its marks_changed
     char *sync_dir;                           // directory to sync as well; NULL none
     unsigned through;                         // segments that it covers, from the first on
     log_offset active;                        // base of the active segment then

@@ -218,21 +218,22 @@ int plog__checksums_write(struct partition_log *log, struct errmsg *msg)
     return plog__checksums_write_unlocking(log, NULL, msg);
 }
 
-void plog_note_start(struct partition_log *log, struct mutex *lock)
+int plog_note_start(struct partition_log *log, struct mutex *lock)
 {
     log_offset start = plog_start_offset(log);
     if (!plog__active(log) || log->no_producers || log_dir_is_offline(log->dir) ||
         start <= plog__load(&log->proven_start))
-        return;
+        return 0;
     log_offset first = log->loaded->segments[0]->base;
     char dir[LAYOUT_PATH_BYTES];
     struct segment_place at;
     plog__place(log, dir, &at);
     struct errmsg why = {""};
-    if (start > plog_recovery_point(log) && log_journal__flush(log, lock, NULL) != 0)
-        return;
+    int rc = start > plog_recovery_point(log) ? log_journal__flush(log, lock, NULL) : 0;
+    if (rc)
+        return rc;
     plog_prepare_flush(log, lock); // for the epoch file
-    int rc = bring_up_to_date(log, lock, &why);
+    rc = bring_up_to_date(log, lock, &why);
     if (rc == 0) {
         if (lock)
             mutex_unlock(lock);
@@ -247,6 +248,7 @@ void plog_note_start(struct partition_log *log, struct mutex *lock)
     } else if (rc != ERR_NOSPACE) {
         (void)plog__failed(log, rc, &why, "cannot note the log start");
     }
+    return 0;
 }
 
 int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)

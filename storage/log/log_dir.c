@@ -360,14 +360,15 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bo
     int rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc == ERR_NOTFOUND)
         return 0;
-    if (rc == ERR_IO) { // the logs tell the same, only more slowly
+    *armed =
+        !d->was_clean && has_journal_file(d); // whatever is in it: an older release would have removed it
+    if (rc == ERR_IO) {                       // the logs tell the same, only more slowly
         (void)err_set(&d->warning, rc, "%s", why.text);
-        *armed = !d->was_clean && has_journal_file(d); // an older release would have removed the tripwire
         return *armed ? 0 : small_file_remove(d->fs, path, msg);
     }
     if (rc)
         return err_set(msg, rc, "%s", why.text);
-    *armed = !d->was_clean && slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
+    *armed |= !d->was_clean && slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
     if (d->was_clean && !d->checkpoint_bad) {
         rc = manifest_parse(slice_of(text, len), sums, note_manifest, d, &why);
         d->has_manifest = rc == 0;

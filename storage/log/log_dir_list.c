@@ -198,7 +198,10 @@ int log_dir__rename_retired(struct log_dir *d, const char *name, const char *uui
 int log_dir_sync_retired(struct log_dir *d, struct errmsg *msg)
 {
     unsigned retired = atomic_load(&d->retired);
-    int rc = retired == atomic_load(&d->retired_synced) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);
+    int rc = log_journal__sync_voids(d, msg);
+    if (rc)
+        return rc;
+    rc = retired == atomic_load(&d->retired_synced) ? 0 : d->fs->ops->sync_dir(d->fs, d->path);
     if (rc == 0) {
         atomic_store(&d->retired_synced, retired); // a race can lower it, which costs one more sync
         return 0;

@@ -123,7 +123,8 @@ static bool begin(struct partition_log *log, unsigned stop, struct plog_flush *f
     f->covers_journal = f->up_to >= l->journaled.end;
     f->active = plog__active(log)->base;
     f->size = plog__active(log)->size;
-    if (l->names_changed != l->names_synced) {
+    f->marks = atomic_load(&l->marks_changed);
+    if (l->names_changed != l->names_synced || f->marks != l->marks_synced) {
         f->sync_dir = mem_strdup(dir);
         f->names = l->names_changed;
     }
@@ -200,6 +201,8 @@ int plog_flush_end(struct plog_flush *f, struct errmsg *msg)
         l->epochs_synced = f->epochs;
     if (rc == 0 && l && f->sync_dir && (int32_t)(f->names - l->names_synced) > 0)
         l->names_synced = f->names; // more may have been made meanwhile
+    if (rc == 0 && l && f->sync_dir && (int32_t)(f->marks - l->marks_synced) > 0)
+        l->marks_synced = f->marks;
     if (rc == 0 && l && f->sync_dir && l->names_synced == l->names_changed)
         plog__note_first(log);
     if (rc == 0 && same) {

@@ -78,14 +78,16 @@ struct log_loaded {
     uint64_t index_swept;    // its value at the last plog_drop_idle_indexes
     bool recovered_unsynced; // recovery left the sync of the directory to the first append or flush
 
-    log_offset history_below;                      // `epochs` can be relied on below this offset
-    leader_epoch filed_epoch;                      // the last one in its file, at the load
-    log_offset gap_limit;                          // see log_gaps.c; -1 none
-    log_offset epoch_limit;                        // see log_epochs.c; 0 none
-    log_offset epoch_limit_told;                   // the leader's, for the next append; 0 none
-    struct batch_hole patched;                     // stays stored until the side files have its batches
-    bool holes_unstored;                           // the last attempt to store the holes has failed
-    struct log_sync_point point;                   // the last one
+    log_offset history_below;    // `epochs` can be relied on below this offset
+    leader_epoch filed_epoch;    // the last one in its file, at the load
+    log_offset gap_limit;        // see log_gaps.c; -1 none
+    log_offset epoch_limit;      // see log_epochs.c; 0 none
+    log_offset epoch_limit_told; // the leader's, for the next append; 0 none
+    struct batch_hole patched;   // stays stored until the side files have its batches
+    bool holes_unstored;         // the last attempt to store the holes has failed
+    atomic_uint marks_changed;   // removals and unsynced limits, which change how a start loads the log
+    unsigned marks_synced;       // of those
+    struct log_sync_point point; // the last one
     struct journaled_offsets journaled;            // what it has committed to the journal
     struct journal_kept kept;                      // and may commit next
     struct flush_mark mark;                        // see plog_flush_mark
@@ -123,6 +125,7 @@ struct partition_log {
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
     struct journaled journaled;       // where its entries are (log_journal.h)
+    log_offset cut_end;               // behind the intact batches that recovery has cut off; 0 none
     log_offset flushes_each_from;     // the log end when flush.messages last became 1
     struct witness_slot *stamp;       // notes its stamp; may be NULL
     bool stamp_held;                  // that keeps the old one until the checkpoints know of an adoption

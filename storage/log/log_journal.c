@@ -28,12 +28,14 @@ static const char readme[] =
     "  - move or copy a partition's directory.\n";
 
 struct log_journal {
+    uint64_t salt;     // the ring's
     struct mutex lock; // for `ring` and `owed`; held during a write
     struct journal_ring ring;
     uint64_t owed;               // at least the bytes for voiding each log that has entries
     _Atomic uint64_t head, tail; // the ring's, for other threads
-    _Atomic uint64_t unsealed;   // the head, if the last record has entries; else 0
-    uint64_t seen_unsealed;      // by log_journal_seal_is_due
+    _Atomic uint64_t written;    // the head, once there is a record; else 0
+    _Atomic uint64_t last_void;  // position of the last record that voids a log; 0 none
+    _Atomic uint64_t voided;     // the same, once that and its note are durable
     atomic_bool pinned;          // a log has gone that needed it, so no space is freed any more
     bool lacks_files;            // so it takes no entries; for the committer
 };
@@ -92,8 +94,8 @@ int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct 
         return 0;
     struct journal_header header = {salt | 1, (bytes / JOURNAL_BLOCK_BYTES - 1) * JOURNAL_BLOCK_BYTES};
     struct journal_ring ring;
-    int rc = ERR_OFFLINE;
-    if (!log_dir_is_offline(d))
+    int rc = log_dir_is_offline(d) ? ERR_OFFLINE : log_synced__forget_journal(d);
+    if (rc == 0)
         rc = has_room_for(d, bytes) ? create_files(d, &ring, header, msg) : ERR_NOSPACE;
     if (rc) {
         if (rc != ERR_NOSPACE && rc != ERR_BUSY)
@@ -101,7 +103,7 @@ int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct 
         return err_set(msg, rc, "cannot create %s/" JOURNAL_NAME ": %s", d->path, err_text(rc));
     }
     struct log_journal *j = mem_alloc(sizeof *j);
-    *j = (struct log_journal){.ring = ring, .head = ring.head, .tail = ring.tail};
+    *j = (struct log_journal){.salt = header.salt, .ring = ring, .head = ring.head, .tail = ring.tail};
     mutex_init(&j->lock, LOCK_JOURNAL);
     atomic_store(&d->journal, j);
     return 0;
@@ -130,30 +132,6 @@ bool log_journal_check_files(struct log_dir *d)
 bool log_journal_was_damaged(const struct log_dir *d)
 {
     return atomic_load(&d->journal_was_damaged);
-}
-
-// No log needs the old ones. Without room the journal stays out of use.
-static int renew_files(struct log_dir *d, struct errmsg *msg)
-{
-    struct log_journal *j = journal_of(d);
-    char path[LAYOUT_PATH_BYTES];
-    log_dir__path(d, JOURNAL_NAME, path);
-    if (log_dir_is_offline(d) || !log_dir__is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
-        return 0;
-    mutex_lock(&j->lock);
-    int rc = journal_ring_renew(&j->ring, path);
-    if (rc == 0) {
-        atomic_store(&j->head, j->ring.head);
-        atomic_store(&j->tail, j->ring.tail);
-        j->owed = 0;
-    }
-    mutex_unlock(&j->lock);
-    if (rc == 0)
-        rc = announce(d, msg);
-    j->lacks_files = rc != 0;
-    if (rc && rc != ERR_NOSPACE && rc != ERR_BUSY)
-        log_dir_offline(d, "cannot create %s: %s", path, err_text(rc));
-    return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
 }
 
 // A tripwire without its journal would be damage, so it goes first.
@@ -188,7 +166,6 @@ static int write_record(struct log_dir *d, uint64_t tail, struct errmsg *msg)
     struct log_journal *j = journal_of(d);
     if (log_dir__has_failed(d))
         return err_set(msg, ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
-    bool has_entries = journal_ring_has_entries(&j->ring);
     int rc = journal_ring_write(&j->ring, tail);
     if (rc) {
         log_dir__note_failed_sync(d);
@@ -197,8 +174,7 @@ static int write_record(struct log_dir *d, uint64_t tail, struct errmsg *msg)
     }
     atomic_store(&j->head, j->ring.head);
     atomic_store(&j->tail, j->ring.tail);
-    if (has_entries)
-        atomic_store(&j->unsealed, j->ring.head);
+    atomic_store(&j->written, j->ring.head);
     return 0;
 }
 
@@ -213,27 +189,12 @@ int log_journal_write(struct log_dir *d, struct errmsg *msg)
     return rc;
 }
 
-bool log_journal_seal_is_due(struct log_dir *d)
+struct journal_note log_journal__note(const struct log_dir *d)
 {
-    struct log_journal *j = journal_of(d);
-    if (j == NULL)
-        return false;
-    uint64_t before = j->seen_unsealed;
-    j->seen_unsealed = atomic_load(&j->unsealed);
-    return before != 0 && before == j->seen_unsealed;
-}
-
-int log_journal_seal(struct log_dir *d, struct errmsg *msg)
-{
-    struct log_journal *j = journal_of(d);
-    mutex_lock(&j->lock);
-    bool moved =
-        !journal_ring_has_entries(&j->ring) && journal_ring_skip_block(&j->ring, j->owed + UNUSED_BYTES_MAX);
-    int rc = moved ? write_record(d, j->ring.tail, msg) : 0;
-    if (moved)
-        atomic_store(&j->unsealed, 0);
-    mutex_unlock(&j->lock);
-    return rc;
+    const struct log_journal *j = journal_of(d);
+    if (j == NULL || atomic_load(&j->written) == 0)
+        return (struct journal_note){0};
+    return (struct journal_note){j->salt, atomic_load(&j->written), atomic_load(&j->last_void)};
 }
 
 // ---- one log ----------------------------------------------------------------------------------------------
@@ -272,6 +233,7 @@ static bool may_commit(const struct partition_log *log, log_offset from)
 {
     const struct segment *s = plog__active(log);
     return s->base <= from && !s->cut_unsynced && !log->future && !log->no_producers &&
+           atomic_load(&log->loaded->marks_changed) == log->loaded->marks_synced &&
            !uuid_is_zero(log->topic_id) && plog_start_offset(log) <= plog_recovery_point(log);
 }
 
@@ -404,12 +366,17 @@ void log_journal__flushed(struct partition_log *log, uint64_t began, bool covere
         atomic_store(&log->journaled.needed_from, began);
 }
 
+// A sync of the file system needs neither space for side files nor a descriptor.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg)
 {
-    return log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
+    int rc = log_journal_is_needed_by(log) ? plog__flush_all(log, lock, msg) : 0;
+    if ((rc != ERR_NOSPACE && rc != ERR_BUSY) || log_dir_sync_all(log->dir, NULL) != 0)
+        return rc;
+    atomic_store(&log->journaled.needed_from, 0);
+    return 0;
 }
 
-int log_journal__void(struct partition_log *log, struct errmsg *msg)
+int log_journal__void_later(struct partition_log *log, struct errmsg *msg)
 {
     struct log_journal *j = journal_of(log->dir);
     if (log->loaded)
@@ -425,13 +392,33 @@ int log_journal__void(struct partition_log *log, struct errmsg *msg)
             MUST(at != NULL);
             (void)journal_entry_encode(&e, at);
             journal_ring_add(&j->ring, journal_entry_bytes(&e));
-            rc = write_record(log->dir, j->ring.tail, msg);
+            atomic_store(&j->last_void, j->ring.open);
         }
         mutex_unlock(&j->lock);
     }
     atomic_store(&log->journaled.needed_from, 0);
     atomic_store(&log->journaled.last, 0);
     return rc;
+}
+
+int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    uint64_t last = j ? atomic_load(&j->last_void) : 0;
+    if (j == NULL || last == atomic_load(&j->voided))
+        return 0;
+    int rc = log_journal_write(d, msg);
+    if (rc == 0 || rc == ERR_NOTFOUND)
+        rc = log_synced_sync(d, msg);
+    if (rc == 0)
+        atomic_store(&j->voided, last); // a race can lower it, which costs one more sync
+    return rc;
+}
+
+int log_journal__void(struct partition_log *log, struct errmsg *msg)
+{
+    int rc = log_journal__void_later(log, msg);
+    return rc ? rc : log_journal__sync_voids(log->dir, msg);
 }
 
 void log_journal__detach(struct partition_log *log)
@@ -447,6 +434,29 @@ bool log_journal_is_filling(const struct log_dir *d)
     if (j == NULL || atomic_load(&j->pinned) || log_dir__has_failed(d))
         return false;
     return atomic_load(&j->head) - atomic_load(&j->tail) + j->owed > j->ring.header.ring_bytes / 2;
+}
+
+// No log needs the old ones. Without room the journal stays out of use.
+static int renew_files(struct log_dir *d, struct errmsg *msg)
+{
+    struct log_journal *j = journal_of(d);
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, JOURNAL_NAME, path);
+    if (log_dir_is_offline(d) || !log_dir__is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
+        return 0;
+    mutex_lock(&j->lock);
+    int rc = journal_ring_renew(&j->ring, path);
+    if (rc == 0) {
+        j->owed = 0;
+        rc = write_record(d, j->ring.tail, msg); // or it would end in front of its note
+    }
+    mutex_unlock(&j->lock);
+    if (rc == 0)
+        rc = announce(d, msg);
+    j->lacks_files = rc != 0;
+    if (rc && rc != ERR_NOSPACE && rc != ERR_BUSY)
+        log_dir_offline(d, "cannot create %s: %s", path, err_text(rc));
+    return rc ? err_set(msg, rc, "cannot create %s: %s", path, err_text(rc)) : 0;
 }
 
 // Only the committer adds entries, so no log comes to need the journal meanwhile.

@@ -13,6 +13,7 @@
 #define KRAFT_STORAGE_LOG_JOURNAL_H
 
 #include "storage/log/log.h"
+#include "storage/log/log_synced.h"
 
 #define JOURNAL_NAME ".kraft-journal"
 #define JOURNAL_README_NAME "kraft-journal.txt"
@@ -49,11 +50,6 @@ bool log_journal_check_files(struct log_dir *d);
 // Whether that has happened since the directory was opened, or the replay has found damage. Any thread.
 bool log_journal_was_damaged(const struct log_dir *d);
 
-// Recovery takes a bad last write for an unfinished one. So once the journal is idle, an empty record in the
-// next block shows that the write was complete. Call the first at intervals, from one thread.
-bool log_journal_seal_is_due(struct log_dir *d);
-int log_journal_seal(struct log_dir *d, struct errmsg *msg); // slow
-
 // ---- inside storage/log -----------------------------------------------------------------------------------
 // A log's part. Positions are those of storage/format/journal_record.h, and 0 stands for none.
 struct journaled {
@@ -85,10 +81,14 @@ void log_journal__drop_kept(struct partition_log *log);
 uint64_t log_journal__position(const struct log_dir *d); // that no later entry is in front of
 // A flush that began at that position has ended. `covered`: it took all that the log had added by then.
 void log_journal__flushed(struct partition_log *log, uint64_t began, bool covered);
-// Flushes a log that relies on the journal. `lock` is as in log_prepare.h, or NULL. Slow.
+// Ends the reliance of a log on the journal, also on a full disk. `lock` is as in log_prepare.h, or NULL.
+// Slow.
 int log_journal__flush(struct partition_log *log, struct mutex *lock, struct errmsg *msg);
 // Durably voids the log's entries, whether or not it still needs them. Slow.
 int log_journal__void(struct partition_log *log, struct errmsg *msg);
+// The same in two steps, so that one write serves many logs. The second needs no lock.
+int log_journal__void_later(struct partition_log *log, struct errmsg *msg);
+int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg);
 void log_journal__detach(struct partition_log *log);
 
 // Older releases delete the manifest when they start. So a journal puts this in its place, and is replayed
@@ -97,5 +97,6 @@ void log_journal__detach(struct partition_log *log);
 // Removes the files, once the segments have everything.
 int log_journal__remove(struct log_dir *d, struct errmsg *msg);
 void log_journal__close(struct log_dir *d);
+struct journal_note log_journal__note(const struct log_dir *d); // any thread
 
 #endif

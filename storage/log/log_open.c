@@ -499,7 +499,7 @@ static int retire(struct partition_log *log, const char *uuid_text, enum log_dir
     // A stray is kept, and the source of a move counts until it is renamed.
     int rc = durable ? log_journal__flush(log, NULL, msg) : 0;
     if (rc == 0)
-        rc = log_journal__void(log, msg);
+        rc = (durable ? log_journal__void : log_journal__void_later)(log, msg);
     if (rc) { // a replay would bring the log back, so it stays
         log_dir_offline(d, "cannot remove %s: %s", name, err_text(rc));
         plog_drop(log);

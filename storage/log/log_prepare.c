@@ -113,7 +113,8 @@ static int create_dir(const struct partition_log *log, const struct segment_plac
         return err_set(msg, rc, "cannot create the directory %s: %s", at->dir, err_text(rc));
     if (uuid_equal(log->topic_id, UUID_METADATA_TOPIC)) // it holds SCRAM keys and dynamic passwords
         vfs_make_private(at->fs, at->dir);
-    rc = with_id ? partition_metadata_write(at->fs, at->dir, log->topic_id, false, msg) : 0;
+    // Apache Kafka does not start beside a metadata log in which a crash has left that file empty.
+    rc = with_id ? partition_metadata_write(at->fs, at->dir, log->topic_id, log->no_producers, msg) : 0;
     if (rc && !log->on_disk)
         (void)at->fs->ops->rmdir(at->fs, at->dir);
     return rc;

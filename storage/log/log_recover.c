@@ -253,6 +253,12 @@ static int finish_closed(struct recovery *r, struct segment *s, log_offset next_
 }
 
 // ---- the cut ----------------------------------------------------------------------------------------------
+static void note_cut_end(struct partition_log *log, const struct salvage *kept)
+{
+    if (kept->end > log->cut_end)
+        log->cut_end = kept->end;
+}
+
 // Later segments cannot follow a log that ends in segment `at`: they are set aside whole.
 static int drop_after(struct recovery *r, unsigned at, struct errmsg *msg)
 {
@@ -277,6 +283,7 @@ static int drop_after(struct recovery *r, unsigned at, struct errmsg *msg)
         r->report->segments_dropped++;
         r->report->cut_bytes += later->size;
         r->report->batches_after += kept.batches;
+        note_cut_end(r->log, &kept);
         segment_free(later, r->at.files);
         l->count--;
     }
@@ -301,6 +308,7 @@ static int cut(struct recovery *r, unsigned at, struct errmsg *msg)
     r->report->end_offset = r->next;
     r->report->cut_bytes = s->size - r->end;
     r->report->batches_after = kept.batches;
+    note_cut_end(r->log, &kept);
     (void)snprintf(r->report->kept_as, sizeof(r->report->kept_as), "%s", kept.name);
     s->size = r->end;
     while (s->holes_count && s->holes[s->holes_count - 1].from >= r->next)

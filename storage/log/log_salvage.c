@@ -15,18 +15,20 @@
 
 // ---- counting ---------------------------------------------------------------------------------------------
 // The good batches from `pos` on that can be reached. Only for the report.
-static uint32_t count_batches(const struct salvage_args *a, struct vfs_file *file, uint64_t pos,
-                              log_offset next)
+static void count_batches(const struct salvage_args *a, struct vfs_file *file, uint64_t pos, log_offset next,
+                          struct salvage *out)
 {
     struct segment_reader r;
     struct slice b;
-    uint32_t found = 0;
     segment_reader_init(&r, &(struct segment){.base = a->base, .size = a->size}, file);
     segment_reader_resume(&r, pos, next);
-    for (int rc; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND;)
-        found += rc == 0;
+    for (int rc; (rc = segment_reader_next(&r, &b)) != ERR_NOTFOUND;) {
+        if (rc == 0) {
+            out->batches++;
+            out->end = batch_next_offset(b.data);
+        }
+    }
     segment_reader_fini(&r);
-    return found;
 }
 
 // ---- copying ----------------------------------------------------------------------------------------------
@@ -112,7 +114,7 @@ int log_salvage_tail(const struct salvage_args *a, struct salvage *out, struct e
         return rc;
     bool zeros = false;
     if (a->pos < a->size) {
-        out->batches = count_batches(a, file, a->pos, a->next);
+        count_batches(a, file, a->pos, a->next, out);
         rc = free_name(a, stem, out->name, sizeof(out->name), kept);
         if (rc == 0)
             rc = log_salvage_copy(file, a->pos, a->size, a->at->dir, kept, &zeros);
@@ -178,7 +180,7 @@ int log_salvage_segment(const struct salvage_args *a, struct salvage *out, struc
     int rc = fs->ops->open(fs, path, VFS_READ, &file, msg);
     if (rc)
         return rc;
-    out->batches = count_batches(a, file, 0, a->base);
+    count_batches(a, file, 0, a->base, out);
     vfs_file_unref(file);
     rc = free_name(a, stem, out->name, sizeof(out->name), kept);
     if (rc == 0)

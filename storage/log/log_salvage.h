@@ -19,6 +19,7 @@ struct salvage_args {
 };
 struct salvage {
     uint32_t batches; // whole batches with a good checksum in what was cut off
+    log_offset end;   // behind the last of them; 0 none
     bool dropped;     // there was no room for a copy
     char name[128];   // file that keeps it; "" where it was nothing but zeros
 };

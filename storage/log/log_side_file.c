@@ -44,11 +44,20 @@ int plog__replace_file(const struct partition_log *log, const char *name, struct
                                          msg);
 }
 
+static void note_mark_changed(const struct partition_log *log)
+{
+    if (log->loaded)
+        (void)atomic_fetch_add(&log->loaded->marks_changed, 1);
+}
+
 int plog__remove_file(const struct partition_log *log, const char *name, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     int rc = path_of(log, name, path, msg);
-    return rc ? rc : small_file_remove(log_dir_fs(log->dir), path, msg);
+    if (rc == 0)
+        rc = small_file_remove(log_dir_fs(log->dir), path, msg);
+    note_mark_changed(log);
+    return rc;
 }
 
 int plog__save_file(struct partition_log *log, const char *name, struct slice bytes, struct errmsg *msg)
@@ -74,7 +83,10 @@ int plog__write_limit(const struct partition_log *log, const char *name, log_off
 {
     char text[LIMIT_TEXT_BYTES];
     format_limit(limit, text);
-    return plog__replace_file(log, name, slice_str(text), durable, msg);
+    int rc = plog__replace_file(log, name, slice_str(text), durable, msg);
+    if (!durable)
+        note_mark_changed(log);
+    return rc;
 }
 
 int plog__read_limit(const struct partition_log *log, const char *name, log_offset *limit, struct errmsg *msg)

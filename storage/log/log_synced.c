@@ -6,6 +6,7 @@
 //   16   8  the recovery point; in the first slot, the broker epoch that the promises stand for
 //   24   4  1 if the log has a promise, else 0
 //   28   4  CRC-32C of the bytes before it
+// The journal's slot has its salt and its last void in the place of the key, then its head, and the number 2.
 #include "storage/log/log_synced.h"
 
 #include "core/base/bytes.h"
@@ -21,6 +22,7 @@
 #define VALUE_AT 16
 #define PROMISE_AT 24
 #define CRC_AT 28
+#define OF_JOURNAL 2 // in the place of the promise
 
 struct slot_value {
     int64_t number;
@@ -47,7 +49,10 @@ struct synced_file {
     _Atomic broker_epoch epoch_due; // for the first slot; -1 none
     atomic_bool has_promises;       // without any, that slot is not needed
     atomic_bool unsynced;
-    struct mutex syncing;
+    struct mutex syncing;          // also guards the next two
+    struct journal_note journal;   // as found at the start, or written last
+    uint64_t journal_pos;          // in the file; 0 none yet
+    _Atomic uint64_t journal_head; // that of `journal`, or a later one that found no room
 };
 
 // ---- slots ------------------------------------------------------------------------------------------------
@@ -79,6 +84,14 @@ static int write_at(struct synced_file *f, uint64_t pos, void *bytes, size_t len
     return rc;
 }
 
+static int write_slot(struct log_dir *d, uint64_t pos, uint8_t *slot)
+{
+    int rc = write_at(d->synced, pos, slot, SLOT_BYTES);
+    if (rc && rc != ERR_NOSPACE) // a full disk only leaves the note behind
+        log_dir_offline(d, "cannot write %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
+    return rc;
+}
+
 static int write_note(struct log_dir *d, struct synced_note *note, struct slot_value value)
 {
     uint8_t slot[SLOT_BYTES];
@@ -88,11 +101,39 @@ static int write_note(struct log_dir *d, struct synced_note *note, struct slot_v
     note->ceiling.promise |= value.promise;
     if (value.promise && !atomic_load(&d->synced->has_promises))
         atomic_store(&d->synced->has_promises, true);
-    int rc = write_at(d->synced, note->pos, slot, sizeof slot);
+    int rc = write_slot(d, note->pos, slot);
     if (rc == 0)
         note->written = value;
-    else if (rc != ERR_NOSPACE) // a full disk only leaves the note behind
-        log_dir_offline(d, "cannot write %s/" LOG_SYNCED_NAME ": %s", d->path, err_text(rc));
+    return rc;
+}
+
+static struct journal_note decode_journal(const uint8_t *slot)
+{
+    return (struct journal_note){.salt = bytes_load_be64(slot),
+                                 .last_void = bytes_load_be64(slot + 8),
+                                 .head = bytes_load_be64(slot + VALUE_AT)};
+}
+
+// Under `syncing`.
+static int write_journal_note(struct log_dir *d, struct journal_note note)
+{
+    struct synced_file *f = d->synced;
+    if (f->journal_pos == 0) {
+        mutex_lock(&d->mutex);
+        f->journal_pos = f->size;
+        f->size += SLOT_BYTES;
+        mutex_unlock(&d->mutex);
+    }
+    uint8_t slot[SLOT_BYTES];
+    bytes_store_be64(slot, note.salt);
+    bytes_store_be64(slot + 8, note.last_void);
+    bytes_store_be64(slot + VALUE_AT, note.head);
+    bytes_store_be32(slot + PROMISE_AT, OF_JOURNAL);
+    bytes_store_be32(slot + CRC_AT, crc32c(slot, CRC_AT));
+    atomic_store(&f->journal_head, note.head);
+    int rc = f->file ? write_slot(d, f->journal_pos, slot) : 0;
+    if (rc == 0)
+        f->journal = note;
     return rc;
 }
 
@@ -138,8 +179,14 @@ static void take_slots(struct synced_file *f, uint8_t *bytes, size_t len)
     memset(bytes, 0, SLOT_BYTES);
     for (; f->size + SLOT_BYTES <= len; f->size += SLOT_BYTES) {
         uint8_t *slot = bytes + f->size;
+        bool is_intact = decode(slot, &key, &value);
+        if (is_intact && bytes_load_be32(slot + PROMISE_AT) == OF_JOURNAL) {
+            f->journal = decode_journal(slot);
+            f->journal_pos = f->size;
+            continue;
+        }
         struct synced_note *note = mem_alloc(sizeof *note);
-        if (decode(slot, &key, &value) && hmap_get_uuid(&f->notes, key) == NULL) {
+        if (is_intact && hmap_get_uuid(&f->notes, key) == NULL) {
             struct slot_value kept = {.number = value.number};
             *note = (struct synced_note){
                 .key = key, .pos = f->size, .written = kept, .ceiling = kept, .found = value};
@@ -237,7 +284,8 @@ static bool is_epoch_due(const struct synced_file *f)
 
 bool log_synced_is_due(const struct log_dir *d)
 {
-    return atomic_load(&d->synced->unsynced) || is_epoch_due(d->synced);
+    return atomic_load(&d->synced->unsynced) || is_epoch_due(d->synced) ||
+           log_journal__note(d).head > atomic_load(&d->synced->journal_head);
 }
 
 int log_synced_sync(struct log_dir *d, struct errmsg *msg)
@@ -248,6 +296,9 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg)
         struct slot_value epoch = {.number = atomic_exchange(&f->epoch_due, -1)};
         (void)write_note(d, &(struct synced_note){.pos = 0}, epoch);
     }
+    struct journal_note journal = log_journal__note(d);
+    if (journal.salt != 0 && (journal.head != f->journal.head || journal.last_void != f->journal.last_void))
+        (void)write_journal_note(d, journal);
     int rc = atomic_exchange(&f->unsynced, false) && f->file ? plog__sync(f->file) : 0;
     if (rc) {
         log_dir__note_failed_sync(d);
@@ -257,6 +308,20 @@ int log_synced_sync(struct log_dir *d, struct errmsg *msg)
     if (log_dir__has_failed(d))
         return err_set(msg, rc ? rc : ERR_OFFLINE, "%s is offline: %s", d->path, log_dir_offline_reason(d));
     return 0;
+}
+
+struct journal_note log_synced__journal(const struct log_dir *d)
+{
+    return d->synced->journal;
+}
+
+int log_synced__forget_journal(struct log_dir *d)
+{
+    struct synced_file *f = d->synced;
+    mutex_lock(&f->syncing);
+    int rc = f->journal.salt != 0 ? write_journal_note(d, (struct journal_note){0}) : 0;
+    mutex_unlock(&f->syncing);
+    return rc ? rc : log_synced_sync(d, NULL);
 }
 
 int log_synced__unlink(struct log_dir *d)

@@ -8,6 +8,8 @@
 // A slot may also hold a promise: the log has led or followed with flush.messages=1, and has acknowledged
 // nothing that is not synced. Such a log loses no acknowledged record in a power failure.
 //
+// One more slot says how far the journal has come, so that a replay notices if its end is missing.
+//
 // A slot may say too little, but never too much. Before an append makes it untrue, it is lowered and synced.
 #ifndef KRAFT_STORAGE_LOG_SYNCED_H
 #define KRAFT_STORAGE_LOG_SYNCED_H
@@ -34,11 +36,20 @@ void log_synced_each_kept(struct log_dir *d, void (*each)(void *data, struct uui
                           void *data);
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
+// What the notes know of the directory's journal, in the positions of journal_record.h.
+struct journal_note {
+    uint64_t salt;      // 0: nothing is known
+    uint64_t head;      // the records up to this position are on the disk
+    uint64_t last_void; // no record behind this position has a JOURNAL_END that counts as done
+};
+
 int log_synced__open(struct log_dir *d, struct errmsg *msg); // when the clean mark has been read
 void log_synced__drop_unclaimed(struct log_dir *d);          // all logs are open
 void log_synced__distrust_promises(struct log_dir *d);       // the disk is not what the last process wrote
 int log_synced__unlink(struct log_dir *d);                   // the checkpoint has all recovery points
 void log_synced__close(struct log_dir *d);
+struct journal_note log_synced__journal(const struct log_dir *d); // of the last process; only at the start
+int log_synced__forget_journal(struct log_dir *d);                // before another one is created; slow
 
 // The rest is called under the log's lock.
 

@@ -13,7 +13,7 @@
 static void scan(struct slice file)
 {
     struct journal_scan s;
-    journal_scan_init(&s, file);
+    journal_scan_init(&s, file, (struct journal_note){SALT, file.len, file.len * 2});
     LIST_FOR_EACH(it, &s.logs)
     {
         const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);

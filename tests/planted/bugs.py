@@ -233,7 +233,7 @@ BUGS = [
     # The journal, and a cluster that syncs
     Bug('journal-not-synced', 'storage/log/journal_ring.c', 'if (rc == 0) rc = ops->sync(r->file);', '', SYNCED),
     Bug('journal-tail-freed-early', JOURNAL, 'tail = from != 0 && from < tail ? from : tail;', '', JOURNAL_TESTS),
-    Bug('journal-not-replayed', 'storage/log/journal_replay.c', 'return r->may_append && r->aside.len == 0', 'return false', SYNCED),
+    Bug('journal-not-replayed', 'storage/log/journal_replay.c', 'return r->may_append', 'return false', SYNCED),
     Bug('journal-forgets-a-new-log', 'storage/log/journal_replay.c', 'f->outdated ? 0 : put_back_directories(d, msg)', '0', SYNCED),
     Bug('replay-not-synced', 'storage/log/journal_replay.c', 'rc = sync_logs(d, msg);', 'rc = 0;', SYNCED),
     Bug('journal-damage-not-reported', 'storage/log/journal_scan.c', 'if (r.follows != *next)', 'if (false)', JOURNAL_TESTS),
@@ -246,7 +246,7 @@ BUGS = [
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !note->claimed && note->found.promise', 'return false', SYNC_NOTES),
     Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__void(log, msg);', 'return rc;', JOURNAL_TESTS),
-    Bug('deletion-not-voided', 'storage/log/log_open.c', 'rc = log_journal__void(log, msg);', ';', JOURNAL_TESTS),
+    Bug('deletion-not-voided', 'storage/log/log_open.c', 'rc = (durable ? log_journal__void : log_journal__void_later)(log, msg);', ';', JOURNAL_TESTS),
     Bug('journal-takes-an-earlier-lap', 'storage/log/journal_scan.c', 'r.pos / header.ring_bytes != lap || r.pos < *next', 'false',
         'tests/unit/storage/test_storage journal_ring'),
     Bug('commit-after-an-unsynced-cut', JOURNAL, '&& !s->cut_unsynced', '', JOURNAL_TESTS),

@@ -533,11 +533,11 @@ int partition_note_log_start(struct partition *p)
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && !p->deleted) {
-        plog_note_start(p->log, &p->lock);
+        err = plog_note_start(p->log, &p->lock);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-    return 0;
+    return err;
 }
 
 int16_t partition_persist_log_start(struct partition *p)

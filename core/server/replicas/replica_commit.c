@@ -14,6 +14,7 @@
 #include "core/server/replicas/replica_internal.h"
 #include "storage/log/log_journal.h"
 
+#define FREE_EVERY_US 300000000  // at least: retention waits for that, if sync points are turned off
 #define CREATE_RETRY_US 10000000 // after the disk had no room for a journal
 
 struct committer {
@@ -27,6 +28,7 @@ struct committer {
     unsigned chores;    // enum committer_chore
     bool running;       // the job
     mono_us create_at;  // not tried before
+    mono_us free_at;    // at the latest
     bool lacks_files;   // the journal did at the last check
 };
 
@@ -155,8 +157,11 @@ static void check_files(struct committer *c)
     if (c->lacks_files && !lacked_files)
         log_warn(c->manager->env->log, "log", "a file of the journal was deleted; syncing the logs instead",
                  "dir=%s", log_dir_path(c->dir));
-    if (c->lacks_files)
+    mono_us now = node_clock(c->manager->env->node);
+    if (c->lacks_files || now >= c->free_at) {
+        c->free_at = now + FREE_EVERY_US;
         flusher_free_journal(c->flusher);
+    }
 }
 
 // An error takes the directory offline.
@@ -168,8 +173,6 @@ static void do_chores(struct committer *c, unsigned chores)
         (void)log_journal_review(c->dir, NULL);
     if (chores & COMMITTER_CHECK)
         check_files(c);
-    if (chores & COMMITTER_SEAL)
-        (void)log_journal_seal(c->dir, NULL);
 }
 
 static void run(struct node_job *j)
@@ -198,6 +201,7 @@ struct committer *committer_create(struct replica_manager *m, struct log_dir *di
     *c = (struct committer){.manager = m,
                             .dir = dir,
                             .flusher = flusher,
+                            .free_at = node_clock(m->env->node) + FREE_EVERY_US,
                             .pool = pool_create(m->env->node, POOL_JOURNAL),
                             .job.work = run};
     mutex_init(&c->lock, LOCK_FLUSH_QUEUE);

@@ -19,6 +19,7 @@
 #include "storage/log/log_sync_point.h"
 #include "storage/log/log_write_back.h"
 
+#define FREE_RETRY_US 1000000              // after a log could not be flushed
 #define SYNC_ALL_FROM 32                   // logs
 #define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
 
@@ -41,10 +42,11 @@ struct flusher {
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
     struct node_job freeing;
     atomic_bool is_freeing;
-    unsigned relying;     // logs, as the freeing has counted them
-    bool marked_all;      // it has marked all of them
-    bool synced_all;      // its sync of the file system has succeeded
-    atomic_bool stopping; // freeing ends early
+    _Atomic mono_us free_from; // it does not begin again before
+    unsigned relying;          // logs, as the freeing has counted them
+    bool marked_all;           // it has marked all of them
+    bool synced_all;           // its sync of the file system has succeeded
+    atomic_bool stopping;      // freeing ends early
 };
 
 // ---- one partition ----------------------------------------------------------------------------------------
@@ -100,12 +102,13 @@ static int16_t flush(struct partition *p, bool rolled_only, struct wake_list *wl
 }
 
 // Up to the present log end; one flush takes only a few segments.
-static void flush_to_end(struct partition *p)
+static bool flush_to_end(struct partition *p)
 {
     mutex_lock(&p->lock);
     log_offset end = p->log != NULL ? plog_end_offset(p->log) : -1;
     mutex_unlock(&p->lock);
-    for (log_offset flushed = -1, before = -2; flushed < end && flushed > before;) {
+    log_offset flushed = -1;
+    for (log_offset before = -2; flushed < end && flushed > before;) {
         struct wake_list wl = {.count = 0};
         (void)flush(p, false, &wl);
         wake_list_send(&wl);
@@ -114,6 +117,7 @@ static void flush_to_end(struct partition *p)
         flushed = p->log != NULL ? plog_recovery_point(p->log) : end;
         mutex_unlock(&p->lock);
     }
+    return flushed >= end;
 }
 
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl)
@@ -129,7 +133,7 @@ void replica_take_sync_point(struct partition *p)
         plog_prepare_sync_point(p->log, &p->lock);
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-    flush_to_end(p);
+    (void)flush_to_end(p);
 }
 
 // ---- lanes ------------------------------------------------------------------------------------------------
@@ -294,8 +298,9 @@ static void flush_to_mark(void *data, struct partition *p)
 
 static void flush_if_journaled(void *data, struct partition *p)
 {
-    if (relies_on_journal(data, p))
-        flush_to_end(p);
+    struct flusher *f = data;
+    if (relies_on_journal(f, p) && !flush_to_end(p))
+        atomic_store(&f->free_from, node_clock(p->env->node) + FREE_RETRY_US);
 }
 
 // False: some logs are left to be flushed one by one.
@@ -323,7 +328,9 @@ static void run_freeing(struct node_job *j)
 
 void flusher_free_journal(struct flusher *f)
 {
-    if (!atomic_load(&f->is_freeing) && !atomic_exchange(&f->is_freeing, true))
+    if (atomic_load(&f->is_freeing) || node_clock(f->manager->env->node) < atomic_load(&f->free_from))
+        return;
+    if (!atomic_exchange(&f->is_freeing, true))
         node_pool_run(f->pool, &f->freeing);
 }
 

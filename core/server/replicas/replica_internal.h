@@ -74,12 +74,7 @@ struct replica_manager {
 };
 
 // ---- replica_commit.c ----
-enum committer_chore {
-    COMMITTER_CREATE = 1,
-    COMMITTER_REVIEW = 2,
-    COMMITTER_SEAL = 4,
-    COMMITTER_CHECK = 8
-}; // see log_journal.h
+enum committer_chore { COMMITTER_CREATE = 1, COMMITTER_REVIEW = 2, COMMITTER_CHECK = 4 }; // see log_journal.h
 struct committer *committer_create(struct replica_manager *m, struct log_dir *dir, struct flusher *flusher);
 void committer_destroy(struct committer *c); // after the pools have stopped; NULL allowed
 void committer_want(struct partition *p);    // broker_env.want_flush: joins the directory's group commit

@@ -20,6 +20,7 @@ struct found_log {
     struct log_extent extent;  // of what must be recovered
     struct partition_log *log; // NULL until it is open
     log_offset cut_end;        // as in stored_log
+    bool has_cut;              // the last attempt to open it has
     bool clean;                // it needs no scan
 };
 
@@ -149,6 +150,7 @@ static void open_log(struct dir_recovery *d, struct found_log *f, bool alone)
         report(d, f->name, &found);
     if (err == 0)
         report_adoption(d, f->log);
+    f->has_cut = found.cut;
     if (found.cut && found.batches_after > 0)
         f->cut_end = found.end_offset + found.batches_after;
     if (err == 0) {
@@ -187,6 +189,8 @@ static void store(struct dir_recovery *d, struct found_log *f)
     struct replica_manager *m = d->m;
     struct stored_log *s = mem_alloc(sizeof *s);
     *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index, .cut_end = f->cut_end};
+    if (f->has_cut && journal_replay_has_mended(f->log))
+        s->cut_end = 0;
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
         log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,
@@ -224,9 +228,12 @@ static void replay_journal(struct dir_recovery *d)
 // Opens the logs that no thread has, and hands all of them to the manager.
 static void finish(struct dir_recovery *d, mono_us began)
 {
-    for (struct found_log *f = d->logs; f < d->logs + d->count; f++) {
-        if (!f->log && !d->failed)
+    for (struct found_log *f = d->logs; f < d->logs + d->count && !d->failed; f++)
+        if (!f->log)
             open_log(d, f, true);
+    if (!d->failed)
+        replay_journal(d);
+    for (struct found_log *f = d->logs; f < d->logs + d->count; f++) {
         if (f->log) {
             store(d, f);
         } else {
@@ -235,8 +242,6 @@ static void finish(struct dir_recovery *d, mono_us began)
         }
     }
     mem_free(d->logs);
-    if (!d->failed)
-        replay_journal(d);
     if (d->failed)
         return;
     log_dir_find_losses(d->dir);

@@ -51,7 +51,7 @@ void replica_retain(struct replica_manager *m, struct partition *p)
         partition_note_damage_locked(p); // an earlier step may have loaded the log
         if (p->rules->log->cleanup_delete || partition_starts_remotely_locked(p)) {
             (void)replica_retention_step_locked(m, p, &files, &wl);
-            plog_note_start(p->log, &p->lock);
+            (void)plog_note_start(p->log, &p->lock);
         }
     }
     mutex_unlock(&p->lock);
@@ -142,15 +142,6 @@ static void work_sync_notes(struct replica_manager *m)
     for (unsigned i = 0; i < m->dirs_count; i++) {
         if (replica_manager_dir_is_online(m, i)) {
             (void)log_synced_sync(m->dirs[i].dir, NULL); // a failure takes the directory offline
-        }
-    }
-}
-
-static void work_journals(struct replica_manager *m)
-{
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (replica_manager_dir_is_online(m, i) && log_journal_seal_is_due(m->dirs[i].dir)) {
-            committer_ask(m->dirs[i].committer, COMMITTER_SEAL);
         }
     }
 }
@@ -302,7 +293,6 @@ static void start_cb(struct node_task *t)
         {s->high_watermark_checkpoint_ms, b->pool_short, work_high_watermarks, NULL},
         {checkpoint_ms, b->pool_short, work_checkpoints, NULL},
         {LOG_SYNCED_EVERY_MS, b->pool_short, work_sync_notes, sync_notes_due},
-        {LOG_SYNCED_EVERY_MS / 2, NULL, work_journals, NULL},
         {JOURNAL_FILES_EVERY_MS, NULL, work_journal_files, NULL},
         {s->log_retention_check_ms, b->pool_long, work_retention, NULL},
         {producers_ms, b->pool_long, work_producers, NULL},

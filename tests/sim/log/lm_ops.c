@@ -388,7 +388,7 @@ static int commit(struct lm_life *f, int k, struct errmsg *msg)
              (long long)b->end);
     b->durable = b->end;
     if (lm_one_in(f->run, 4))
-        return log_journal_seal(f->dir, msg);
+        return log_synced_sync(f->dir, msg);
     return log_journal_is_filling(f->dir) && lm_one_in(f->run, 3) ? free_journal(f, msg) : 0;
 }
 

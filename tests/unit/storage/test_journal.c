@@ -11,9 +11,12 @@
 #include "core/base/mem.h"
 #include "storage/format/journal_record.h"
 #include "storage/log/journal_replay.h"
+#include "storage/log/log_damage.h"
 #include "storage/log/log_future.h"
 #include "storage/log/log_journal.h"
+#include "storage/log/log_origin.h"
 #include "storage/log/log_synced.h"
+#include "storage/log/log_unreported.h"
 #include "tests/unit/storage/fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -401,7 +404,6 @@ static void a_full_journal_still_has_room_to_void_every_log(void **unused)
         rc = commit_to(logs[count], 1, 10);
     }
     assert_true(log_journal_is_filling(s.dir));
-    assert_int_equal(log_journal_seal(s.dir, NULL), 0);
     while (count > 0)
         assert_int_equal(plog_delete(logs[--count], HEX, NULL), 0);
     cut_power();
@@ -471,6 +473,70 @@ static void a_disk_without_room_for_it_stays_online(void **unused)
     assert_false(log_dir_is_offline(s.dir));
     assert_no_journal();
     assert_int_equal(plog_flush_all(t, NULL), 0);
+}
+
+static void refuse_side_files(void)
+{
+    vfs_faulty_fail_path(s.disk, "t-0/leader-epoch");
+    vfs_faulty_fail(s.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, true, false);
+}
+
+static void a_log_on_a_full_disk_can_be_truncated(void **unused)
+{
+    (void)unused;
+    assert_int_equal(commit_to(t, 2, 100) | commit_to(t, 2, 100), 0);
+    refuse_side_files();
+    assert_int_equal(plog_truncate_to(t, BATCHES + 1, NULL), 0);
+    assert_true(vfs_faulty_failed(s.disk));
+    assert_false(log_dir_is_offline(s.dir));
+    vfs_faulty_heal(s.disk);
+    cut_power();
+    start();
+    assert_t_has(BATCHES + 1);
+}
+
+static void a_log_on_a_full_disk_can_be_moved_away(void **unused)
+{
+    (void)unused;
+    assert_int_equal(commit_to(t, 2, 100), 0);
+    refuse_side_files();
+    assert_int_equal(delete_t(), 0);
+    assert_true(vfs_faulty_failed(s.disk));
+    assert_false(log_dir_is_offline(s.dir));
+}
+
+static void one_write_voids_many_deleted_logs(void **unused)
+{
+    (void)unused;
+    struct partition_log *u = store_create(&s, "u");
+    assert_int_equal(commit_to(u, 1, 10), 0);
+    uint64_t syncs = vfs_faulty_calls(s.disk, VFS_CALL_SYNC);
+    assert_int_equal(plog_delete_unsynced(u, HEX, NULL) | plog_delete_unsynced(t, HEX, NULL), 0);
+    t = NULL;
+    assert_int_equal(vfs_faulty_calls(s.disk, VFS_CALL_SYNC), syncs);
+    assert_int_equal(log_dir_sync_retired(s.dir, NULL), 0);
+    cut_power();
+    start();
+    assert_null(t);
+    assert_false(vfs_faulty_exists(s.disk, "/data/u-0"));
+    assert_int_equal(replayed.aside_logs, 0);
+}
+
+// Its marks would come back, and a copy is not continued.
+static void a_restored_log_bypasses_it_until_its_marks_are_gone_for_good(void **unused)
+{
+    (void)unused;
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    cut_power();
+    vfs_faulty_add(s.disk, "/data/t-0", "restored", SLICE_LIT(""));
+    start();
+    assert_int_equal(append(t, 2, 100) | plog_flush_all(t, NULL), 0);
+    plog_copy_reported(t);
+    assert_int_equal(commit_to(t, 2, 100), ERR_AGAIN);
+    assert_int_equal(plog_flush_all(t, NULL) | commit_to(t, 2, 100), 0);
+    cut_power();
+    start();
+    assert_t_has(BATCHES + 3);
 }
 
 // ---- replays ----------------------------------------------------------------------------------------------
@@ -599,6 +665,124 @@ static void an_unreadable_last_block_is_damage(void **unused)
     assert_string_not_equal(replayed.damage.text, "");
 }
 
+static struct slice copy_journal(void)
+{
+    struct slice bytes = vfs_faulty_peek(s.disk, JOURNAL, true);
+    return slice_of(mem_dup(bytes.data, bytes.len), bytes.len);
+}
+
+static void start_with_journal(struct slice copy)
+{
+    cut_power();
+    vfs_faulty_replace(s.disk, JOURNAL, copy);
+    mem_free((void *)(uintptr_t)copy.data);
+    start();
+    assert_string_not_equal(replayed.damage.text, "");
+}
+
+static void an_older_copy_of_the_journal_is_damage(void **unused)
+{
+    (void)unused;
+    struct slice older = copy_journal();
+    assert_int_equal(commit(1), 0);
+    assert_true(log_synced_is_due(s.dir));
+    assert_int_equal(log_synced_sync(s.dir, NULL), 0);
+    assert_false(log_synced_is_due(s.dir));
+    start_with_journal(older);
+    assert_t_has(BATCHES);
+}
+
+static void a_lost_void_brings_no_truncated_record_back(void **unused)
+{
+    (void)unused;
+    struct slice older = copy_journal();
+    assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
+    start_with_journal(older);
+    assert_set_aside(4, "/data/t-0/00000000000000000004.cutoff");
+}
+
+static void the_journal_of_an_earlier_process_is_not_replayed(void **unused)
+{
+    (void)unused;
+    struct slice older = copy_journal();
+    cut_power();
+    start();
+    assert_int_equal(plog_truncate_to(t, 4, NULL) | plog_flush_all(t, NULL), 0);
+    assert_int_equal(log_journal_create(s.dir, JOURNAL_BYTES_MIN, 4242, NULL) | commit_to(t, 2, 10), 0);
+    assert_int_equal(log_synced_sync(s.dir, NULL), 0);
+    start_with_journal(older);
+    assert_t_has(4);
+}
+
+static void a_new_journal_is_not_held_to_the_note_of_the_last(void **unused)
+{
+    (void)unused;
+    assert_int_equal(log_synced_sync(s.dir, NULL), 0);
+    cut_power();
+    start();
+    assert_int_equal(log_journal_create(s.dir, JOURNAL_BYTES_MIN, 4242, NULL), 0);
+    cut_power();
+    start();
+    assert_string_equal(replayed.damage.text, "");
+}
+
+static void the_good_copy_of_a_damaged_batch_is_kept(void **unused)
+{
+    (void)unused;
+    assert_int_equal(plog_flush_all(t, NULL) | commit(1) | log_dir_checkpoint(s.dir, NULL), 0);
+    cut_power();
+    assert_int_equal(vfs_faulty_corrupt(s.disk, SEGMENT, 5500, 1), 0); // fourth batch
+    start();
+    assert_true(plog_is_damaged(t));
+    assert_int_equal(plog_end_offset(t), BATCHES + 1);
+    assert_int_equal(replayed.aside_logs, 1);
+}
+
+static void what_recovery_has_cut_counts_as_mended_once_it_is_put_back(void **unused)
+{
+    (void)unused;
+    vfs_faulty_write_back(s.disk);
+    cut_power();
+    assert_int_equal(vfs_faulty_overwrite(s.disk, SEGMENT, 5120, SLICE_LIT("a torn sector")), 0);
+    assert_int_equal(store_try_open_dir(&s, NULL), 0);
+    t = store_reopen(&s, "t", false, NULL);
+    assert_false(journal_replay_has_mended(t));
+    assert_int_equal(journal_replay(s.dir, &replayed, NULL), 0);
+    assert_true(journal_replay_has_mended(t));
+    assert_t_has(BATCHES);
+}
+
+static void a_crashed_directory_is_still_known_as_krafts(void **unused)
+{
+    (void)unused;
+    assert_int_equal(log_dir_checkpoint(s.dir, NULL), 0);
+    cut_power();
+    assert_int_equal(log_origin_of(vfs_faulty_fs(s.disk), "/data"), ORIGIN_KRAFT);
+}
+
+static void an_outdated_journal_keeps_a_log_whose_directory_never_reached_the_disk(void **unused)
+{
+    (void)unused;
+    assert_int_equal(plog_flush_all(t, NULL), 0);
+    struct partition_log *u = store_create(&s, "u");
+    assert_int_equal(commit_to(u, 1, 10), 0);
+    plog_drop(u);
+    cut_power();
+    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    start();
+    assert_false(vfs_faulty_exists(s.disk, "/data/u-0"));
+    assert_int_equal(replayed.aside_logs, 1);
+}
+
+static void a_damaged_tripwire_does_not_outdate_the_journal(void **unused)
+{
+    (void)unused;
+    cut_power();
+    assert_int_equal(vfs_faulty_corrupt(s.disk, TRIPWIRE, 3, 1), 0);
+    start();
+    assert_t_has(BATCHES);
+}
+
 static void an_unreadable_tripwire_does_not_outdate_the_journal(void **unused)
 {
     (void)unused;
@@ -676,6 +860,10 @@ TEST_GROUP("journal")
         TEST(a_deletion_that_cannot_void_its_entries_fails),
         TEST(a_failed_close_stores_no_start_that_the_segments_may_not_reach),
         TEST(a_disk_without_room_for_it_stays_online),
+        TEST(a_log_on_a_full_disk_can_be_truncated),
+        TEST(a_log_on_a_full_disk_can_be_moved_away),
+        TEST(one_write_voids_many_deleted_logs),
+        TEST(a_restored_log_bypasses_it_until_its_marks_are_gone_for_good),
         TEST(a_replay_on_a_full_disk_takes_the_reserve_or_keeps_the_journal),
         TEST(trimmed_records_stay_away),
         TEST(a_checkpoint_stores_no_start_that_the_segments_may_not_reach),
@@ -686,6 +874,15 @@ TEST_GROUP("journal")
         TEST(the_batches_of_a_directory_that_was_taken_away_become_a_stray),
         TEST(damage_is_reported_and_the_batches_behind_it_are_kept),
         TEST(an_unreadable_last_block_is_damage),
+        TEST(an_older_copy_of_the_journal_is_damage),
+        TEST(a_lost_void_brings_no_truncated_record_back),
+        TEST(the_journal_of_an_earlier_process_is_not_replayed),
+        TEST(a_new_journal_is_not_held_to_the_note_of_the_last),
+        TEST(the_good_copy_of_a_damaged_batch_is_kept),
+        TEST(what_recovery_has_cut_counts_as_mended_once_it_is_put_back),
+        TEST(a_crashed_directory_is_still_known_as_krafts),
+        TEST(an_outdated_journal_keeps_a_log_whose_directory_never_reached_the_disk),
+        TEST(a_damaged_tripwire_does_not_outdate_the_journal),
         TEST(an_unreadable_tripwire_does_not_outdate_the_journal),
         TEST(a_journal_that_is_deleted_after_the_crash_is_reported),
         TEST(a_deleted_journal_takes_nothing_until_the_logs_are_flushed_and_it_is_made_anew),

@@ -19,6 +19,7 @@
 
 static struct store s;
 static struct journal_ring ring;
+static struct journal_note note;
 static log_offset next; // of the next batch; each has one record
 
 static int setup(void **unused)
@@ -27,6 +28,7 @@ static int setup(void **unused)
     store_init(&s, 1);
     struct vfs *fs = vfs_faulty_fs(s.disk);
     next = 0;
+    note = (struct journal_note){0};
     assert_int_equal(journal_ring_create(&ring, fs, PATH, (struct journal_header){SALT, RING_BYTES}), 0);
     vfs_faulty_write_back(s.disk);
     return 0;
@@ -85,7 +87,7 @@ struct found {
 static struct found scan(void)
 {
     struct journal_scan scanned;
-    journal_scan_init(&scanned, vfs_faulty_peek(s.disk, PATH, true));
+    journal_scan_init(&scanned, vfs_faulty_peek(s.disk, PATH, true), note);
     const struct journal_log *log = hmap_get(&scanned.by_name, SLICE_LIT("t-0"));
     struct found f = {.count = log ? log->count : 0, .damaged = scanned.damage.text[0] != 0};
     if (f.count > 0) {
@@ -159,7 +161,6 @@ static void a_full_ring_keeps_the_spare_room_and_can_be_freed(void **unused)
     while (add(500, 5000) == 0)
         assert_int_equal(journal_ring_write(&ring, ring.tail), 0);
     assert_int_equal(add(500, 5000), ERR_NOSPACE);
-    assert_false(journal_ring_skip_block(&ring, 10000));
     (void)commit(4000, ring.tail);
     assert_holds(0, next);
     assert_int_equal(journal_ring_write(&ring, ring.head), 0);
@@ -197,15 +198,14 @@ static void any_bad_byte_in_front_of_a_good_record_is_damage(void **unused)
     }
 }
 
-static void a_bad_last_record_is_damage_once_it_is_sealed(void **unused)
+static void a_bad_last_record_is_damage_once_it_is_noted(void **unused)
 {
     (void)unused;
     (void)commit(10, ring.tail);
     uint64_t last = commit(10, ring.tail);
     flip(last + 50);
     assert_holds(0, 1);
-    assert_true(journal_ring_skip_block(&ring, 0));
-    assert_int_equal(journal_ring_write(&ring, ring.tail), 0);
+    note = (struct journal_note){.salt = SALT, .head = ring.head};
     assert_true(scan().damaged);
 }
 
@@ -271,7 +271,7 @@ TEST_GROUP("journal_ring")
         TEST(a_full_ring_keeps_the_spare_room_and_can_be_freed),
         TEST(a_torn_last_record_is_no_damage),
         TEST(any_bad_byte_in_front_of_a_good_record_is_damage),
-        TEST(a_bad_last_record_is_damage_once_it_is_sealed),
+        TEST(a_bad_last_record_is_damage_once_it_is_noted),
         TEST(a_bad_header_or_another_size_is_damage),
         TEST(bytes_pass_for_a_record_only_with_the_salt_and_in_their_place),
         TEST(an_end_or_another_topic_id_voids_the_entries_before),
