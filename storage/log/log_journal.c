@@ -409,7 +409,7 @@ int log_journal__sync_voids(struct log_dir *d, struct errmsg *msg)
         return 0;
     int rc = log_journal_write(d, msg);
     if (rc == 0 || rc == ERR_NOTFOUND)
-        rc = log_synced_sync(d, msg);
+        rc = log_synced_sync(d, msg) ? ERR_IO : 0; // ERR_OFFLINE would say that nothing has changed
     if (rc == 0)
         atomic_store(&j->voided, last); // a race can lower it, which costs one more sync
     return rc;
