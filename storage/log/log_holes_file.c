@@ -16,20 +16,28 @@ void plog__hole_format(const struct batch_hole *h, struct strbuf *text)
                   h->skipped);
 }
 
-static void format_holes(const struct partition_log *log, struct strbuf *text)
+// Returns whether a hole reaches above the recovery point.
+static bool format_holes(const struct partition_log *log, struct strbuf *text)
 {
+    bool unsynced = false;
     strbuf_init(text);
     if (log->loaded->patched.to > 0)
         plog__hole_format(&log->loaded->patched, text);
     for (unsigned i = 0; i < log->loaded->count; i++) {
         const struct segment *s = log->loaded->segments[i];
-        for (unsigned k = 0; k < s->holes_count; k++)
+        for (unsigned k = 0; k < s->holes_count; k++) {
             plog__hole_format(&s->holes[k], text);
+            unsynced |= s->holes[k].to > plog_recovery_point(log);
+        }
     }
+    return unsynced;
 }
 
-static int write_text(const struct partition_log *log, struct strbuf *text, struct errmsg *msg)
+// `unsynced`: a load would take what a power failure leaves of the range for its damage, and go on behind it.
+static int write_text(const struct partition_log *log, struct strbuf *text, bool unsynced, struct errmsg *msg)
 {
+    if (unsynced)
+        (void)log_dir_sync_all(log->dir, NULL); // a failure takes the directory offline
     int rc = text->len ? plog__replace_file(log, LOG_DAMAGE_NAME, strbuf_slice(text), true, msg)
                        : plog__remove_file(log, LOG_DAMAGE_NAME, msg);
     strbuf_fini(text);
@@ -39,8 +47,8 @@ static int write_text(const struct partition_log *log, struct strbuf *text, stru
 int plog__holes_store(struct partition_log *log, struct errmsg *msg)
 {
     struct strbuf text;
-    format_holes(log, &text);
-    int rc = write_text(log, &text, msg);
+    bool unsynced = format_holes(log, &text);
+    int rc = write_text(log, &text, unsynced, msg);
     log->loaded->holes_unstored = rc != 0;
     return rc;
 }
@@ -58,7 +66,7 @@ int plog__holes_name(const struct partition_log *log, struct slice lines, struct
     if (rc == 0)
         strbuf_add_slice(&text, slice_of(data, len));
     mem_free(data);
-    return write_text(log, &text, msg);
+    return write_text(log, &text, false, msg);
 }
 
 int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
@@ -67,12 +75,11 @@ int plog__holes_store_owned(const struct plog_owner *owner, struct errmsg *msg)
     mutex_lock(owner->lock);
     const struct partition_log *log = *owner->log;
     bool usable = log && log->loaded && !log_dir_is_offline(log->dir);
-    if (usable)
-        format_holes(log, &text);
+    bool unsynced = usable && format_holes(log, &text);
     mutex_unlock(owner->lock);
     if (!usable)
         return err_set(msg, ERR_CANCELED, "the log is gone");
-    int rc = write_text(log, &text, msg);
+    int rc = write_text(log, &text, unsynced, msg);
     mutex_lock(owner->lock);
     log->loaded->holes_unstored = rc != 0;
     mutex_unlock(owner->lock);

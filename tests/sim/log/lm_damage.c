@@ -46,6 +46,15 @@ static int64_t bytes_of(struct lm_life *f, int k, log_offset base, log_offset en
     return path_of(k, base, path) && (int64_t)vfs_faulty_peek(f->disk, path, false).len == size ? size : -1;
 }
 
+// No write can have begun there: the first append after a cut stores the lower recovery point before it.
+static bool ends_at_unsynced_cut(struct lm_life *f, int k, log_offset base)
+{
+    char path[LAYOUT_PATH_BYTES];
+    (void)path_of(k, base, path);
+    struct slice seen = vfs_faulty_peek(f->disk, path, false), stored = vfs_faulty_peek(f->disk, path, true);
+    return seen.len < stored.len && slice_equal(seen, slice_of(stored.data, seen.len));
+}
+
 static bool behind_the_end(struct lm_life *f, int k, struct lm_injury *j)
 {
     struct lm_run *r = f->run;
@@ -53,7 +62,8 @@ static bool behind_the_end(struct lm_life *f, int k, struct lm_injury *j)
     log_offset base = f->bases[k][f->bases_count[k] - 1];
     int64_t size = bytes_of(f, k, base, INT64_MAX);
     const struct lm_batch *last = b->in_count ? b->in[b->in_count - 1] : NULL;
-    if (size < 0 || !last || last->base < f->bases[k][0] || last->last + 1 != b->end)
+    if (size < 0 || !last || last->base < f->bases[k][0] || last->last + 1 != b->end ||
+        ends_at_unsynced_cut(f, k, base))
         return false;
     struct lm_batch like = {.base = b->end,
                             .epoch = last->epoch - (j->kind == OLD_EPOCH),
