@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Turns each image into changes for the fetchers and posts them to the data loops.
 //
-// A leader has a lane for each pair of fetchers of the thread plan. A lane that has partitions runs on a
+// A leader has a lane for each set of fetchers of the thread plan. A lane that has partitions runs on a
 // fixed loop.
 #include "core/server/replication/replica_fetchers.h"
 

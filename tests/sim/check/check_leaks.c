@@ -14,8 +14,9 @@
 #define KEPT_BYTES 512u       // of each; an entry of the metadata log also has slots in three tables
 #define MORE_BYTES (2u << 20) // requests that wait may have been large ones before
 #define MORE_FILES 8u         // what jobs hold
-// From and to another node: Raft 2, controller channels 5, fetchers 4, presence 4, probes 2, roll call 2.
-#define CONNS_OF_NODE 19u
+// From and to another node: Raft 2, controller channels 5, fetchers 6, presence 4, probes 2, roll call 2.
+#define CONNS_OF_NODE 21u
+#define SESSIONS_OF_FOLLOWER 2u // for its synced partitions, and for the others
 #define TXN_CONNS_OF_LOOP 12u // from and to another broker: three lanes for markers, three for verifications
 #define MIRROR_SESSIONS_OF_NODE 4u // of a distant broker
 #define MIRROR_CONNS_OF_NODE 12u   // from and to a broker of either cluster: fetchers and requests
@@ -66,7 +67,7 @@ static void note(void *state, const struct sim_note *n)
         sim_fail(l->sim, NAME, "node %d has %u connections with all clients gone; %u are bound to be enough",
                  n->node->id, now->conns - now->lost, conns);
     unsigned followers = plan_is_replicated(l->sim->plan) ? plan_brokers(l->sim->plan) - 1 : 0;
-    if (now->sessions > now->lost + followers + MIRROR_SESSIONS_OF_NODE * peers)
+    if (now->sessions > now->lost + SESSIONS_OF_FOLLOWER * followers + MIRROR_SESSIONS_OF_NODE * peers)
         sim_fail(l->sim, NAME, "node %d has %u busy fetch sessions with all clients gone", n->node->id,
                  now->sessions);
     if (l->node == n->node) {

@@ -49,8 +49,10 @@ static void produce(struct sim_node *leader, const char *topic, int16_t acks, si
 }
 
 // Broker 11 leads them, and 12 follows.
-static void create_replicated_partitions(struct sim_node *s, const char *topic, int32_t count)
+static void create_replicated_partitions(struct sim_node *s, const char *topic, int32_t count, bool synced)
 {
+    struct kp_create_topics_request_creatable_topic_config flush = {.name = SLICE_LIT("flush.messages"),
+                                                                    .value = SLICE_LIT("1")};
     int32_t ids[] = {11, 12};
     struct kp_create_topics_request_creatable_replica_assignment *replicas =
         arena_alloc(&s->all->arena, (size_t)count * sizeof *replicas);
@@ -61,7 +63,9 @@ static void create_replicated_partitions(struct sim_node *s, const char *topic, 
                                                          .num_partitions = -1,
                                                          .replication_factor = -1,
                                                          .assignments = replicas,
-                                                         .assignments_count = count};
+                                                         .assignments_count = count,
+                                                         .configs = &flush,
+                                                         .configs_count = synced};
     struct kp_create_topics_request in = {.topics = &t, .topics_count = 1, .timeout_ms = LONG_MS};
     const struct kp_create_topics_response *out = nodes_ask(s->all, s, KP_API_CREATE_TOPICS, 7, &in, LONG_MS);
     assert_non_null(out);
@@ -70,7 +74,7 @@ static void create_replicated_partitions(struct sim_node *s, const char *topic, 
 
 static void create_replicated_topic(struct sim_node *s, const char *topic)
 {
-    create_replicated_partitions(s, topic, 1);
+    create_replicated_partitions(s, topic, 1, false);
 }
 
 static int32_t isr_count(const struct sim_node *s, const char *topic)
@@ -182,6 +186,36 @@ static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
     nodes_free(&n);
 }
 
+static mono_us time_writes(struct sim_node *leader, const char *topic, int count)
+{
+    mono_us began = world_now(leader->all->world);
+    for (int i = 0; i < count; i++)
+        produce(leader, topic, -1, 10);
+    return world_now(leader->all->world) - began;
+}
+
+static void a_followers_slow_commit_delays_no_unsynced_topic(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "kraft.log.journal.bytes=65536");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *leader = nodes_get(&n, 11), *follower = nodes_get(&n, 12);
+    create_replicated_partitions(leader, "synced", 1, true);
+    create_replicated_topic(leader, "plain");
+    world_run(n.world, 1000);
+    produce(leader, "synced", -1, 10);
+    produce(leader, "plain", -1, 10);
+    assert_int_equal(fetch_sessions_busy(leader->server->broker.sessions), 2);
+    mono_us alone = time_writes(leader, "plain", 10);
+
+    world_host_set_job_us(follower->host, 3000000, 3000000);
+    produce(leader, "synced", 1, 10);
+    assert_in_range(time_writes(leader, "plain", 10), 0, alone + 10000);
+    assert_true(time_writes(leader, "synced", 1) > 2000000);
+    nodes_free(&n);
+}
+
 static void stop_server(void *data)
 {
     server_stop(((struct sim_node *)data)->server);
@@ -204,7 +238,7 @@ static void a_stop_does_not_wait_for_the_files_of_a_new_synced_topic(void **stat
     struct sim_node *follower = nodes_get(&n, 12);
     uint64_t before = files_created(follower);
     world_host_set_job_us(follower->host, 200000, 200000);
-    create_replicated_partitions(nodes_get(&n, 11), "t", partitions);
+    create_replicated_partitions(nodes_get(&n, 11), "t", partitions, false);
     world_run(n.world, 2000);
     assert_non_null(image_topic_named(follower->server->broker.image, SLICE_LIT("t")));
     assert_true(world_call(world_host_node(follower->host), stop_server, follower));
@@ -220,6 +254,7 @@ TEST_GROUP("follower_backlog")
         cmocka_unit_test(a_replica_catches_up_on_its_own_connection_and_then_joins_the_others),
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
         cmocka_unit_test(the_first_synced_write_waits_for_no_sync_of_its_files),
+        cmocka_unit_test(a_followers_slow_commit_delays_no_unsynced_topic),
         cmocka_unit_test(a_stop_does_not_wait_for_the_files_of_a_new_synced_topic)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
