@@ -83,7 +83,8 @@ void partition_state_init(struct partition_state *s, broker_id self, log_offset 
                                   .epoch_start = -1,
                                   .log_start = log_start,
                                   .unchecked_start = log_start,
-                                  .log_end = log_end};
+                                  .log_end = log_end,
+                                  .unsynced_from = INT64_MAX};
     s->high_watermark = high_watermark < log_start ? log_start
                         : high_watermark > log_end ? log_end
                                                    : high_watermark;
@@ -140,7 +141,7 @@ static bool advance_high_watermark(struct partition_state *s, time_ms now)
     if (s->role != REPLICA_LEADER || partition_state_under_min_isr(s)) {
         return false;
     }
-    log_offset mark = s->log_end;
+    log_offset mark = s->log_end < s->unsynced_from ? s->log_end : s->unsynced_from;
     for (int32_t i = 0; i < s->others_count; i++) {
         const struct replica_progress *o = &s->others[i];
         if (o->log_end < mark && waits_for(s, o, now)) {
@@ -274,6 +275,7 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     s->role = REPLICA_LEADER;
     s->epoch_start = s->log_end;
+    s->unsynced_from = INT64_MAX;
     s->lease = (struct ack_lease){.sample_end = 0};
     rebuild_others(s, true);
     start_lag_clocks(s, now);
@@ -345,6 +347,12 @@ bool partition_state_appended(struct partition_state *s, log_offset log_end, tim
         }
     }
     s->log_end = log_end;
+    return advance_high_watermark(s, now);
+}
+
+bool partition_state_synced(struct partition_state *s, log_offset unsynced_from, time_ms now)
+{
+    s->unsynced_from = unsynced_from;
     return advance_high_watermark(s, now);
 }
 

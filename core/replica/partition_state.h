@@ -73,6 +73,7 @@ struct partition_state {
     log_offset log_start;            // first offset that may be read
     log_offset unchecked_start; // the log start that was read from disk, until a leader confirms it; or 0
     log_offset log_end;         // next offset to be written
+    log_offset unsynced_from;   // as leader: the high watermark waits there for our own disk; or INT64_MAX
     log_offset high_watermark;  // what consumers may see ends here
 };
 
@@ -132,7 +133,8 @@ void partition_state_set_disk_full(struct partition_state *s, broker_id id);
 // Whether a fetch with this broker epoch comes from a process that has since been replaced.
 bool partition_state_is_stale_broker(const struct partition_state *s, broker_id id, broker_epoch epoch);
 
-// The four below answer whether the high watermark moved.
+// The five below answer whether the high watermark moved.
+bool partition_state_synced(struct partition_state *s, log_offset unsynced_from, time_ms now);
 bool partition_state_refresh(struct partition_state *s, time_ms now); // after time passed or brokers changed
 bool partition_state_appended(struct partition_state *s, log_offset log_end,
                               time_ms now); // we wrote up to log_end

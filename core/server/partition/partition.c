@@ -409,10 +409,27 @@ void partition_want_flush(struct partition *p)
     p->env->want_flush(p);
 }
 
+// The high watermark has waited for the flush. After a failure, so would the acknowledgements that are left.
+static void release_synced(struct partition *p, int16_t error, struct wake_list *wl)
+{
+    if (partition_state_synced(&p->state, partition_unsynced_from(p), node_wall(p->env->node)))
+        partition_high_watermark_moved_locked(p, 0, wl);
+    if (error == KE_NONE)
+        return;
+    LIST_FOR_EACH_SAFE(node, &p->acks)
+    {
+        struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);
+        if (ack->last_offset >= p->state.unsynced_from)
+            end_ack(ack, error, wl);
+    }
+}
+
 bool partition_flush_done_locked(struct partition *p, int16_t error, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     log_offset flushed = p->log != NULL ? plog_durable_offset(p->log) : -1;
+    if (p->log != NULL && p->state.unsynced_from != INT64_MAX)
+        release_synced(p, error, wl);
     LIST_FOR_EACH_SAFE(node, &p->flushes)
     {
         struct partition_ack *ack = LIST_ENTRY(node, struct partition_ack, link);

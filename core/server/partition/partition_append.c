@@ -266,7 +266,7 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             p->meter.written += (int64_t)s.written;
             traffic_add(p, TRAFFIC_BYTES_IN, (int64_t)s.written);
             traffic_add(p, TRAFFIC_RECORDS_IN, end - p->state.log_end);
-            if (partition_state_appended(&p->state, end, now)) {
+            if (partition_led_to_locked(p, end, now)) {
                 partition_high_watermark_moved_locked(p, s.has_marker ? 0 : s.written, wl);
             }
             partition_wake_watches_locked(p, s.written, false, wl);

@@ -123,7 +123,7 @@ static int append_locked(struct partition *p, struct slice batches, time_ms now,
     traffic_add(p, TRAFFIC_RECORDS_IN, log_end - p->state.log_end);
     if (p->mirror->role.mode == MIRROR_MODE_COPY)
         p->mirror->copied_bytes += (int64_t)batches.len;
-    if (partition_state_appended(&p->state, log_end, now))
+    if (partition_led_to_locked(p, log_end, now))
         partition_high_watermark_moved_locked(p, 0, wl);
     partition_wake_watches_locked(p, batches.len, false, wl);
     return err;

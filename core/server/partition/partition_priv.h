@@ -175,6 +175,21 @@ static inline const struct plog_verified *partition_read_verified(const struct p
     return args->verified != NULL ? args->verified : &nothing;
 }
 
+// With flush.messages=1, consumers see nothing that a power failure can take from the leader.
+static inline log_offset partition_unsynced_from(const struct partition *p)
+{
+    return p->rules->log->flush_messages == 1 && plog_flush_due(p->log) ? plog_durable_offset(p->log)
+                                                                        : INT64_MAX;
+}
+
+// After an append as the leader, whose flush the caller asks for. Returns whether the high watermark moved.
+static inline bool partition_led_to_locked(struct partition *p, log_offset log_end, time_ms now)
+{
+    MUST_HOLD(&p->lock);
+    p->state.unsynced_from = partition_unsynced_from(p);
+    return partition_state_appended(&p->state, log_end, now);
+}
+
 // Counts appended bytes for write-behind.
 static inline void partition_appended_locked(struct partition *p, size_t bytes)
 {
