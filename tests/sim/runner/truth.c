@@ -271,6 +271,8 @@ static bool must_go(struct run *r, const struct finding *f)
         return !old_source_is_ahead(r);
     case PROBLEM_TRANSACTION_HANGING:
         return !r->sim.transactions_damaged;
+    case PROBLEM_JOURNAL_DAMAGED: // it takes a restart
+        return r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0;
     default:
         return true;
     }
