@@ -134,7 +134,7 @@ static void check_replica(struct disks *d, const struct sim_note *n, const struc
         if (!slice_equal(is, kept) || !has_id) {
             struct disk_journal_log log = {n->topic, n->partition, n->topic_id};
             struct disk_journal_find j = disk_journal_find(disk, format_dir_path(i), log, n->offset);
-            if (!slice_is_null(j.batch) && j.from <= disk_log_durable_end(disk, dir, n->offset))
+            if (!slice_is_null(j.batch) && disk_log_is_durable_below(disk, dir, j.from))
                 kept = j.batch;
             has_id |= j.founds_log;
         }

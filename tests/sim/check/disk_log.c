@@ -82,15 +82,17 @@ struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_o
     return SLICE_NULL;
 }
 
-log_offset disk_log_durable_end(const struct vfs_faulty *disk, const char *dir, log_offset offset)
+bool disk_log_is_durable_below(const struct vfs_faulty *disk, const char *dir, log_offset offset)
 {
-    struct pick p = {.base = -1, .offset = offset};
-    struct slice file = pick_segment(disk, dir, true, &p);
-    log_offset end = p.base < 0 ? 0 : p.base;
-    size_t pos = 0;
-    for (struct slice b; !slice_is_null(b = batch_at(file, pos)); pos += b.len)
-        end = batch_next_offset(b.data);
-    return end;
+    struct pick p = {.base = -1, .offset = offset - 1};
+    struct slice is = pick_segment(disk, dir, false, &p);
+    if (slice_is_null(is))
+        return true;
+    struct disk_log_cursor at;
+    if (!slice_is_null(disk_log_search(disk, dir, offset, &at)) && at.segment == p.base)
+        is.len = at.pos;
+    struct slice kept = vfs_faulty_peek(disk, p.path, true);
+    return !slice_is_null(kept) && kept.len >= is.len && slice_equal(is, slice_of(kept.data, is.len));
 }
 
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size)

@@ -19,8 +19,8 @@ struct slice disk_log_find(const struct vfs_faulty *disk, const char *dir, log_o
 // The same, but tries every position of the segment, so that it finds a batch behind damage.
 struct slice disk_log_search(const struct vfs_faulty *disk, const char *dir, log_offset offset,
                              struct disk_log_cursor *cursor);
-// Where the batches end that a hard crash would leave in the segment for `offset`; 0: there is no segment.
-log_offset disk_log_durable_end(const struct vfs_faulty *disk, const char *dir, log_offset offset);
+// Whether a hard crash would leave the segment in front of `offset` as it is up to there, damaged or not.
+bool disk_log_is_durable_below(const struct vfs_faulty *disk, const char *dir, log_offset offset);
 // The directory of a node's replica, found by its name and topic id. False: it has none.
 bool disk_log_dir(const struct sim_node *n, const struct ledger_partition *p, char *out, size_t size);
 // End offset of the newest durable snapshot of the metadata log in `dir`; 0: none.
