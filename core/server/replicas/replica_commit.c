@@ -101,6 +101,8 @@ static enum journal_step add(const struct committer *c, struct partition *p)
     mutex_lock(&p->lock);
     bool is_here = p->log != NULL && plog_dir(p->log) == c->dir; // it may have moved while it was queued
     enum journal_step step = is_here && is_synced(p->rules->log) ? log_journal_add(p->log) : JOURNAL_BYPASS;
+    if (step == JOURNAL_ADDED) // freeing the journal writes it, at a pace that suits the commits
+        p->behind.unwritten = 0;
     mutex_unlock(&p->lock);
     return step;
 }

@@ -6,8 +6,9 @@
 //
 // Sweep. One more job flushes rolled segments, and asks for a commit of the logs whose flush.ms has passed.
 //
-// Freeing. Another flushes every log that relies on the journal. For many logs it syncs the file system,
-// which is far cheaper than a sync of each, but also writes what others have left in the page cache.
+// Freeing. Another flushes every log that relies on the journal. It syncs one file after another, on
+// a few threads, so that commits find a short queue at the disk. For thousands of logs that takes too long,
+// and it syncs the file system, which also writes what others have left in the page cache.
 #include "core/base/lock_rank.h"
 #include "core/base/mem.h"
 #include "core/config/pools.h"
@@ -20,7 +21,7 @@
 #include "storage/log/log_write_back.h"
 
 #define FREE_RETRY_US 1000000              // after a log could not be flushed
-#define SYNC_ALL_FROM 32                   // logs
+#define LOGS_PER_THREAD 400                // more threads free it sooner, and slow the commits down
 #define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
 
 struct lane {
@@ -43,9 +44,6 @@ struct flusher {
     struct node_job freeing;
     atomic_bool is_freeing;
     _Atomic mono_us free_from; // it does not begin again before
-    unsigned relying;          // logs, as the freeing has counted them
-    bool marked_all;           // it has marked all of them
-    bool synced_all;           // its sync of the file system has succeeded
     atomic_bool stopping;      // freeing ends early
 };
 
@@ -264,65 +262,83 @@ static bool relies_on_journal(struct flusher *f, struct partition *p)
     return relies;
 }
 
-static void count_if_journaled(void *data, struct partition *p)
+// The partitions whose logs relied on the journal when a freeing began.
+struct relying {
+    struct flusher *flusher;
+    struct partition **partitions; // one reference each; mem_alloc
+    size_t count, capacity;
+    atomic_size_t next; // to be flushed
+};
+
+static void list_if_relying(void *data, struct partition *p)
 {
-    struct flusher *f = data;
-    f->relying += relies_on_journal(f, p);
+    struct relying *r = data;
+    if (!relies_on_journal(r->flusher, p))
+        return;
+    if (r->count == r->capacity) {
+        r->capacity = 2 * r->capacity + 1;
+        r->partitions = (struct partition **)mem_realloc((void *)r->partitions, r->capacity * sizeof(void *));
+    }
+    r->partitions[r->count++] = partition_ref(p);
 }
 
-static void mark_if_journaled(void *data, struct partition *p)
+static bool mark(const struct flusher *f, struct partition *p)
 {
-    struct flusher *f = data;
-    if (!relies_on_journal(f, p))
-        return;
+    bool marked = true;
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
     if (p->log != NULL && plog_dir(p->log) == f->dir) {
         plog_prepare_flush(p->log, &p->lock);
-        f->marked_all &= plog_flush_mark(p->log);
+        marked = plog_flush_mark(p->log);
     }
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-}
-
-static void flush_to_mark(void *data, struct partition *p)
-{
-    const struct flusher *f = data;
-    if (atomic_load(&p->dir) != f->dir)
-        return;
-    mutex_lock(&p->lock);
-    if (p->log != NULL && plog_dir(p->log) == f->dir)
-        plog_flush_to_mark(p->log, f->synced_all);
-    mutex_unlock(&p->lock);
-}
-
-static void flush_if_journaled(void *data, struct partition *p)
-{
-    struct flusher *f = data;
-    if (relies_on_journal(f, p) && !flush_to_end(p))
-        atomic_store(&f->free_from, node_clock(p->env->node) + FREE_RETRY_US);
+    return marked;
 }
 
 // False: some logs are left to be flushed one by one.
-static bool flush_together(struct flusher *f)
+static bool flush_together(const struct relying *r)
 {
-    f->marked_all = true;
-    replica_manager_each(f->manager, mark_if_journaled, f);
-    f->synced_all = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
-    replica_manager_each(f->manager, flush_to_mark, f);
-    return f->marked_all && f->synced_all;
+    struct flusher *f = r->flusher;
+    bool marked_all = true;
+    for (size_t i = 0; i < r->count && !atomic_load(&f->stopping); i++)
+        marked_all &= mark(f, r->partitions[i]);
+    bool synced = !log_dir_is_offline(f->dir) && log_dir_sync_all(f->dir, NULL) == 0;
+    for (size_t i = 0; i < r->count; i++) {
+        struct partition *p = r->partitions[i];
+        mutex_lock(&p->lock);
+        if (p->log != NULL && plog_dir(p->log) == f->dir)
+            plog_flush_to_mark(p->log, synced);
+        mutex_unlock(&p->lock);
+    }
+    return marked_all && synced;
+}
+
+static void flush_one_by_one(void *data, unsigned thread)
+{
+    struct relying *r = data;
+    struct flusher *f = r->flusher;
+    for (size_t i = atomic_fetch_add(&r->next, 1); i < r->count; i = atomic_fetch_add(&r->next, 1)) {
+        if (relies_on_journal(f, r->partitions[i]) && !flush_to_end(r->partitions[i]))
+            atomic_store(&f->free_from, node_clock(f->manager->env->node) + FREE_RETRY_US);
+    }
 }
 
 static void run_freeing(struct node_job *j)
 {
     struct flusher *f = LIST_ENTRY(j, struct flusher, freeing);
-    f->relying = 0;
-    replica_manager_each(f->manager, count_if_journaled, f);
-    bool are_many = f->relying >= SYNC_ALL_FROM ||
-                    f->relying >= f->manager->env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
-    if (!are_many || !flush_together(f))
-        replica_manager_each(f->manager, flush_if_journaled, f);
-    committer_ask(replica_dir_of(f->manager->env, f->dir)->committer, COMMITTER_REVIEW);
+    struct broker_env *env = f->manager->env;
+    struct relying r = {.flusher = f};
+    replica_manager_each(f->manager, list_if_relying, &r);
+    bool are_many = r.count >= env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
+    size_t threads = 1 + r.count / LOGS_PER_THREAD;
+    if (!are_many || !flush_together(&r))
+        node_run_parallel(env->node, "free-journal", threads < POOL_FLUSH_LANES ? (unsigned)threads : POOL_FLUSH_LANES,
+                          flush_one_by_one, &r);
+    for (size_t i = 0; i < r.count; i++)
+        partition_unref(r.partitions[i]);
+    mem_free((void *)r.partitions);
+    committer_ask(replica_dir_of(env, f->dir)->committer, COMMITTER_REVIEW);
     atomic_store(&f->is_freeing, false);
 }
 
