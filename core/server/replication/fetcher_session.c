@@ -16,7 +16,7 @@
 #define SHORT_WAIT_MS 20 // while a partition is about to return: Kafka's long poll cannot be interrupted
 // A catch-up response occupies the loops of both nodes for a fraction of a millisecond. On a slow link, where
 // acknowledgements take longer anyway, it grows with the round trip so that the copy keeps its rate.
-#define CATCH_UP_BYTES_MIN (512 << 10)
+#define CATCH_UP_BYTES_MIN (256 << 10)
 #define CATCH_UP_BYTES_PER_US 256
 #define IDLE_US 10000000              // without other appends on the loop
 #define CATCH_UP_BYTES_IDLE (2 << 20) // from then on; the next write may wait for one such response
