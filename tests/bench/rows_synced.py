@@ -10,6 +10,7 @@ U4   three nodes, synced batches of 1 MiB
 
 Both topics are on the same nodes and take turns, --pairs times. Each run begins with nothing left to write.
 """
+import contextlib
 import os
 import signal
 import statistics
@@ -49,10 +50,9 @@ def in_turns(bench, peer, partitions, *options):
         yield results['synced'], results['unsynced']
 
 
-def record_rates(bench, row, peer, partitions):
-    for synced, unsynced in in_turns(bench, peer, partitions):
-        bench.record(row, peer, {key: synced[key] for key in ('batches_per_s', 'cpu_us_per_batch', 'us_p99')} | {
-            'unsynced_batches_per_s': unsynced['batches_per_s'], 'over_unsynced': synced['batches_per_s'] / unsynced['batches_per_s']})
+def record_rates(bench, row, peer, synced, unsynced):
+    bench.record(row, peer, {key: synced[key] for key in ('batches_per_s', 'cpu_us_per_batch', 'us_p99')} | {
+        'unsynced_batches_per_s': unsynced['batches_per_s'], 'over_unsynced': synced['batches_per_s'] / unsynced['batches_per_s']})
 
 
 def bare_sync_us(directory):
@@ -80,20 +80,29 @@ def replicated(bench, row, name):
     with bench.trio(name) as trio:
         for topic, configs in TOPICS.items():
             trio.create_topic(topic, partitions, [1, 2, 3], configs)
-        (record_rates if row.startswith('U1') else record_latencies)(bench, row, trio, partitions)
+        if row.startswith('U2'):
+            record_latencies(bench, row, trio, partitions)
+            return
+        for synced, unsynced in in_turns(bench, trio, partitions):
+            record_rates(bench, row, trio, synced, unsynced)
 
 
-def one_node(bench, name):
-    node = bench.single(name)
-    try:
-        node.start()
-        for topic, configs in TOPICS.items():
-            create_topic(node, topic, 1200, configs)
-        if name == 'kafka':
-            send(bench, node, 'unsynced', 1200, '--create', '--seconds', KAFKA_WARM_UP_S)
-        record_rates(bench, 'U3', node, 1200)
-    finally:
-        node.stop(signal.SIGKILL)
+def one_node(bench, names):
+    """The peers run side by side, so that they can take turns although Kafka has to stay warm."""
+    with contextlib.ExitStack() as stack:
+        turns = []
+        for name in names:
+            node = bench.single(name)
+            stack.callback(node.stop, signal.SIGKILL)
+            node.start()
+            for topic, configs in TOPICS.items():
+                create_topic(node, topic, 1200, configs)
+            if name == 'kafka':
+                send(bench, node, 'unsynced', 1200, '--create', '--seconds', KAFKA_WARM_UP_S)
+            turns.append((node, in_turns(bench, node, 1200)))
+        for _ in range(bench.opts.pairs):
+            for node, pairs in turns:
+                record_rates(bench, 'U3', node, *next(pairs))
 
 
 def large_batches(bench, name):
@@ -109,10 +118,11 @@ def large_batches(bench, name):
 def run(bench, rows):
     names = [name for name in bench.opts.peers if name != 'null']
     for row in rows:
-        for name in bench.in_turns(names) if row == 'U4' else names:
-            if row == 'U4':
+        if row == 'U3':
+            one_node(bench, names)
+        elif row == 'U4':
+            for name in bench.in_turns(names):
                 large_batches(bench, name)
-            elif row == 'U3':
-                one_node(bench, name)
-            else:
+        else:
+            for name in names:
                 replicated(bench, row, name)
