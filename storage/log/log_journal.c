@@ -13,11 +13,10 @@
 #include "storage/log/log_presence.h"
 #include "storage/small_file.h"
 
-#define ENTRY_BYTES_MAX (256U << 10) // beyond that, writing twice costs more than syncing the segment
-#define ENTRIES_IN_RING_MIN 8        // limits an entry in a small journal
-#define UNUSED_BYTES_MAX 512         // at the end of a lap, in front of a record that voids a log
-#define KEPT_BYTES_MAX (8U << 10)    // beyond that, reading the segment costs little for each byte
-#define FREE_JOURNALS_MIN 2          // the disk must have room for this many
+#define ENTRIES_IN_RING_MIN 8     // limits an entry in a small journal
+#define UNUSED_BYTES_MAX 512      // at the end of a lap, in front of a record that voids a log
+#define KEPT_BYTES_MAX (8U << 10) // beyond that, reading the segment costs little for each byte
+#define FREE_JOURNALS_MIN 2       // the disk must have room for this many
 
 static const char readme[] =
     "The file " JOURNAL_NAME " is Kraft's journal. While it exists, it may hold acknowledged records\n"
@@ -319,7 +318,7 @@ static enum journal_step add_log(struct partition_log *log)
     if (from >= plog_end_offset(log))
         return JOURNAL_ADDED;
     uint64_t pos = continues && o->segment == s->base ? o->pos : s->synced;
-    if (!may_commit(log, from) || pos >= s->size || s->size - pos > ENTRY_BYTES_MAX)
+    if (!may_commit(log, from) || pos >= s->size || s->size - pos > JOURNAL_COMMIT_BYTES_MAX)
         return JOURNAL_BYPASS;
     struct log_journal *j = journal_of(log->dir);
     if (j == NULL)

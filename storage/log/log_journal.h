@@ -19,6 +19,7 @@
 #define JOURNAL_README_NAME "kraft-journal.txt"
 #define JOURNAL_BYTES_MIN (64U << 10)
 #define JOURNAL_BYTES_MAX (1U << 30)
+#define JOURNAL_COMMIT_BYTES_MAX (256U << 10) // of one log: writing more twice costs more than a sync
 
 // Creates the journal, if there is none. `salt` is random. ERR_NOSPACE and ERR_BUSY leave the directory
 // without one; any other error takes it offline. Slow.

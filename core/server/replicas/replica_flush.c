@@ -333,8 +333,9 @@ static void run_freeing(struct node_job *j)
     bool are_many = r.count >= env->settings->journal_bytes / JOURNAL_BYTES_PER_SYNC;
     size_t threads = 1 + r.count / LOGS_PER_THREAD;
     if (!are_many || !flush_together(&r))
-        node_run_parallel(env->node, "free-journal", threads < POOL_FLUSH_LANES ? (unsigned)threads : POOL_FLUSH_LANES,
-                          flush_one_by_one, &r);
+        node_run_parallel(env->node, "free-journal",
+                          threads < POOL_FLUSH_LANES ? (unsigned)threads : POOL_FLUSH_LANES, flush_one_by_one,
+                          &r);
     for (size_t i = 0; i < r.count; i++)
         partition_unref(r.partitions[i]);
     mem_free((void *)r.partitions);

@@ -61,6 +61,7 @@ struct followed {
     log_offset saved_start;         // the log start that a crash would keep, which fetches report
     mono_us realign_after;          // the store has failed: until then, fetch whatever the leader has
     bool behind;                    // of the leader's high watermark, or not known
+    bool got_much;                  // in the last response, so that its commit bypasses the journal
     uint8_t state;                  // enum followed_state
     uint8_t failures;               // in a row, in this epoch; saturates
     bool accepted;                  // the leader has answered without an error in this epoch

@@ -220,6 +220,7 @@ static void flush_done(struct waiter *w)
 }
 
 // A fetch that did not wait would have to drop the partition from the session, and be interrupted for it.
+// That is cheap beside the sync of a large write, during which the other partitions should be copied.
 void followed__want_flush(struct followed *e)
 {
     struct disk_task *t = e->task = task_new(e, 0);
@@ -229,7 +230,7 @@ void followed__want_flush(struct followed *e)
                                       .last_offset = e->at.log_end - 1,
                                       .epoch = e->at.epoch};
     list_add_tail(&e->fetcher->flushes_due, &t->due_link);
-    if (e->fetcher->kind == FETCHER_SYNCED && !list_is_linked(&t->awaited_link))
+    if (e->fetcher->kind == FETCHER_SYNCED && !e->got_much && !list_is_linked(&t->awaited_link))
         await(t, COMMIT_WAIT_MS);
 }
 

@@ -10,6 +10,7 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
 #include "storage/log/log_dir.h"
+#include "storage/log/log_journal.h"
 
 #define REJECT_PAUSE_MS 5000 // asking a faulty leader again is unlikely to help soon
 #define COPY_PAUSE_MS 10     // until the disk tasks have written some of their records
@@ -211,6 +212,7 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     if (list_is_linked(&e->throttle_link))
         throttle_charge(throttle_of(e->fetcher), (int64_t)a->records.len);
     e->behind = a->step != FOLLOWER_APPEND || e->at.log_end < a->high_watermark;
+    e->got_much = a->records.len > JOURNAL_COMMIT_BYTES_MAX;
     if (result == FOLLOW_READY || result == FOLLOW_UNFLUSHED)
         e->failures = 0;
     if (result == FOLLOW_WOULD_BLOCK && !followed__can_copy(e, a)) {
