@@ -243,6 +243,8 @@ BUGS = [
         '.flush = false', SYNCED),
     Bug('mirror-does-not-flush', 'core/server/partition/partition_mirror.c', 'bool is_due = err == 0 &&', 'bool is_due = false &&', MIRROR),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
+    Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
+        's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
     Bug('follower-does-not-promise', 'core/server/partition/partition_follow.c', 'log_synced_follows(p->log);', '', SYNCED),
     Bug('empty-log-does-not-promise', 'storage/log/log_synced.c', 'return !note->claimed && note->found.promise', 'return false', SYNC_NOTES),
     Bug('truncation-not-voided', 'storage/log/log_truncate.c', 'return rc ? rc : log_journal__void(log, msg);', 'return rc;', JOURNAL_TESTS),

@@ -36,14 +36,21 @@ static struct slice batch_of(struct nodes *n, size_t bytes)
     return out;
 }
 
-static void produce(struct sim_node *leader, const char *topic, int16_t acks, size_t bytes)
+// NULL: no answer came within `ms`.
+static const struct kp_produce_response *try_produce(struct sim_node *leader, const char *topic, int16_t acks,
+                                                     size_t bytes, uint64_t ms)
 {
     struct kp_produce_request_partition_produce_data p = {.records.bytes = batch_of(leader->all, bytes)};
     struct kp_produce_request_topic_produce_data t = {
         .name = slice_str(topic), .partition_data = &p, .partition_data_count = 1};
     struct kp_produce_request in = {
         .acks = acks, .timeout_ms = LONG_MS, .topic_data = &t, .topic_data_count = 1};
-    const struct kp_produce_response *out = nodes_ask(leader->all, leader, KP_API_PRODUCE, 9, &in, LONG_MS);
+    return nodes_ask(leader->all, leader, KP_API_PRODUCE, 9, &in, ms);
+}
+
+static void produce(struct sim_node *leader, const char *topic, int16_t acks, size_t bytes)
+{
+    const struct kp_produce_response *out = try_produce(leader, topic, acks, bytes, LONG_MS);
     assert_non_null(out);
     assert_int_equal(out->responses[0].partition_responses[0].error_code, KE_NONE);
 }
@@ -167,6 +174,13 @@ static uint64_t files_created(const struct sim_node *s)
     return vfs_faulty_calls(world_host_disk(s->host), VFS_CALL_CREATE);
 }
 
+static const struct partition *replica_of(struct sim_node *s, const char *topic)
+{
+    struct broker *b = &s->server->broker;
+    return replica_table_get(&b->replicas->topics, topic_id(image_topic_named(b->image, slice_str(topic))),
+                             0);
+}
+
 static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
 {
     struct nodes n;
@@ -177,9 +191,7 @@ static void the_first_synced_write_waits_for_no_sync_of_its_files(void **state)
     world_run(n.world, 200);
     produce(nodes_get(&n, 11), "t", -1, 10);
     for (broker_id id = 11; id <= 12; id++) {
-        struct broker *b = &nodes_get(&n, id)->server->broker;
-        struct uuid t = topic_id(image_topic_named(b->image, SLICE_LIT("t")));
-        const struct partition *p = replica_table_get(&b->replicas->topics, t, 0);
+        const struct partition *p = replica_of(nodes_get(&n, id), "t");
         assert_int_equal(plog_durable_offset(p->log), 1);
         assert_int_equal(plog_recovery_point(p->log), 0);
     }
@@ -213,6 +225,50 @@ static void a_followers_slow_commit_delays_no_unsynced_topic(void **state)
     produce(leader, "synced", 1, 10);
     assert_in_range(time_writes(leader, "plain", 10), 0, alone + 10000);
     assert_true(time_writes(leader, "synced", 1) > 2000000);
+    nodes_free(&n);
+}
+
+static void followers_commit_beside_the_leader_and_consumers_wait_for_both(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "kraft.log.journal.bytes=65536");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *leader = nodes_get(&n, 11);
+    create_replicated_partitions(leader, "t", 1, true);
+    world_run(n.world, 1000);
+    produce(leader, "t", -1, 10);
+
+    world_host_set_job_us(leader->host, 3000000, 3000000);
+    assert_null(try_produce(leader, "t", -1, 10, 1000));
+    assert_int_equal(plog_durable_offset(replica_of(nodes_get(&n, 12), "t")->log), 2);
+    assert_int_equal(replica_of(leader, "t")->state.high_watermark, 1);
+    world_run(n.world, 7000);
+    assert_int_equal(replica_of(leader, "t")->state.high_watermark, 2);
+    nodes_free(&n);
+}
+
+static void a_large_synced_write_holds_up_no_fetch(void **state)
+{
+    struct nodes n;
+    nodes_init(&n, 1, 1, 2, false, "kraft.log.journal.bytes=65536");
+    nodes_start_all(&n);
+    assert_true(nodes_wait_running(&n, LONG_MS));
+    struct sim_node *leader = nodes_get(&n, 11);
+    struct sim_node *follower = nodes_get(&n, 12);
+    create_replicated_partitions(leader, "a", 1, true);
+    create_replicated_partitions(leader, "b", 1, true);
+    world_run(n.world, 1000);
+    produce(leader, "a", -1, 10);
+    produce(leader, "b", -1, 10);
+
+    world_host_set_job_us(follower->host, 3000000, 3000000);
+    produce(leader, "a", 1, MIB / 2);
+    while (plog_end_offset(replica_of(follower, "a")->log) < 2)
+        world_run(n.world, 1);
+    (void)try_produce(leader, "b", 1, 10, 1);
+    world_run(n.world, 10);
+    assert_int_equal(plog_end_offset(replica_of(follower, "b")->log), 2);
     nodes_free(&n);
 }
 
@@ -255,6 +311,8 @@ TEST_GROUP("follower_backlog")
         cmocka_unit_test(a_catch_up_takes_larger_responses_while_nothing_else_is_written),
         cmocka_unit_test(the_first_synced_write_waits_for_no_sync_of_its_files),
         cmocka_unit_test(a_followers_slow_commit_delays_no_unsynced_topic),
+        cmocka_unit_test(followers_commit_beside_the_leader_and_consumers_wait_for_both),
+        cmocka_unit_test(a_large_synced_write_holds_up_no_fetch),
         cmocka_unit_test(a_stop_does_not_wait_for_the_files_of_a_new_synced_topic)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
