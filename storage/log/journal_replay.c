@@ -65,7 +65,7 @@ static int put_back_directories(struct log_dir *d, struct errmsg *msg)
     LIST_FOR_EACH(it, &d->journal_found->scan.logs)
     {
         const struct journal_log *log = LIST_ENTRY(it, struct journal_log, link);
-        if (log->count == 0 || log->may_be_void || log->entries[0].kind != JOURNAL_FIRST_BATCHES)
+        if (log->count == 0 || log->may_be_void || log->entries[log->doubted].kind != JOURNAL_FIRST_BATCHES)
             continue;
         int rc = put_back_directory(d, log, msg);
         if (rc == ERR_NOSPACE && log_dir__give_reserve(d))
@@ -237,10 +237,12 @@ static int replay_log(struct log_dir *d, const struct journal_log *from, struct 
     const struct journal_found *f = d->journal_found;
     int rc = log ? plog_load(log, msg) : 0;
     struct replay r = {.log = log, .now = f->written_at};
+    strbuf_init(&r.aside);
+    for (unsigned i = 0; i < from->doubted && rc == 0; i++)
+        rc = replay_entry(&r, &from->entries[i], msg);
     r.may_append = log && !f->outdated && !from->may_be_void && log->adoption.kind == PLOG_NOT_ADOPTED &&
                    !plog__checkpoint_is_ahead(log);
-    strbuf_init(&r.aside);
-    for (unsigned i = 0; i < from->count && rc == 0; i++)
+    for (unsigned i = from->doubted; i < from->count && rc == 0; i++)
         rc = replay_entry(&r, &from->entries[i], msg);
     if (rc == 0 && (r.may_append || r.appended > 0))
         renew_offsets(log);

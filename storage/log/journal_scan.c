@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "core/base/mem.h"
+#include "core/record/batch.h"
 
 #define NAME_BYTES 264 // "TOPIC-N" with its NUL
 
@@ -40,12 +41,24 @@ static struct journal_log *obtain_log(struct journal_scan *s, const struct journ
     return log;
 }
 
+// Logs that have an offset in the same leader epoch are equal up to there.
+static bool continues(const struct journal_entry *before, const struct journal_entry *e)
+{
+    const uint8_t *last = before->batches.data;
+    for (struct batch_iter it = batch_iter_of(before->batches); batch_iter_next(&it);)
+        last = it.batch;
+    return batch_base_offset(e->batches.data) == batch_next_offset(last) &&
+           e->epoch_before == batch_leader_epoch(last);
+}
+
 static void add_entry(struct journal_scan *s, const struct journal_entry *e)
 {
     struct journal_log *log = obtain_log(s, e);
-    log->may_be_void = false; // after a void it was flushed before it came back, so they would change nothing
     if (e->kind == JOURNAL_END || (log->count > 0 && !uuid_equal(log->entries[0].topic_id, e->topic_id)))
-        log->count = 0;
+        log->count = log->doubted = 0;
+    if (log->may_be_void && log->count > 0 && !continues(&log->entries[log->count - 1], e))
+        log->doubted = log->count;
+    log->may_be_void = false;
     if (e->kind == JOURNAL_END)
         return;
     if (log->count == log->cap) {

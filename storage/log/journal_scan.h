@@ -17,7 +17,8 @@ struct journal_log {
     struct list_node link;
     struct journal_entry *entries; // oldest first, all with batches; none if they were voided
     unsigned count, cap;
-    bool may_be_void; // by a record that is missing
+    bool may_be_void; // all of them, by a record that is missing
+    unsigned doubted; // the first so many may be void too, and the others do not continue them
     char name[];      // "TOPIC-N"
 };
 

@@ -701,6 +701,22 @@ static void a_lost_void_brings_no_truncated_record_back(void **unused)
     assert_set_aside(4, "/data/t-0/00000000000000000004.cutoff");
 }
 
+static void a_lost_void_lets_no_truncated_record_displace_a_later_one(void **unused)
+{
+    (void)unused;
+    uint64_t void_at = log_journal__position(s.dir) - (JOURNAL_BYTES_MIN - JOURNAL_BLOCK_BYTES);
+    assert_int_equal(plog_truncate_to(t, 4, NULL), 0);
+    assert_int_equal(commit_to(t, 2, 10), 0);
+    cut_power();
+    assert_int_equal(vfs_faulty_corrupt(s.disk, JOURNAL, JOURNAL_BLOCK_BYTES + void_at + 20, 1), 0);
+    start();
+    assert_non_null(strstr(replayed.damage.text, "damaged"));
+    assert_t_has(5);
+    assert_int_equal(plog_last_epoch(t), 2);
+    assert_int_equal(vfs_faulty_peek(s.disk, "/data/t-0/00000000000000000004.cutoff", true).len,
+                     replayed.aside_bytes);
+}
+
 static void the_journal_of_an_earlier_process_is_not_replayed(void **unused)
 {
     (void)unused;
@@ -876,6 +892,7 @@ TEST_GROUP("journal")
         TEST(an_unreadable_last_block_is_damage),
         TEST(an_older_copy_of_the_journal_is_damage),
         TEST(a_lost_void_brings_no_truncated_record_back),
+        TEST(a_lost_void_lets_no_truncated_record_displace_a_later_one),
         TEST(the_journal_of_an_earlier_process_is_not_replayed),
         TEST(a_new_journal_is_not_held_to_the_note_of_the_last),
         TEST(the_good_copy_of_a_damaged_batch_is_kept),
