@@ -399,11 +399,15 @@ void node_shutdown(struct node *n, uint32_t flush_ms)
     mono_us end = node_clock(n) + ((uint64_t)flush_ms + NET_SHUTDOWN_MS_MAX) * 1000;
     while (!is_quiet(n) && node_clock(n) < end)
         ;
+    LIST_FOR_EACH(it, &n->pools)
+    {
+        pool_stop_join(LIST_ENTRY(it, struct node_pool, link));
+    }
     struct list_node *at;
-    while ((at = list_pop(&n->pools)) != NULL)
-        pool_stop_join(LIST_ENTRY(at, struct node_pool, link));
     while ((at = list_pop(&n->loops)) != NULL)
         loop_stop_join(LIST_ENTRY(at, struct node_loop, link));
+    while ((at = list_pop(&n->pools)) != NULL) // a job that was late may have given work to any of them
+        pool_free(LIST_ENTRY(at, struct node_pool, link));
     while ((at = list_pop(&n->listeners)) != NULL)
         listener_free(LIST_ENTRY(at, struct node_listener, link));
     metrics_unregister(n->opts.metrics ? n->opts.metrics : &n->own_metrics, n->metrics);

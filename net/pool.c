@@ -78,7 +78,8 @@ void node_pool_run(struct node_pool *p, struct node_job *j)
     p->end = &j->next;
     p->queued++;
     int err = 0;
-    if (p->queued > p->idle && p->threads < p->threads_max) { // one that waits may have a job to come for
+    // A thread that waits may have a job to come for. After a stop has given up waiting, none is started.
+    if (p->queued > p->idle && p->threads < p->threads_max && !p->stopping) {
         err = pthread_create(&p->ids[p->threads], NULL, pool_main, p);
         if (!err)
             p->threads++;
@@ -133,6 +134,10 @@ void pool_stop_join(struct node_pool *p)
     pthread_mutex_unlock(&p->mutex);
     for (unsigned i = 0; i < p->threads; i++)
         pthread_join(p->ids[i], NULL);
+}
+
+void pool_free(struct node_pool *p)
+{
     (void)pthread_cond_destroy(&p->work);
     (void)pthread_mutex_destroy(&p->mutex);
     mem_free(p->ids);

@@ -272,7 +272,8 @@ void loop_stop_join(struct node_loop *l); // main thread
 void loop_timer_update(struct node_loop *l);
 
 // ---- pool.c
-void pool_stop_join(struct node_pool *p); // main thread
+void pool_stop_join(struct node_pool *p); // main thread; later jobs are dropped
+void pool_free(struct node_pool *p);
 
 // ---- conn.c
 struct node_conn *conn_new(struct node_loop *l, int fd,
