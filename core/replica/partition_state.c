@@ -275,7 +275,6 @@ static enum partition_change assign(struct partition_state *s, const struct part
     }
     s->role = REPLICA_LEADER;
     s->epoch_start = s->log_end;
-    s->unsynced_from = INT64_MAX;
     s->lease = (struct ack_lease){.sample_end = 0};
     rebuild_others(s, true);
     start_lag_clocks(s, now);

@@ -476,6 +476,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     if (shrinking && a->partition_epoch > p->state.partition_epoch) {
         count_removals(p, a);
     }
+    p->state.unsynced_from = p->log != NULL ? partition_unsynced_from(p) : INT64_MAX;
     enum partition_change change = partition_state_apply(&p->state, a, now);
     p->others_in_elr = a->others_in_elr;
     p->copying = a->copying;
@@ -514,6 +515,7 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
         }
         partition_note_damage_locked(p);
         partition_tier_review_locked(p, wl);
+        partition_want_commit_locked(p);
     }
     mutex_unlock(&p->lock);
     return change;
@@ -530,6 +532,7 @@ void partition_set_rules(struct partition *p, struct topic_rules *rules, time_ms
         if (partition_state_set_min_isr(&p->state, rules->min_isr, now)) {
             partition_high_watermark_moved_locked(p, 0, wl);
         }
+        partition_want_commit_locked(p);
     }
     // An idle log would otherwise keep unsynced what it acknowledged under the old setting.
     bool is_due =

@@ -355,6 +355,7 @@ static int abort_void_locked(struct partition *p, time_ms now, struct wake_list 
     for (const struct producer_entry *txn;
          err == 0 && (txn = partition_void_transaction_locked(p)) != NULL;) {
         err = abort_locked(p, *txn, now, wl);
+        partition_want_commit_locked(p);
     }
     return err;
 }

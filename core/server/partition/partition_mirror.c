@@ -86,7 +86,7 @@ static int begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
 // No producer waits for what a mirror appends, so nobody else asks for its flush.
 static int unlock(struct partition *p, int err, struct wake_list *wl)
 {
-    bool is_due = err == 0 && plog_flush_due(p->log);
+    bool is_due = p->log != NULL && plog_flush_due(p->log);
     mutex_unlock(&p->lock);
     if (is_due)
         partition_want_flush(p);

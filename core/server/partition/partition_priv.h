@@ -178,8 +178,16 @@ static inline const struct plog_verified *partition_read_verified(const struct p
 // With flush.messages=1, consumers see nothing that a power failure can take from the leader.
 static inline log_offset partition_unsynced_from(const struct partition *p)
 {
-    return p->rules->log->flush_messages == 1 && plog_flush_due(p->log) ? plog_durable_offset(p->log)
-                                                                        : INT64_MAX;
+    bool waits = p->rules->log->flush_messages == 1 && plog_is_loaded(p->log) && plog_flush_due(p->log);
+    return waits ? plog_durable_offset(p->log) : INT64_MAX;
+}
+
+// Asks for the commit that the high watermark waits for, where no producer does. So does the flusher's sweep.
+static inline void partition_want_commit_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (p->env != NULL && p->state.role == REPLICA_LEADER && p->state.unsynced_from != INT64_MAX)
+        p->env->want_flush(p);
 }
 
 // After an append as the leader, whose flush the caller asks for. Returns whether the high watermark moved.

@@ -290,7 +290,8 @@ static int write_marker_locked(struct attempt *a, const struct producer_entry *e
     if (err == 0) {
         log_tail_drop(&p->tail);
         partition_appended_locked(p, batch.len);
-        (void)partition_state_appended(&p->state, plog_end_offset(p->log), now_of(a));
+        (void)partition_led_to_locked(p, plog_end_offset(p->log), now_of(a));
+        partition_want_commit_locked(p);
         partition_high_watermark_moved_locked(p, 0, &a->wl);
         log_warn(p->env->log, "tier", "wrote the lost marker of a tiered transaction again",
                  "log=%s-%d producer_id=%lld outcome=%s", plog_topic(p->log), p->index,

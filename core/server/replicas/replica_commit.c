@@ -29,6 +29,7 @@ struct committer {
     bool running;       // the job
     mono_us create_at;  // not tried before
     mono_us free_at;    // at the latest
+    bool is_freeing;    // until the review, since only that moves the tail
     bool lacks_files;   // the journal did at the last check
 };
 
@@ -131,6 +132,12 @@ static void write_group(struct committer *c, struct list *group)
     wake_list_send(&wl);
 }
 
+static void start_freeing(struct committer *c)
+{
+    if (!c->is_freeing)
+        c->is_freeing = flusher_free_journal(c->flusher);
+}
+
 static void commit(struct committer *c, struct list *wanted)
 {
     struct list group;
@@ -149,7 +156,7 @@ static void commit(struct committer *c, struct list *wanted)
     }
     write_group(c, &group);
     if (log_journal_is_filling(c->dir))
-        flusher_free_journal(c->flusher);
+        start_freeing(c);
 }
 
 static void check_files(struct committer *c)
@@ -162,7 +169,7 @@ static void check_files(struct committer *c)
     mono_us now = node_clock(c->manager->env->node);
     if (c->lacks_files || now >= c->free_at) {
         c->free_at = now + FREE_EVERY_US;
-        flusher_free_journal(c->flusher);
+        start_freeing(c);
     }
 }
 
@@ -171,8 +178,10 @@ static void do_chores(struct committer *c, unsigned chores)
 {
     if (chores & COMMITTER_CREATE)
         (void)create_journal(c);
-    if (chores & COMMITTER_REVIEW)
+    if (chores & COMMITTER_REVIEW) {
         (void)log_journal_review(c->dir, NULL);
+        c->is_freeing = false;
+    }
     if (chores & COMMITTER_CHECK)
         check_files(c);
 }

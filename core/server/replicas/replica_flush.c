@@ -42,7 +42,6 @@ struct flusher {
     struct node_job sweep;
     atomic_uint sweeps_asked; // since the running sweep was started; 0: none runs
     struct node_job freeing;
-    atomic_bool is_freeing;
     _Atomic mono_us free_from; // it does not begin again before
     atomic_bool stopping;      // freeing ends early
 };
@@ -216,6 +215,7 @@ static void flush_if_wanted(void *data, struct partition *p)
     mutex_lock(&p->lock);
     if (p->rules->log->flush_ms != INT64_MAX)
         atomic_store(&f->manager->timed_flush, true);
+    partition_want_commit_locked(p);
     bool promised = p->log != NULL && plog_flush_promised(p->log, node_wall(node));
     bool rolled = p->log != NULL && plog_has_unflushed_segment(p->log);
     log_offset end = rolled ? plog_end_offset(p->log) : -1;
@@ -340,15 +340,14 @@ static void run_freeing(struct node_job *j)
         partition_unref(r.partitions[i]);
     mem_free((void *)r.partitions);
     committer_ask(replica_dir_of(env, f->dir)->committer, COMMITTER_REVIEW);
-    atomic_store(&f->is_freeing, false);
 }
 
-void flusher_free_journal(struct flusher *f)
+bool flusher_free_journal(struct flusher *f)
 {
-    if (atomic_load(&f->is_freeing) || node_clock(f->manager->env->node) < atomic_load(&f->free_from))
-        return;
-    if (!atomic_exchange(&f->is_freeing, true))
-        node_pool_run(f->pool, &f->freeing);
+    if (node_clock(f->manager->env->node) < atomic_load(&f->free_from))
+        return false;
+    node_pool_run(f->pool, &f->freeing);
+    return true;
 }
 
 // ---- life -------------------------------------------------------------------------------------------------

@@ -92,7 +92,8 @@ int16_t flush_error(int err);
 struct flusher *flusher_create(struct replica_manager *m, struct log_dir *dir);
 void flusher_destroy(struct flusher *f);                   // after the pools have stopped; NULL allowed
 void flusher_take(struct flusher *f, struct partition *p); // from the committer, which gets it back
-void flusher_free_journal(struct flusher *f);              // unless that is under way. Any thread
+// From the committer, which gets COMMITTER_REVIEW at the end. False: not begun, so soon after a failure.
+bool flusher_free_journal(struct flusher *f);
 void flusher_sweep(struct flusher *f); // flushes what nobody waits for, on its pool. Any thread
 void flusher_stop(struct flusher *f); // ends the freeing of the journal, which would delay a stop. Any thread
 int16_t replica_flush_partition(struct partition *p, struct wake_list *wl); // one partition, the three steps

@@ -62,6 +62,21 @@ static void a_sole_replica_makes_its_appends_visible_at_once(void **unused)
     partition_state_fini(&s);
 }
 
+static void a_new_epoch_shows_nothing_that_waits_for_the_leaders_disk(void **unused)
+{
+    (void)unused;
+    const broker_id one[] = {SELF};
+    struct partition_state s = leader_with(one, 1);
+    assert_false(partition_state_synced(&s, 100, 1000));
+    assert_false(partition_state_appended(&s, 110, 1000));
+    struct partition_assignment a = assignment(SELF, 2, 2, one, 1);
+    assert_int_equal(partition_state_apply(&s, &a, 1000), PARTITION_CHANGE_LEADER);
+    assert_int_equal(s.high_watermark, 100);
+    assert_true(partition_state_synced(&s, INT64_MAX, 1000));
+    assert_int_equal(s.high_watermark, 110);
+    partition_state_fini(&s);
+}
+
 static void min_insync_replicas_is_bounded_by_the_replication_factor(void **unused)
 {
     (void)unused;
@@ -387,6 +402,7 @@ TEST_GROUP("partition_state")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_sole_replica_makes_its_appends_visible_at_once),
+        cmocka_unit_test(a_new_epoch_shows_nothing_that_waits_for_the_leaders_disk),
         cmocka_unit_test(min_insync_replicas_is_bounded_by_the_replication_factor),
         cmocka_unit_test(the_high_watermark_waits_for_every_member_of_the_isr),
         cmocka_unit_test(the_high_watermark_stands_while_the_isr_is_below_its_minimum),
