@@ -21,7 +21,7 @@
 #include "storage/log/log_write_back.h"
 
 #define FREE_RETRY_US 1000000              // after a log could not be flushed
-#define LOGS_PER_THREAD 400                // more threads free it sooner, and slow the commits down
+#define LOGS_PER_THREAD 150                // more threads free it sooner, and slow the commits down
 #define JOURNAL_BYTES_PER_SYNC (32U << 10) // a smaller journal has no time for that many syncs
 
 struct lane {
