@@ -88,8 +88,25 @@ const struct config_key *config_find(enum config_kind kind, struct slice name)
                : NULL;
 }
 
+// A topic's key and the broker's key behind it are easily taken for each other.
+static const char *key_at_other_level(enum config_kind kind, struct slice name)
+{
+    for (const struct config_key *k = NULL; (k = config_key_next(CONFIG_KIND_TOPIC, k));) {
+        if (kind == CONFIG_KIND_BROKER && slice_equal_str(name, k->name))
+            return k->broker_keys[0];
+        for (unsigned i = 0; kind == CONFIG_KIND_TOPIC && i < CONFIG_BROKER_KEYS_MAX && k->broker_keys[i];
+             i++)
+            if (slice_equal_str(name, k->broker_keys[i]))
+                return k->name;
+    }
+    return NULL;
+}
+
 const char *config_nearest(enum config_kind kind, struct slice name)
 {
+    const char *other = key_at_other_level(kind, name);
+    if (other)
+        return other;
     struct spelling nearest = {.typed = name};
     for (const struct config_key *k = NULL; (k = config_key_next(kind, k));)
         (void)spelling_offer(&nearest, k->name);

@@ -145,6 +145,10 @@ static void mistyped_keys_have_a_nearest_one(void **state)
     assert_string_equal(config_nearest(CONFIG_KIND_BROKER, SLICE_LIT("advertised.listener")),
                         "advertised.listeners");
     assert_string_equal(config_nearest(CONFIG_KIND_TOPIC, SLICE_LIT("retention.m")), "retention.ms");
+    assert_string_equal(config_nearest(CONFIG_KIND_TOPIC, SLICE_LIT("log.flush.interval.messages")),
+                        "flush.messages");
+    assert_string_equal(config_nearest(CONFIG_KIND_BROKER, SLICE_LIT("flush.messages")),
+                        "log.flush.interval.messages");
     assert_null(config_nearest(CONFIG_KIND_BROKER, SLICE_LIT("something.quite.different")));
     assert_null(config_nearest(CONFIG_KIND_BROKER, SLICE_LIT("")));
 }
