@@ -9,6 +9,7 @@
 #include "core/controller/controller_losses.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/controller/lost_logs.h"
+#include "core/metadata/fence_reason.h"
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/broker_registration_request.h"
 #include "core/protocol/gen/report_logs_request.h"
@@ -285,11 +286,12 @@ bool controller__kept_all_records(const struct kp_broker_registration_request *i
            was_never_unfenced(old) && !slice_is_null(marks) && !is_old_copy(marks, UUID_ZERO, old->epoch);
 }
 
+// A broker that has stopped in order leaves a clean mark and no promises, so these are from an older copy.
 bool controller__promises_hold(const struct kp_broker_registration_request *in,
                                const struct image_broker *old)
 {
     struct slice rest = kp_tag_get(&in->unknown_tags, KP_TAG_SYNCED_LOGS);
-    bool hold = rest.len > 0;
+    bool hold = rest.len > 0 && !(old && old->fence_reason == FENCE_SHUTDOWN);
     for (struct kp_synced_log log; hold && kp_tag_next_synced_log(&rest, &log);)
         hold = log.promised_by >= last_writer_of(old);
     return hold;
