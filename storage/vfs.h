@@ -31,9 +31,10 @@ enum vfs_write_back {
 };
 
 struct vfs_stat {
-    uint64_t size; // bytes
-    time_ms mtime; // last modification
-    uint64_t fs;   // of the file system that it is on; equal for files that are on the same one
+    uint64_t size;  // bytes
+    time_ms mtime;  // last modification
+    uint64_t inode; // differs from that of every other file of the file system
+    uint64_t fs;    // of the file system that it is on; equal for files that are on the same one
     bool is_dir;
 };
 

@@ -431,6 +431,7 @@ static int posix_stat(struct vfs *fs, const char *path, struct vfs_stat *out)
         return err_from_errno(errno);
     out->size = (uint64_t)st.st_size;
     out->mtime = (time_ms)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
+    out->inode = (uint64_t)st.st_ino;
     out->fs = (uint64_t)st.st_dev;
     out->is_dir = S_ISDIR(st.st_mode);
     return 0;

@@ -199,6 +199,11 @@ PROBLEM(JOURNAL_DAMAGED, "journal_damaged", WARNING, "disks",
     "a journal of broker {node} was damaged or deleted", "{count} journals were damaged or deleted",
     "'kraft-admin losses' lists what no replica could make up for. Check the disk and what deletes files on it; "
     "the warning ends when the broker restarts")
+PROBLEM(JOURNAL_NOT_REPLAYED, "journal_not_replayed", WARNING, "disks",
+    "other software has run on broker {node} without records that its journal had",
+    "other software has run on {count} log directories without records that their journals had",
+    "'kraft-admin losses' lists what no other replica had, and how to put it back. Check the offsets of your groups; "
+    "the warning ends when the broker restarts")
 PROBLEM(CONTROLLER_WITHOUT_VOTE, "controller_without_vote", WARNING, "quorum",
     "controller {node} has no vote, and the quorum survives no failure",
     "{count} controllers have no vote, and the quorum survives no failure",

@@ -114,8 +114,9 @@ struct replay {
     struct partition_log *log; // NULL: the directory has none of that topic
     bool may_append;
     time_ms now;
-    uint64_t appended;   // bytes
-    struct strbuf aside; // the batches that the log lacks and cannot take
+    uint64_t appended;     // bytes
+    struct strbuf aside;   // the batches that the log lacks and cannot take
+    log_offset missed_end; // behind the last of them
 };
 
 static bool has_epoch_at(const struct partition_log *log, log_offset offset, leader_epoch epoch)
@@ -171,6 +172,7 @@ static int replay_entry(struct replay *r, const struct journal_entry *e, struct 
         } else if (!has_or_deleted(r, it.batch)) {
             strbuf_add(&r->aside, it.batch, it.size);
             r->may_append = false;
+            r->missed_end = batch_next_offset(it.batch);
         } else if (is_damaged(r->log, it.batch)) {
             strbuf_add(&r->aside, it.batch, it.size);
         }
@@ -220,6 +222,16 @@ bool journal_replay_has_mended(const struct partition_log *log)
     return plog_end_offset(log) >= log->cut_end;
 }
 
+log_offset journal_replay_missed_end(const struct partition_log *log)
+{
+    return log->unreplayed_end > plog_end_offset(log) ? log->unreplayed_end : 0;
+}
+
+bool journal_replay_was_passed_over(const struct log_dir *d)
+{
+    return d->journal_was_passed_over;
+}
+
 // What recovery has cut or lowered, the journal has put back, or it was never committed.
 static void renew_offsets(struct partition_log *log)
 {
@@ -258,6 +270,9 @@ static int replay_log(struct log_dir *d, const struct journal_log *from, struct 
             log->kept_promise = false;
         else // its note may say that it never had records
             log_synced__distrust_promises(d);
+        if (log && f->outdated)
+            log->unreplayed_end = r.missed_end;
+        d->journal_was_passed_over |= f->outdated;
         out->aside_logs++;
         out->aside_bytes += r.aside.len;
     }
@@ -275,16 +290,25 @@ static struct journal_log *entries_of(const struct partition_log *log)
     return from && from->count > 0 && uuid_equal(from->entries[0].topic_id, log->topic_id) ? from : NULL;
 }
 
-// After the death of a process the logs have everything, but in the page cache.
+// After the death of a process the logs have everything, but in the page cache. Their recovery points rise,
+// or consumers would have to wait for another commit.
 static int sync_logs(struct log_dir *d, struct errmsg *msg)
 {
+    LIST_FOR_EACH(it, &d->logs)
+    {
+        struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
+        if (entries_of(log))
+            (void)plog_flush_mark(log);
+    }
     int rc = log_dir_sync_all(d, msg);
-    if (rc != ERR_UNSUPPORTED && rc != ERR_BUSY)
+    bool one_by_one = rc == ERR_UNSUPPORTED || rc == ERR_BUSY;
+    if (rc != 0 && !one_by_one)
         return rc;
     LIST_FOR_EACH(it, &d->logs)
     {
         struct partition_log *log = LIST_ENTRY(it, struct partition_log, link);
-        if (entries_of(log) && (rc = plog_flush_all(log, msg)) != 0)
+        plog_flush_to_mark(log, !one_by_one);
+        if (one_by_one && entries_of(log) && (rc = plog_flush_all(log, msg)) != 0)
             return rc;
     }
     return 0;

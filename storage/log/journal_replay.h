@@ -24,6 +24,10 @@ int journal_replay(struct log_dir *d, struct journal_replayed *out, struct errms
 
 // Whether the log has all intact batches again that recovery had cut off. Right after the replay.
 bool journal_replay_has_mended(const struct partition_log *log);
+// Whether other software has run since the crash, without records that the journal had. Any thread.
+bool journal_replay_was_passed_over(const struct log_dir *d);
+// Where those of the log end; 0 if it reaches that far.
+log_offset journal_replay_missed_end(const struct partition_log *log);
 
 // ---- inside storage/log -----------------------------------------------------------------------------------
 // Reads the journal into memory, and puts back the directories of new logs. `armed`: its tripwire is there.

@@ -57,6 +57,8 @@ int journal_ring_create(struct journal_ring *r, struct vfs *fs, const char *path
     if (rc)
         return rc;
     r->buffer = mem_aligned(JOURNAL_BLOCK_BYTES, buffer_bytes(r));
+    struct vfs_stat st;
+    r->inode = fs->ops->stat(fs, path, &st) == 0 ? st.inode : 0;
     rc = fill(r);
     if (rc) {
         journal_ring_close(r);

@@ -10,6 +10,7 @@
 #include "storage/vfs.h"
 
 struct journal_ring {
+    uint64_t inode; // of the file; 0 not known
     struct vfs_file *file;
     struct journal_header header;
     uint8_t *buffer;      // the blocks of the open record

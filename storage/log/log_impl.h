@@ -125,6 +125,7 @@ struct partition_log {
     struct witness_slot *witness;     // notes the log end (log_witness.h); may be NULL
     struct synced_note *synced;       // notes the recovery point (log_synced.h); may be NULL
     struct journaled journaled;       // where its entries are (log_journal.h)
+    log_offset unreplayed_end;        // see journal_replay_missed_end
     log_offset cut_end;               // behind the intact batches that recovery has cut off; 0 none
     log_offset flushes_each_from;     // the log end when flush.messages last became 1
     struct witness_slot *stamp;       // notes its stamp; may be NULL

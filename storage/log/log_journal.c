@@ -108,20 +108,21 @@ int log_journal_create(struct log_dir *d, uint64_t bytes, uint64_t salt, struct 
     return 0;
 }
 
-static bool lacks_file(struct log_dir *d, const char *name, uint64_t size)
+// `inode` 0: any file will do.
+static bool lacks_file(struct log_dir *d, const char *name, uint64_t size, uint64_t inode)
 {
     char path[LAYOUT_PATH_BYTES];
     struct vfs_stat st;
     log_dir__path(d, name, path);
     int rc = d->fs->ops->stat(d->fs, path, &st);
-    return rc == ERR_NOTFOUND || (rc == 0 && st.size != size);
+    return rc == ERR_NOTFOUND || (rc == 0 && (st.size != size || (inode != 0 && st.inode != inode)));
 }
 
 bool log_journal_check_files(struct log_dir *d)
 {
     struct log_journal *j = journal_of(d);
-    if (lacks_file(d, JOURNAL_NAME, JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes) ||
-        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE))) {
+    if (lacks_file(d, JOURNAL_NAME, JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes, j->ring.inode) ||
+        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE), 0)) {
         j->lacks_files = true;
         atomic_store(&d->journal_was_damaged, true);
     }

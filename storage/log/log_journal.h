@@ -45,8 +45,8 @@ bool log_journal_is_filling(const struct log_dir *d);
 bool log_journal_is_needed_by(const struct partition_log *log); // no lock
 int log_journal_review(struct log_dir *d, struct errmsg *msg);  // slow
 
-// False: one of its files was deleted or cut. The journal then takes nothing until it is freed, and the
-// review makes it anew. Call it at intervals. Slow.
+// False: one of its files was deleted, replaced or cut. The journal then takes nothing until it is freed, and
+// the review makes it anew. Call it at intervals. Slow.
 bool log_journal_check_files(struct log_dir *d);
 // Whether that has happened since the directory was opened, or the replay has found damage. Any thread.
 bool log_journal_was_damaged(const struct log_dir *d);

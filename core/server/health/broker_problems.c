@@ -13,6 +13,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/file_watch.h"
+#include "storage/log/journal_replay.h"
 #include "storage/log/log_journal.h"
 
 #define SMALLEST_BATCH_BYTES (BATCH_HEADER_BYTES + 7) // with one record that has no key and no value
@@ -44,10 +45,15 @@ static void examine_found_files(struct problems *list, struct broker *b)
 
 static void examine_journals(struct problems *list, struct broker *b)
 {
-    for (unsigned i = 0; i < replica_manager_dirs(b->replicas); i++)
-        if (replica_manager_dir_is_online(b->replicas, i) && log_journal_was_damaged(b->env.dirs[i].dir))
-            problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s",
-                         replica_manager_dir_path(b->replicas, i));
+    for (unsigned i = 0; i < replica_manager_dirs(b->replicas); i++) {
+        if (!replica_manager_dir_is_online(b->replicas, i))
+            continue;
+        const char *path = replica_manager_dir_path(b->replicas, i);
+        if (log_journal_was_damaged(b->env.dirs[i].dir))
+            problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s", path);
+        if (journal_replay_was_passed_over(b->env.dirs[i].dir))
+            problems_add(list, PROBLEM_JOURNAL_NOT_REPLAYED, OF_NODE(b->settings.id), "%s", path);
+    }
 }
 
 static void examine_batch_limit(struct problems *list, struct broker *b, const struct image *image,

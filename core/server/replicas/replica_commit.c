@@ -84,7 +84,10 @@ static bool create_journal(struct committer *c)
     struct errmsg why = {""};
     int err = log_journal_create(c->dir, env->settings->journal_bytes, node_random_u64(env->node), &why);
     if (err != 0 && c->create_at == 0)
-        log_warn(env->log, "log", "synced writes are slower without a journal", "reason=\"%s\"", why.text);
+        log_warn(
+            env->log, "log",
+            "synced writes are slower without a journal; it needs room for twice kraft.log.journal.bytes",
+            "journal_bytes=%llu reason=\"%s\"", (unsigned long long)env->settings->journal_bytes, why.text);
     if (err != 0)
         c->create_at = node_clock(env->node) + CREATE_RETRY_US;
     return err == 0;
@@ -164,8 +167,9 @@ static void check_files(struct committer *c)
     bool lacked_files = c->lacks_files;
     c->lacks_files = !log_journal_check_files(c->dir);
     if (c->lacks_files && !lacked_files)
-        log_warn(c->manager->env->log, "log", "a file of the journal was deleted; syncing the logs instead",
-                 "dir=%s", log_dir_path(c->dir));
+        log_warn(c->manager->env->log, "log",
+                 "a file of the journal was deleted or replaced; syncing the logs instead", "dir=%s",
+                 log_dir_path(c->dir));
     mono_us now = node_clock(c->manager->env->node);
     if (c->lacks_files || now >= c->free_at) {
         c->free_at = now + FREE_EVERY_US;

@@ -191,6 +191,8 @@ static void store(struct dir_recovery *d, struct found_log *f)
     *s = (struct stored_log){.name = f->name, .log = f->log, .dir = d->index, .cut_end = f->cut_end};
     if (f->has_cut && journal_replay_has_mended(f->log))
         s->cut_end = 0;
+    if (journal_replay_missed_end(f->log) > s->cut_end)
+        s->cut_end = journal_replay_missed_end(f->log);
     s->twin = hmap_put(&m->stored, slice_str(s->name), s);
     if (s->twin != NULL) // a directory that was away is back: the image will tell which of them counts
         log_error(m->env->log, "log", "partition is in two log directories", "log=%s dirs=%s,%s", s->name,
@@ -214,11 +216,12 @@ static void replay_journal(struct dir_recovery *d)
         log_info(log, "log", "replayed the journal", "dir=%s logs=%u bytes=%llu", path, r.logs,
                  (unsigned long long)r.bytes);
     if (r.aside_logs > 0)
-        log_warn(log, "log", "set aside records of the journal that do not continue their logs",
-                 "dir=%s logs=%u bytes=%llu reason=\"%s\"", path, r.aside_logs,
-                 (unsigned long long)r.aside_bytes,
-                 r.outdated ? "other software has used the directory since the crash"
-                            : "files were replaced, moved or damaged");
+        log_warn(
+            log, "log",
+            "set aside records of the journal that do not continue their logs; see 'kraft-admin log-dirs'",
+            "dir=%s logs=%u bytes=%llu reason=\"%s\"", path, r.aside_logs, (unsigned long long)r.aside_bytes,
+            r.outdated ? "other software has used the directory since the crash"
+                       : "files were replaced, moved or damaged");
     if (err != 0) {
         err_prefix(&why, "cannot replay the journal");
         fail(d, err, why.text);

@@ -2,6 +2,7 @@
 """The journal of synced writes: power cuts of a real file system, its files, going back to other software, and a slow disk."""
 import os
 import select
+import shutil
 import signal
 import subprocess
 from pathlib import Path
@@ -215,6 +216,8 @@ def test_a_journal_is_not_replayed_once_other_software_has_run(cluster, disk, so
     node, had = run_other(cluster, disk, software, lambda node: cut_power(disk, node))
     assert had == [b'0']
     assert 'other software has used the directory since the crash' in node.log_tail(200)
+    assert ('t-0', 'log_lost') in [row[:2] for row in losses(node)]
+    assert 'other software has run on broker 1 without records' in health(node).stdout
     kept, = Path(node.data, 't-0').glob('*.cutoff')
     assert [value for batch in committed.batches(kept.read_bytes()) for _, _, value in committed.records(batch)] == [b'1', b'2']
 
@@ -254,6 +257,44 @@ def test_a_power_cut_lists_a_loss_only_if_the_journal_is_damaged(cluster, disk, 
     assert [row[0] for row in losses(node)] == (['t-0'] if fault else [])
     report = health(node)
     assert (report.returncode, 'journal of broker 1 was damaged' in report.stdout) == (bool(fault), bool(fault))
+
+
+def test_a_second_power_cut_without_a_write_in_between_lists_no_loss(cluster, disk):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    for _ in range(2):
+        wait_for_promises(node)
+        with Path(node.data, '.kraft-synced').open('rb') as notes:
+            os.fsync(notes.fileno())
+        cut_power(disk, node)
+        node.start()
+    assert (values(brokers, 't'), losses(node)) == ([b'0', b'1', b'2'], [])
+
+
+def test_a_snapshot_that_is_put_back_after_a_clean_stop_is_a_loss(cluster, tmp_path):
+    controllers, (node,) = quorum.build(cluster, 1, 1, False, SYNCING)
+    kraft.start_all([*controllers, node])
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[node.id]])
+    brokers.produce('t', wire.batch())
+    wait_for_promises(node)
+    snapshot = shutil.copytree(node.data, tmp_path / 'snapshot')
+    brokers.produce('t', wire.batch())
+    node.stop()
+    shutil.rmtree(node.data)
+    shutil.move(snapshot, node.data)
+    node.start()
+    assert [row[0] for row in losses(node)] == ['t-0']
+
+
+def test_a_journal_that_is_replaced_under_the_broker_is_made_anew(cluster, disk):
+    node, brokers = single(cluster, f'{disk.path}/data')
+    journal = Path(node.data, JOURNAL)
+    Path(shutil.copy(journal, f'{disk.path}/copy')).rename(journal)
+    kraft.wait_for('the warning', lambda: 'deleted or replaced' in node.log_tail(50))
+    brokers.produce('t', wire.batch([b'3']))
+    cut_power(disk, node)
+    node.start()
+    assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
 
 
 @pytest.mark.parametrize('name', [JOURNAL, '.kraft-manifest'])

@@ -69,6 +69,22 @@ def journal_deleted_under_a_running_broker(cluster, operator):
     node.start()
 
 
+@case('journal_not_replayed', slow=False)
+def other_software_has_run_without_the_journal(cluster, operator):
+    node = cluster.single(extra={'log.flush.interval.messages': 1, 'kraft.log.journal.bytes': 1 << 20})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]])
+    brokers.produce('t', wire.batch())
+    node.kill()
+    os.truncate(next(Path(node.data, 't-0').glob('*.log')), 0)
+    Path(node.data, '.kraft-manifest').unlink()  # as older releases do when they start
+    node.start()
+    assert operator.sees(node).endswith(node.data)
+    operator.follows()
+    node.stop()
+    node.start()
+
+
 @case('directory_gone', slow=False)
 def directory_of_an_idle_log_moved_away(cluster, operator, tmp_path):
     node, _ = test_losses.one_node(cluster)

@@ -493,7 +493,8 @@ static int faulty_stat(struct vfs *fs, const char *path, struct vfs_stat *out)
     if (rc == 0 && !n)
         rc = ERR_NOTFOUND;
     if (rc == 0)
-        *out = (struct vfs_stat){.size = n->now.size, .mtime = n->mtime, .is_dir = n->is_dir};
+        *out = (struct vfs_stat){
+            .size = n->now.size, .mtime = n->mtime, .inode = (uintptr_t)n, .is_dir = n->is_dir};
     return leave(v, rc);
 }
 
