@@ -193,6 +193,18 @@ int plog__snapshot_write(struct partition_log *log, const struct producer_states
     return rc;
 }
 
+// A power cut may tear the new file, so a good one is not replaced without need, as each recovery would.
+static bool is_stored(const struct partition_log *log, struct slice batches)
+{
+    char *data;
+    size_t len;
+    if (plog__read_file(log, PRODUCER_BATCHES_NAME, &data, &len, NULL) != 0)
+        return false;
+    bool is_same = slice_equal(slice_of(data, len), batches);
+    mem_free(data);
+    return is_same;
+}
+
 int plog__write_recent_batches(struct partition_log *log, const struct producer_states *states,
                                struct errmsg *msg)
 {
@@ -201,7 +213,8 @@ int plog__write_recent_batches(struct partition_log *log, const struct producer_
     uint8_t *bytes;
     size_t len;
     producer_batches_encode(states, &bytes, &len);
-    int rc = plog__save_file(log, PRODUCER_BATCHES_NAME, slice_of(bytes, len), msg);
+    struct slice batches = slice_of(bytes, len);
+    int rc = is_stored(log, batches) ? 0 : plog__save_file(log, PRODUCER_BATCHES_NAME, batches, msg);
     mem_free(bytes);
     return rc == ERR_NOSPACE ? 0 : rc;
 }

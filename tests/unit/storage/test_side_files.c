@@ -463,6 +463,32 @@ static void five_batches_are_recognized_wherever_the_segments_end(void **state)
     }
 }
 
+static uint64_t inode_of(struct world *w, const char *path)
+{
+    struct vfs *fs = vfs_faulty_fs(w->store.disk);
+    struct vfs_stat st;
+    assert_int_equal(fs->ops->stat(fs, path, &st), 0);
+    return st.inode;
+}
+
+// Another power cut could tear the new one.
+static void recovery_does_not_replace_their_file_with_an_equal_one(void **state)
+{
+    struct world w;
+    world_init(&w, false);
+    for (int i = 0; i < 6; i++)
+        write_as(&w, IDEMPOTENT);
+    roll(&w);
+    assert_int_equal(log_dir_sync_all(w.store.dir, NULL), 0);
+    uint64_t before = inode_of(&w, DIR "/producer-batches");
+    plog_drop(w.log);
+    store_drop_dir(&w.store);
+    start(&w);
+    assert_int_equal(inode_of(&w, DIR "/producer-batches"), before);
+    assert_int_equal(recognized_retries(&w), PRODUCER_BATCHES);
+    world_fini(&w);
+}
+
 static void without_their_file_the_batches_of_the_active_segment_are_recognized(void **state)
 {
     struct world w;
@@ -712,6 +738,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(no_flipped_bit_raises_the_log_start),
         cmocka_unit_test(a_batch_that_was_truncated_does_not_return_with_an_old_copy_of_its_segment),
         cmocka_unit_test(five_batches_are_recognized_wherever_the_segments_end),
+        cmocka_unit_test(recovery_does_not_replace_their_file_with_an_equal_one),
         cmocka_unit_test(without_their_file_the_batches_of_the_active_segment_are_recognized),
         cmocka_unit_test(recovery_reopens_no_transaction_whose_marker_is_gone),
         cmocka_unit_test(an_uncompacted_copy_of_a_segment_exposes_no_aborted_record),
