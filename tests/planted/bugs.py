@@ -241,7 +241,7 @@ BUGS = [
         'bool is_due =', SYNCED),
     Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
         '.flush = false', SYNCED),
-    Bug('mirror-does-not-flush', 'core/server/partition/partition_mirror.c', 'bool is_due = err == 0 &&', 'bool is_due = false &&', MIRROR),
+    Bug('mirror-does-not-flush', 'core/server/partition/partition_mirror.c', 'bool is_due = p->log != NULL &&', 'bool is_due = false &&', MIRROR),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),
