@@ -173,3 +173,23 @@ const char *config_why_ignored(const struct config_key *k)
         return "Kraft does not use this key";
     return k->flags & CONFIG_FILE_WINS ? "set it in the node's file and restart the node" : NULL;
 }
+
+bool config_is_for_other_role(const struct config_key *k, bool is_broker, bool is_controller)
+{
+    if (!(k->flags & CONFIG_OBEYED))
+        return false;
+    return ((k->flags & CONFIG_BROKER_ONLY) && !is_broker) ||
+           ((k->flags & CONFIG_CONTROLLER_ONLY) && !is_controller);
+}
+
+const char *config_role_advice(const struct config_key *k)
+{
+    bool dynamic = k->dynamic == CONFIG_CLUSTER_WIDE && !(k->flags & (CONFIG_AT_START | CONFIG_FILE_WINS));
+    if (k->flags & CONFIG_BROKER_ONLY)
+        return dynamic ? "only brokers act on it; set it in their files, or with kraft-admin configs alter "
+                         "--all-brokers"
+                       : "only brokers act on it; set it in their files";
+    return dynamic ? "only controllers act on it; set it in their files, or with kraft-admin configs alter "
+                     "--all-brokers"
+                   : "only controllers act on it; set it in their files";
+}

@@ -50,6 +50,8 @@ enum config_flag {
     CONFIG_OURS = 8,       // Kafka has no such key
     CONFIG_AT_START = 16,  // may change while Kafka runs; this release reads it from the file, once
     CONFIG_FILE_WINS = 32, // the same, but a dynamic value is stored with a warning instead of being refused
+    CONFIG_BROKER_ONLY = 64,      // a broker key that a controller does not act on
+    CONFIG_CONTROLLER_ONLY = 128, // a broker key that a broker does not act on
 };
 
 #define CONFIG_BROKER_KEYS_MAX                                                                               \
@@ -90,6 +92,10 @@ static inline bool config_is_read_only(const struct config_key *k)
 const char *config_documentation(const struct config_key *k);
 // Why a dynamic value of this broker key would change nothing; NULL if it takes effect.
 const char *config_why_ignored(const struct config_key *k);
+// Whether Kraft acts on this broker key, but a node with these roles does not.
+bool config_is_for_other_role(const struct config_key *k, bool is_broker, bool is_controller);
+// For such a key: who acts on it, and where to set it.
+const char *config_role_advice(const struct config_key *k);
 
 // The known key whose name is nearest to a mistyped one; NULL where none is near.
 const char *config_nearest(enum config_kind kind, struct slice name);

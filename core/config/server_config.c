@@ -438,6 +438,7 @@ static void make_rest(struct server_config *c)
     c->registration_timeout_ms = (uint32_t)config__long(c, "initial.broker.registration.timeout.ms");
     c->controlled_shutdown = config__bool(c, "controlled.shutdown.enable");
     c->auto_rebalance = config__bool(c, "auto.leader.rebalance.enable");
+    c->initial_autopilot_mode = config__keep(c, config__text(c, "kraft.autopilot.initial.mode"));
     c->recovery_wait_ms = (uint32_t)config__long(c, "kraft.election.recovery.wait.ms");
     c->failover_hold_ms = (uint32_t)config__long(c, "kraft.failover.metadata.hold.ms");
     c->failover_linger_ms = (uint32_t)config__long(c, "kraft.failover.broker.linger.ms");
@@ -589,6 +590,38 @@ static void warn_of_weak_settings(const struct server_config *c, const struct co
     }
 }
 
+static bool is_for_other_role(const struct server_config *c, struct slice name)
+{
+    const struct config_key *key = config_find(CONFIG_KIND_BROKER, name);
+    if (key) {
+        return config_is_for_other_role(key, c->is_broker, c->is_controller);
+    }
+    return !c->is_broker && mirror_config_covers(name);
+}
+
+// One line for all, because a file that is shared by both roles can have dozens.
+static void warn_of_other_role(const struct server_config *c, const struct config_warn *w)
+{
+    struct strbuf text = {0};
+    for (size_t i = 0; i < c->values.count; i++) {
+        struct slice name = c->values.items[i]->key;
+        if (!is_for_other_role(c, name)) {
+            continue;
+        }
+        if (text.len == 0) {
+            strbuf_printf(&text, "these keys have no effect on a %s, and belong in the files of the %ss: ",
+                          c->is_broker ? "broker" : "controller", c->is_broker ? "controller" : "broker");
+        } else {
+            strbuf_add_str(&text, ", ");
+        }
+        strbuf_printf(&text, SLICE_FMT, SLICE_ARG(name));
+    }
+    if (text.len > 0) {
+        warn(w, &text);
+    }
+    strbuf_fini(&text);
+}
+
 int server_config_make(struct config_values *values, const struct config_warn *w, struct server_config **out,
                        struct errmsg *msg)
 {
@@ -614,6 +647,7 @@ int server_config_make(struct config_values *values, const struct config_warn *w
         return rc;
     }
     warn_of_weak_settings(c, w);
+    warn_of_other_role(c, w);
     *out = c;
     return 0;
 }

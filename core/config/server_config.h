@@ -64,6 +64,8 @@ struct server_config {
     uint32_t rebalance_check_seconds; // leader.imbalance.check.interval.seconds
     uint32_t imbalance_percent;       // leader.imbalance.per.broker.percentage
 
+    const char *initial_autopilot_mode; // kraft.autopilot.initial.mode
+
     // Silent failures. The last three are `silence_ms`, or 0 where that quick path is off.
     uint32_t silence_ms;        // kraft.failover.silence.ms; 0 = no failure detector
     uint32_t quick_isr_ms;      // ISR removal; goes with replica.lag.time.max.ms

@@ -29,6 +29,9 @@
 #define KP_TAG_SCRAM_KEY 10000
 // DeleteRecords response, per partition: why it is refused, where the error code does not tell, as UTF-8.
 #define KP_TAG_REFUSAL 10000
+// DescribeConfigs response, per key of a node: why the value that is set for this node has no effect, as
+// UTF-8.
+#define KP_TAG_NO_EFFECT 10000
 // DescribeRemoteTopics response to a list: the folders of the store that were left out, and why, as UTF-8.
 #define KP_TAG_SKIPPED_FOLDERS 10000
 

@@ -15,7 +15,8 @@ TYPES = ('boolean', 'string', 'int', 'short', 'long', 'double', 'list', 'class',
 IMPORTANCES = ('high', 'medium', 'low')
 DYNAMICS = ('per-broker', 'cluster-wide')
 READ_ONCE = ('at-start', 'file-wins')
-FLAGS = ('required', 'internal', 'ours', *DYNAMICS, *READ_ONCE)
+ROLES = ('broker-only', 'controller-only', 'both-roles')
+FLAGS = ('required', 'internal', 'ours', *DYNAMICS, *READ_ONCE, *ROLES)
 SYNONYMS_MAX = 3  # CONFIG_BROKER_KEYS_MAX
 
 NAME = r'[a-z][a-z0-9._]*'
@@ -96,6 +97,11 @@ def check_key(key: Key) -> None:
         raise TableError(key.where, 'a key is either per-broker or cluster-wide')
     if not dynamics and any(flag in READ_ONCE for flag in key.flags):
         raise TableError(key.where, 'at-start and file-wins need per-broker or cluster-wide')
+    roles = [flag for flag in key.flags if flag in ROLES]
+    if roles and key.kind != 'broker':
+        raise TableError(key.where, f'only a broker key can be {roles[0]}')
+    if len(roles) > 1:
+        raise TableError(key.where, f'a key is either {roles[0]} or {roles[1]}')
     if key.synonyms and key.kind not in ('topic', 'group'):
         raise TableError(key.where, 'only topic and group keys have synonyms')
     if key.description and not key.description[-1].endswith('.'):
@@ -106,12 +112,18 @@ def read_table(path: Path) -> list[Key]:
     kind = 'broker' if path.stem.startswith('broker_') else path.stem
     check_word(f'{path}:1', 'kind in the file name', kind, KINDS)
     keys: list[Key] = []
+    role: list[str] = []  # of the rows that name none
     for number, line in enumerate(path.read_text(encoding='utf-8').splitlines(), 1):
         where, text = f'{path}:{number}', line.strip()
         if not text or text.startswith('#'):
             continue
-        if not line[0].isspace():
+        if line[0] == '[' and not keys:
+            role = [text.strip('[]')]
+            check_word(where, 'role', role[0], ROLES)
+        elif not line[0].isspace():
             keys.append(parse_row(where, kind, text))
+            if set(ROLES).isdisjoint(keys[-1].flags):
+                keys[-1].flags += role
         elif re.match(rf'{NAME}\s+({"|".join(TYPES)})\b.*\s({"|".join(IMPORTANCES)})\b', text):
             raise TableError(where, 'a row must not be indented')
         elif not keys:
@@ -162,7 +174,7 @@ def c_key(key: Key) -> str:
     for flag in key.flags:
         if flag in DYNAMICS:
             members['dynamic'] = c_constant(flag)
-        else:
+        elif flag != 'both-roles':
             flags.append(flag)
     if key.description:
         members['doc'] = c_string(' '.join(key.description))

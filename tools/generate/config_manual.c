@@ -99,6 +99,14 @@ static const char rules[] =
     "removed, a key of a listener that the node lacks, a repeated key and a repeated list element cause a "
     "warning.\n"
     "\n"
+    "Only one role acts on a key marked *Brokers* or *Controllers*. The defaults of topic and group keys "
+    "are\n"
+    "for brokers, except `unclean.leader.election.enable` and `min.insync.replicas`. A node without the "
+    "role\n"
+    "names such keys at startup and in `--check-config`, and so do `configs describe` and `configs alter`\n"
+    "with `--broker`. Nodes can share a file nonetheless, and a value for `--all-brokers` reaches both "
+    "roles.\n"
+    "\n"
     "The keys `kraft.mirror.NAME.KEY` are the [credentials of mirrors](mirroring.md#keep-a-standby).\n"
     "\n"
     "## Config providers\n"
@@ -224,6 +232,11 @@ static void print_row(const struct config_key *k)
         }
     }
     printf(" | %s", (twin ? twin : k)->doc);
+    if (k->flags & CONFIG_CONTROLLER_ONLY) {
+        fputs(" *Controllers.*", stdout);
+    } else if (k->flags & CONFIG_BROKER_ONLY) {
+        fputs(" *Brokers.*", stdout);
+    }
     if (k->valid) {
         printf(" `%s`", k->valid);
     } else if (!k->value && k->type != CONFIG_STRING) { // elsewhere the default shows the type

@@ -29,6 +29,7 @@ struct format_options {
     bool ignore_formatted;                  // --ignore-formatted
     bool dry_run;                           // --dry-run
     const char *release_version;            // --release-version
+    const char *autopilot;                  // --autopilot
     const char *scram[FORMAT_LIST_MAX];     // --add-scram
     const char *features[FORMAT_LIST_MAX];  // --feature
     const char *overrides[FORMAT_LIST_MAX]; // --override
@@ -47,9 +48,9 @@ struct uuid format_random_uuid(void *data); // data is not used
 enum format_exit format_load_config(const struct format_options *o, struct server_config **out);
 int format_make_directory(const char *path, struct errmsg *msg); // with its parents; not yet synced
 
-// The initial metadata records: feature levels and SCRAM users. ERR_INVALID.
-int format_initial_records(const struct format_options *o, struct arena *arena, struct record_list *out,
-                           struct errmsg *msg);
+// The initial metadata records: feature levels, SCRAM users and the autopilot's mode. ERR_INVALID.
+int format_initial_records(const struct format_options *o, const struct server_config *c, struct arena *arena,
+                           struct record_list *out, struct errmsg *msg);
 // Adds the record of one --add-scram. ERR_INVALID.
 int format_add_scram(const char *text, struct arena *arena, struct record_list *out, struct errmsg *msg);
 // kraft.version that --feature asks for; -1 none.

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/base/uuid.h"
+#include "core/controller/autopilot_state.h"
 #include "tools/cli/terminal.h"
 #include "tools/kraft-format/command.h"
 
@@ -21,6 +22,8 @@ static const struct args_option format_options[] = {
     {"ignore-formatted,g", NULL, "skip directories that are already formatted"},
     {"release-version,r", "VERSION", "use the feature levels of a Kafka release, such as 4.3"},
     {"feature,f", "NAME=LEVEL", "set one feature level; repeatable"},
+    {"autopilot", "MODE",
+     "start a new cluster's autopilot as advise, heal (default) or balance; use the same on each controller"},
     {"force", NULL, "start a new, empty cluster although one with this id seems to exist"},
     {"dry-run", NULL, "check everything without writing"},
     {0},
@@ -51,18 +54,29 @@ int format_config_options(const struct args *args, struct format_options *o)
     return collect(args, "override", o->overrides, &o->overrides_count);
 }
 
+static bool is_autopilot_mode(const char *text)
+{
+    for (int mode = 0; mode < AUTOPILOT_MODES; mode++)
+        if (strcmp(text, autopilot_mode_name(mode)) == 0)
+            return true;
+    return false;
+}
+
 static int read_options(const struct args *args, struct format_options *o)
 {
     *o = (struct format_options){
         .cluster_id = args_value(args, "cluster-id"),
         .initial_controllers = args_value(args, "initial-controllers"),
         .release_version = args_value(args, "release-version"),
+        .autopilot = args_value(args, "autopilot"),
         .standalone = args_flag(args, "standalone"),
         .no_initial_controllers = args_flag(args, "no-initial-controllers"),
         .ignore_formatted = args_flag(args, "ignore-formatted"),
         .dry_run = args_flag(args, "dry-run"),
         .check_new_quorum = args_flag(args, "force") ? NULL : format_check_new_quorum,
     };
+    if (o->autopilot && !is_autopilot_mode(o->autopilot))
+        return args_usage(args, "--autopilot is one of advise, heal and balance");
     int status = collect(args, "add-scram", o->scram, &o->scram_count);
     status = status ? status : collect(args, "feature", o->features, &o->features_count);
     return status ? status : format_config_options(args, o);

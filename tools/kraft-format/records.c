@@ -275,8 +275,8 @@ static void add_autopilot_setting(struct record_list *out, const char *key, cons
                                   .value = slice_str(value)};
 }
 
-int format_initial_records(const struct format_options *o, struct arena *arena, struct record_list *out,
-                           struct errmsg *msg)
+int format_initial_records(const struct format_options *o, const struct server_config *c, struct arena *arena,
+                           struct record_list *out, struct errmsg *msg)
 {
     int16_t metadata_version;
     int rc = pick_metadata_version(o, &metadata_version, msg);
@@ -312,7 +312,7 @@ int format_initial_records(const struct format_options *o, struct arena *arena, 
     for (unsigned i = 0; rc == 0 && i < o->scram_count; i++) {
         rc = format_add_scram(o->scram[i], arena, out, msg);
     }
-    add_autopilot_setting(out, "mode", autopilot_mode_name(AUTOPILOT_HEAL));
+    add_autopilot_setting(out, "mode", o->autopilot ? o->autopilot : c->initial_autopilot_mode);
     add_autopilot_setting(out, "since", "0");
     return rc;
 }

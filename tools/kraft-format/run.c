@@ -325,17 +325,28 @@ static void report(const struct work *w, const enum meta_dir_state *before)
     }
 }
 
+// Only the first controllers of a new cluster have a say.
+static void warn_of_unused_mode(const struct work *w)
+{
+    if (w->o->autopilot &&
+        (!w->c->is_controller || w->o->no_initial_controllers || w->metadata->state == META_DIR_FORMATTED))
+        fputs("kraft-format: warning: --autopilot has no effect, because this node starts no new cluster; "
+              "use kraft-admin autopilot mode\n",
+              stderr);
+}
+
 static int run(struct work *w, struct errmsg *msg)
 {
     int rc = check_cluster_id(w->o->cluster_id, msg);
     rc = rc ? rc : check_quorum_options(w, msg);
     rc = rc ? rc : make_voters(w, msg);
-    rc = rc ? rc : format_initial_records(w->o, &w->arena, &w->records, msg);
+    rc = rc ? rc : format_initial_records(w->o, w->c, &w->arena, &w->records, msg);
     rc = rc ? rc : look(w, msg);
     rc = rc ? rc : check_new_quorum(w, msg);
     if (rc) {
         return rc;
     }
+    warn_of_unused_mode(w);
     enum meta_dir_state before[META_DIRS_MAX];
     for (uint32_t i = 0; i < w->dirs->count; i++) {
         before[i] = w->dirs->dirs[i].state;

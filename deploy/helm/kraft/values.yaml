@@ -57,6 +57,9 @@ brokers:
 # Answer a write only once it is on the disk of every in-sync replica, so that it survives a power cut of all of them.
 syncWrites: false
 
+autopilot:
+  initialMode: "" # of a new cluster: advise, heal (the default) or balance. Later, use `kraft-admin autopilot mode`.
+
 # Keys of server.properties, for all nodes. They override the chart's own. Write text and numbers above 2^53 in quotes.
 config: {}
 

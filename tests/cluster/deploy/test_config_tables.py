@@ -26,7 +26,10 @@ def generate(folder, table, text):
      '.kind = CONFIG_KIND_BROKER, .type = CONFIG_LIST, .importance = CONFIG_LOW, .value = "", .dynamic = CONFIG_PER_BROKER, '
      '.flags = CONFIG_AT_START | CONFIG_OURS'),
     ('quota_ip.table', 'a.ms  int  high', '.kind = CONFIG_KIND_QUOTA_IP, .type = CONFIG_INT, .importance = CONFIG_HIGH'),
-], ids=['obeyed', 'flags', 'bare'])
+    ('broker_node.table', '[broker-only]\na.ms  int  high',
+     '.kind = CONFIG_KIND_BROKER, .type = CONFIG_INT, .importance = CONFIG_HIGH, .flags = CONFIG_BROKER_ONLY'),
+    ('broker_node.table', '[broker-only]\na.ms  int  high  both-roles', '.kind = CONFIG_KIND_BROKER, .type = CONFIG_INT, .importance = CONFIG_HIGH'),
+], ids=['obeyed', 'flags', 'bare', 'role', 'exception'])
 def test_a_row_becomes_a_key(tmp_path, table, text, members):
     done = generate(tmp_path, table, text)
     assert (done.returncode, done.stderr) == (0, '')
@@ -50,6 +53,9 @@ def test_a_row_becomes_a_key(tmp_path, table, text, members):
     ('topic.table:3', 'a  int  low  synonyms', 'expected 1 to 3 keys'),
     ('topic.table:3', 'a  int  low  synonyms b c d e', 'expected 1 to 3 keys'),
     ('topic.table:3', 'a  int  low  cluster-wide', 'only a broker key can be cluster-wide'),
+    ('topic.table:3', 'a  int  low  broker-only', 'only a broker key can be broker-only'),
+    ('broker_node.table:3', 'a  int  low  broker-only both-roles', 'a key is either broker-only or both-roles'),
+    ('broker_node.table:3', '[brokers]\na  int  low', 'unknown role "brokers"'),
     ('topic.table:4', 'a  int  low\na  long  low', 'duplicate key a; the first is at topic.table:3'),
     ('topic.table:4', 'b  int  low\na  int  low', 'a must come before b'),
     ('topic.table:3', '    Too early.', 'a description must follow a row'),

@@ -66,6 +66,7 @@ def test_lint(name, tmp_path):
     ({'config': {'log.message.timestamp.after.max.ms': 2 ** 63 - 1}}, 'after.max.ms is too large'),
     ({'apply': {'topics': [{'name': 't', 'configs': {'retention.bytes': 2 ** 53 + 1}}]}}, 'retention.bytes is too large'),
     ({'apply': {'prune': ['topics']}}, 'apply.topics is empty'),
+    ({'autopilot': {'initialMode': 'off'}}, 'initialMode'),
     ({'image': {'tag': 20261226}}, 'image.tag was read as a number'),
     ({'config': {'broker.rack': 1.10}}, 'broker.rack is text'),
     ({'config': {'kraft.http.console': False}}, 'kraft.http.console is text'),
@@ -88,6 +89,12 @@ def test_settings_keep_their_form():
 
 def pod_of(found, name):
     return found['Job' if 'before' in name or 'after' in name else 'StatefulSet', name]['spec']['template']
+
+
+def test_only_controllers_get_the_autopilots_initial_mode():
+    found = chart.objects(chart.template({'autopilot': {'initialMode': 'advise'}}))
+    variable = {'name': 'KRAFT_AUTOPILOT_INITIAL_MODE', 'value': 'advise'}
+    assert [variable in pod_of(found, name)['spec']['containers'][0]['env'] for name in ('kraft-controller', 'kraft-broker')] == [True, False]
 
 
 @pytest.mark.parametrize('where', ['config', 'env'])

@@ -153,11 +153,18 @@ def test_variables_that_the_scripts_do_not_act_on_are_named(cluster):
     assert set(re.findall(r'(?:from|ignoring) ([A-Z_]+)', said)) == set(unused) and 'hidden' not in said
 
 
+def of_last_node(text, without):
+    """The variables of compose files, except those in the blocks of another role."""
+    return dict(re.findall(r'^ +(K[A-Z0-9_]+): "?([^"\s]*)', re.sub(rf'(?ms)^x-({without}):.*?\n\n', '', text), re.M))
+
+
 def own_containers():
     for files in ['yaml', 'tiered.yaml', 'schemas.yaml'], ['single.yaml'], ['sites.yaml'], ['secure.yaml']:
         text = ''.join(pathlib.Path(kraft.TOP, 'deploy', f'compose.{file}').read_text() for file in files)
-        of_last_node = dict(re.findall(r'^ +(K[A-Z0-9_]+): "?([^"\s]*)', re.sub(r'\$\{\w+:-(.*?)\}', r'\1', text), re.M))
-        yield pytest.param(of_last_node, id=files[0])
+        text = re.sub(r'\$\{\w+:-(.*?)\}', r'\1', text)
+        yield pytest.param(of_last_node(text, without='controller'), id=files[0])
+        if 'x-controller' in text:
+            yield pytest.param(of_last_node(re.sub(r'(?ms)^  kafka-1:$.*?^volumes:', '', text), without='broker|store'), id='controller')
     protocol = 'SASL_PLAINTEXT'
     for role in 'broker', 'controller':  # as the chart sets them
         yield pytest.param({'KAFKA_PROCESS_ROLES': role, 'KAFKA_NODE_ID': '1', 'KAFKA_INTER_BROKER_LISTENER_NAME': protocol,

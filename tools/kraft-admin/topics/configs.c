@@ -11,6 +11,7 @@
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "tools/kraft-admin/access/force.h"
 #include "tools/kraft-admin/text/units.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
@@ -198,6 +199,13 @@ static json_t *synonyms_json(const struct kp_describe_configs_response_describe_
     return rows;
 }
 
+static void warn_in_vain(const struct admin *a, struct slice node, struct slice key, struct slice why)
+{
+    fprintf(stderr,
+            "kraft-admin %s: warning: " SLICE_FMT " has no effect on node " SLICE_FMT ": " SLICE_FMT "\n",
+            a->verb, SLICE_ARG(key), SLICE_ARG(node), SLICE_ARG(why));
+}
+
 static int configs_describe(struct admin *a)
 {
     struct kp_describe_configs_response r;
@@ -226,11 +234,15 @@ static int configs_describe(struct admin *a)
         if ((key && !slice_equal_str(c->name, key)) || (!all && !own))
             continue;
         found = true;
+        struct slice in_vain = kp_tag_get(&c->unknown_tags, KP_TAG_NO_EFFECT);
+        if (!slice_is_null(in_vain))
+            warn_in_vain(a, slice_str(name), c->name, in_vain);
         json_array_append_new(
-            rows, json_pack("{s:o, s:o, s:s, s:b, s:b, s:o, s:o}", "key", admin_text(c->name), "value",
+            rows, json_pack("{s:o, s:o, s:s, s:b, s:b, s:o, s:o, s:o}", "key", admin_text(c->name), "value",
                             configs_value_json(a, c->name, c->value), "source", source_name(c->config_source),
                             "read_only", c->read_only, "sensitive", c->is_sensitive, "documentation",
-                            admin_text(c->documentation), "synonyms", synonyms_json(c)));
+                            admin_text(c->documentation), "synonyms", synonyms_json(c), "no_effect",
+                            admin_text(in_vain)));
     }
     admin_sort(rows, "key");
     (void)admin_print(a, rows, &view);
@@ -358,11 +370,45 @@ int configs_assess(struct admin *a, config_changes *changes)
     return status;
 }
 
+// Null if the node is down, or the user may not describe it.
+static struct slice roles_of(struct admin *a, struct slice node)
+{
+    struct slice key = SLICE_LIT("process.roles");
+    struct kp_describe_configs_request_describe_configs_resource resource = {.resource_type =
+                                                                                 CONFIG_RESOURCE_BROKER,
+                                                                             .resource_name = node,
+                                                                             .configuration_keys = &key,
+                                                                             .configuration_keys_count = 1};
+    struct kp_describe_configs_request q = {.resources = &resource, .resources_count = 1};
+    struct kp_describe_configs_response r;
+    if (call_owner(a, CONFIG_RESOURCE_BROKER, node, KP_API_DESCRIBE_CONFIGS, &q, &r) != 0 ||
+        r.results_count != 1 || r.results[0].configs_count != 1)
+        return SLICE_NULL;
+    return r.results[0].configs[0].value;
+}
+
+static void warn_of_other_role(struct admin *a, const config_changes *changes)
+{
+    if (changes->resource_type != CONFIG_RESOURCE_BROKER || changes->resource_name.len == 0)
+        return;
+    struct slice roles = roles_of(a, changes->resource_name);
+    bool is_broker = config_list_has(roles, "broker"), is_controller = config_list_has(roles, "controller");
+    for (int32_t i = 0; (is_broker || is_controller) && i < changes->configs_count; i++) {
+        struct slice name = changes->configs[i].name;
+        const struct config_key *key = config_find(CONFIG_KIND_BROKER, name);
+        if (key && changes->configs[i].config_operation == CONFIGS_OP_SET &&
+            config_is_for_other_role(key, is_broker, is_controller))
+            warn_in_vain(a, changes->resource_name, name, slice_str(config_role_advice(key)));
+    }
+}
+
 int configs_carry_out(struct admin *a, config_changes *changes)
 {
     bool dry_run = args_flag(&a->args, "dry-run");
     struct slice name = changes->resource_name.len > 0 ? changes->resource_name : SLICE_LIT("all brokers");
     int status = configs_send(a, changes, dry_run);
+    if (status == ADMIN_OK)
+        warn_of_other_role(a, changes);
     if (status == ADMIN_OK && !a->json)
         printf("%s " SLICE_FMT ": %d config%s\n", dry_run ? "would change" : "changed", SLICE_ARG(name),
                changes->configs_count, changes->configs_count == 1 ? "" : "s");

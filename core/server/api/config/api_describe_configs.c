@@ -13,6 +13,7 @@
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/security/authorize.h"
 #include "core/server/api/api.h"
 #include "core/server/api/config/config_resource.h"
@@ -85,6 +86,13 @@ static void add_synonyms(struct describing *d, const struct config_answer *a, bo
     }
 }
 
+// A default of the cluster also reaches the nodes that have the other role.
+static bool is_set_in_vain(const struct describing *d, const struct config_key *k, enum config_source source)
+{
+    return (source == CONFIG_SOURCE_FILE || source == CONFIG_SOURCE_DYNAMIC_BROKER) &&
+           config_is_for_other_role(k, d->config->is_broker, d->config->is_controller);
+}
+
 static void add_key(struct describing *d, const struct config_chain *chain, const struct config_key *k,
                     struct slice name, described_resource *to)
 {
@@ -103,6 +111,8 @@ static void add_key(struct describing *d, const struct config_chain *chain, cons
     if (d->in->include_synonyms)
         add_synonyms(d, &a, sensitive, out);
     out->documentation = d->in->include_documentation ? slice_str(config_documentation(k)) : SLICE_NULL;
+    if (is_set_in_vain(d, k, a.source))
+        kp_tag_add(&out->unknown_tags, KP_TAG_NO_EFFECT, slice_str(config_role_advice(k)), &d->rq->arena);
     if (k->flags & CONFIG_INTERNAL && a.source == CONFIG_SOURCE_DEFAULT)
         to->configs_count--; // shown only where it is set
 }

@@ -91,6 +91,9 @@ spec:
             - {name: KAFKA_LISTENERS, value: "{{ $protocol }}://:9092,EXTERNAL://:9094"}
             {{- end }}
             - {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: {{ quote $advertised }}}
+            {{- with and (not $broker) (dig "initialMode" "" ($.Values.autopilot | default dict)) }}
+            - {name: KRAFT_AUTOPILOT_INITIAL_MODE, value: {{ . }}}
+            {{- end }}
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           ports:
             - {name: http, containerPort: 9404}
