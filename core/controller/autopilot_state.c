@@ -38,6 +38,11 @@ bool autopilot_engaged(const struct image *img)
            release_cluster_can(img, CAPABILITY_AUTOPILOT, NULL);
 }
 
+bool autopilot_keeps_notes(const struct image *img)
+{
+    return autopilot_mode(img) != AUTOPILOT_ADVISE || autopilot_number(img, "since") >= 0;
+}
+
 // An older node would lose unclean epochs. Operators pause the cleanup while they doubt the metadata.
 bool autopilot_knows_elections(const struct image *img)
 {

@@ -3,7 +3,8 @@
 //
 //   autopilot            mode = its name; absent means advise
 //                        paused = true
-//                        since = wall clock from which unclean epochs are complete; absent: they are not
+//                        since = for controllers of 0.3.0, the wall clock from which unclean epochs are
+//                        complete
 //   autopilot.pinned     TOPIC_ID = true
 //   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
 //   autopilot.voters     NODE_ID = the intended number of voters, while that voter is being replaced;
@@ -49,6 +50,8 @@ enum autopilot_mode autopilot_mode(const struct image *img);
 bool autopilot_paused(const struct image *img);
 // Whether it may heal: the mode allows it, it is not paused, and the upgrade gate is open.
 bool autopilot_engaged(const struct image *img);
+// Whether unclean epochs and deleted topics are noted. Where it never ran, the records stay as Kafka's.
+bool autopilot_keeps_notes(const struct image *img);
 // Whether `since` may stand.
 bool autopilot_knows_elections(const struct image *img);
 bool autopilot_pinned(const struct image *img, struct uuid topic);

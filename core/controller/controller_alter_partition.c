@@ -156,7 +156,8 @@ static void alter(struct controller *c, broker_id leader, const struct image_top
     if (err != KE_NONE)
         return;
     if (is_hand_over(p, in, &isr)) {
-        partition_change__add_record(c, t, in->partition_index, records)->leader = isr.ids[0];
+        partition_change__set_leader(c, partition_change__add_record(c, t, in->partition_index, records),
+                                     isr.ids[0]);
         out->error_code = KE_NEW_LEADER_ELECTED;
         return;
     }

@@ -46,7 +46,7 @@ leader_epoch mirrors__next_epoch(struct controller *c, const struct image_topic 
 {
     const struct image_partition *p = topic_partition(t, index);
     if (p->leader != LEADER_NONE)
-        partition_change__add_record(c, t, index, records)->leader = p->leader;
+        partition_change__set_leader(c, partition_change__add_record(c, t, index, records), p->leader);
     return p->epoch + 1;
 }
 

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // CreateTopics and DeleteTopics.
 #include "core/config/normalize.h"
+#include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/deleted_topics.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
@@ -407,6 +409,8 @@ void controller_delete_topics(struct controller *c, const struct kp_delete_topic
         result->error_code = (int16_t)no.code;
         result->error_message = no.text;
     }
+    if (autopilot_keeps_notes(c->image))
+        deleted_topics_note(c, records);
     out->throttle_time_ms = c->mutations.throttle_ms;
     hmap_fini(&mentions.ids);
     hmap_fini(&mentions.names);

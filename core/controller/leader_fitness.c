@@ -128,6 +128,7 @@ void leader_fitness_hand_over(struct controller *c, broker_id id, struct record_
     while (records->count < CONTROLLER_RECORDS_MAX && image_walk_next(c->image, IMAGE_SET_LEADER, id, &w)) {
         broker_id successor = find_successor(c, &w);
         if (successor != LEADER_NONE)
-            partition_change__add_record(c, w.topic, w.index, records)->leader = successor;
+            partition_change__set_leader(c, partition_change__add_record(c, w.topic, w.index, records),
+                                         successor);
     }
 }

@@ -430,6 +430,18 @@ struct kp_partition_change_record *partition_change__add_record(struct controlle
     return &m->body.partition_change;
 }
 
+// An older broker does not tell of all that it has lost.
+void partition_change__set_leader(struct controller *c, struct kp_partition_change_record *r,
+                                  broker_id leader)
+{
+    r->leader = leader;
+    if (leader == LEADER_NO_CHANGE || !autopilot_keeps_notes(c->image))
+        return;
+    const struct image_broker *b = image_broker(c->image, leader);
+    if (!b || release_broker_can(b, CAPABILITY_AUTOPILOT))
+        kp_tag_add_flag(&r->unknown_tags, KP_TAG_VOUCHED, c->arena);
+}
+
 bool partition_change__finish(struct partition_change *b, struct record_list *records)
 {
     uint32_t before = records->count;
@@ -437,14 +449,13 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
     populate_elr(b);
     broker_id leader = try_election(b, records);
     struct kp_partition_change_record *r = partition_change__add_record(b->c, b->topic, b->index, records);
-    r->leader = leader;
     bool bump = lost_a_replica(b) || (b->zk_epoch_bump && lost_an_isr_member(b) && b->isr_count > 0);
     // A new leader epoch would void the marks of lost logs.
-    if (r->leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))
-        r->leader = b->p->leader;
+    if (leader == LEADER_NO_CHANGE && bump && !log_marks_exist(b->c->image, b->topic, b->index))
+        leader = b->p->leader;
+    partition_change__set_leader(b->c, r, leader);
     write_lists(b, r);
-    if (may_lack_records(b, r->leader) &&
-        (autopilot_mode(b->c->image) != AUTOPILOT_ADVISE || autopilot_number(b->c->image, "since") >= 0))
+    if (may_lack_records(b, r->leader) && autopilot_keeps_notes(b->c->image))
         unclean_epoch_add(&r->unknown_tags, b->p->epoch + (r->leader != LEADER_NO_CHANGE), b->c->arena);
     bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||
                    r->adding_replicas || r->eligible_leader_replicas || r->last_known_elr || r->directories ||

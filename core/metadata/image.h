@@ -113,6 +113,8 @@ struct image_partition {
     int32_t partition_epoch; // raised by every change; the token of AlterPartition
     // The last leader epoch whose leader may have lacked committed records; -1: none is known.
     leader_epoch unclean_epoch;
+    // That says nothing of elections up to this epoch, which another release may have held.
+    leader_epoch vouched_after;
     uint16_t replicas_count; // > 0
     uint16_t isr_count;      // may be 0 (with ELR)
     uint16_t removing_count; // replicas that a reassignment takes away

@@ -123,6 +123,7 @@ struct partition_draft {
     leader_epoch epoch;         // "
     int32_t partition_epoch;    // "
     leader_epoch unclean_epoch; // "
+    leader_epoch vouched_after; // "
     int8_t recovery;            // "
     enum partition_dirs dirs;   // where `directories` is NULL
 };

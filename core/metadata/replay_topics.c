@@ -104,6 +104,7 @@ int replay__partition(struct image *img, const struct kp_partition_record *r, in
         .epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
         .unclean_epoch = unclean_epoch_of(&r->unknown_tags, -1),
+        .vouched_after = vouched_after_of(&r->unknown_tags, r->leader_epoch),
         .recovery = r->leader_recovery_state,
         .dirs = PARTITION_DIRS_MIGRATING,
     };
@@ -134,6 +135,7 @@ static void draft_of(const struct image_partition *p, struct partition_draft *d)
         .epoch = p->epoch,
         .partition_epoch = p->partition_epoch,
         .unclean_epoch = p->unclean_epoch,
+        .vouched_after = p->vouched_after,
         .recovery = p->recovery,
         .dirs = (enum partition_dirs)p->dirs,
     };
@@ -183,6 +185,8 @@ int replay__change_partition(struct image *img, const struct kp_partition_change
     if (r->leader != LEADER_NO_CHANGE) {
         d.leader = r->leader;
         d.epoch++;
+        if (!kp_tag_has(&r->unknown_tags, KP_TAG_VOUCHED))
+            d.vouched_after = d.epoch;
     }
     if (r->leader_recovery_state != -1)
         d.recovery = r->leader_recovery_state;

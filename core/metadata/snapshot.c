@@ -306,6 +306,7 @@ static bool next_topic(struct image_snapshot *s, struct arena *arena, struct met
         const struct image_partition *p = imap_next(&t->partitions, (uint64_t)(s->inner - 1), &index);
         if (p) {
             metadata_record_init(out, METADATA_PARTITION, s->mv->partition);
+            vouched_after_add(&out->body.partition.unknown_tags, p->vouched_after, p->epoch, arena);
             image_partition_record(t, (partition_id)index, s->mv->partition, arena, &out->body.partition);
             s->inner = (int64_t)index + 2;
             return true;

@@ -8,6 +8,10 @@
 #include "storage/log/cutoff.h"
 #include "storage/log/log_dir.h"
 
+// A stray whose id begins with these digits is left to the operator: it was copied in, or the metadata is in
+// doubt.
+#define STRAY_KEPT_PREFIX "00000000"
+
 struct aside_item {
     char *name;               // relative to the log directory: "TOPIC-N/FILE" or "TOPIC-N.ID-stray"
     enum aside_reason reason; // why
@@ -28,6 +32,12 @@ void aside_list_fini(struct aside_list *list);
 // The item of exactly this name; NULL if there is none. Only listed items can be removed.
 struct aside_item *aside_list_find(const struct aside_list *list, struct slice name);
 int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg);
+
+bool log_aside_is_kept(const struct aside_item *stray);
+// The leader epoch of a stray's last batch, and the offset after it. ERR_NOTFOUND: it has no records.
+// ERR_CORRUPT and ERR_AGAIN: its last segment does not end with a good batch.
+int log_aside_find_end(struct log_dir *d, const struct aside_item *stray, leader_epoch *epoch,
+                       log_offset *end);
 
 // Removes evictable files of `list` until it has freed `bytes`: by reason, and the oldest first. Reasons
 // after `last` are left alone. Returns the bytes freed.

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
+#include "storage/log/log_aside.h"
 #include "storage/log/log_tiered.h"
 #include "storage/log/log_impl.h"
 #include "storage/format/partition_metadata.h"
@@ -226,8 +227,8 @@ int plog__set_directory_aside(const struct partition_log *log, const char *reaso
     (void)snprintf(name, sizeof name, "%s-%d", log->topic, (int)log->partition);
     uint64_t number = bytes_load_be64(log->topic_id.b + 8); // storage draws no random numbers
     do {
-        (void)snprintf(hex, sizeof hex, "%016llx%016llx",
-                       (unsigned long long)bytes_load_be64(log->topic_id.b), (unsigned long long)number++);
+        (void)snprintf(hex, sizeof hex, STRAY_KEPT_PREFIX "%08x%016llx",
+                       (unsigned)bytes_load_be32(log->topic_id.b), (unsigned long long)number++);
         (void)retired_name(stray, log->topic, log->partition, hex, LOG_DIR_STRAY);
         log_dir__path(d, stray, path);
     } while (d->fs->ops->stat(d->fs, path, &st) == 0);

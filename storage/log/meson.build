@@ -46,6 +46,7 @@ storage_sources += files(
   'log_salvage.c',
   'log_side_file.c',
   'log_state.c',
+  'log_stray.c',
   'log_sync_point.c',
   'log_synced.c',
   'log_tiered.c',

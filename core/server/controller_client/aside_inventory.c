@@ -18,25 +18,26 @@
 struct stray_scan {
     struct vfs *fs;
     const char *folder;
-    time_ms written; // of the newest segment with records, which a restart does not touch; -1 none
+    bool has_records, has_cutoff;
 };
 
-// Fails for a cutoff file that may hold the only copy of its records.
 static int scan_file(void *data, const char *name, bool is_dir)
 {
     struct stray_scan *s = data;
     struct cutoff_name cutoff;
     const char *suffix = strrchr(name, '.');
-    if (cutoff_name_parse(name, &cutoff))
-        return cutoff.reason >= ASIDE_COMMITTED ? ERR_EXISTS : 0;
+    if (cutoff_name_parse(name, &cutoff)) {
+        s->has_cutoff = s->has_cutoff || cutoff.reason >= ASIDE_COMMITTED;
+        return 0;
+    }
     if (!suffix || strcmp(suffix, ".log") != 0)
         return 0;
     struct vfs_stat file;
     char *path = path_join(s->folder, name);
     int err = s->fs->ops->stat(s->fs, path, &file);
     mem_free(path);
-    if (err == 0 && file.size > 0 && file.mtime > s->written)
-        s->written = file.mtime;
+    if (err == 0 && file.size > 0)
+        s->has_records = true;
     return err;
 }
 
@@ -64,14 +65,14 @@ static bool identify(struct log_dir *dir, struct aside_item *item, struct stray_
     char topic[TOPIC_BYTES], *folder = path_join(log_dir_path(dir), item->name);
     enum log_dir_kind kind;
     struct errmsg why;
-    struct stray_scan scan = {fs, folder, -1};
+    struct stray_scan scan = {.fs = fs, .folder = folder};
     *out = (struct stray_log){.item = item};
     bool known = log_dir_parse_name(item->name, topic, &out->described.partition_index, &kind) &&
                  partition_metadata_read(fs, folder, &out->described.topic_id, &why) == 0 &&
                  fs->ops->list(fs, folder, scan_file, &scan) == 0;
-    out->described.written_ms = scan.written >= 0 ? scan.written : item->time;
+    out->has_cutoff = scan.has_cutoff;
     if (known)
-        out->described.leader_epoch = scan.written >= 0 ? last_epoch(fs, folder) : INT32_MAX;
+        out->described.leader_epoch = scan.has_records ? last_epoch(fs, folder) : INT32_MAX;
     mem_free(folder);
     return known;
 }
@@ -90,7 +91,7 @@ void aside_inventory_refresh(struct aside_inventory *inv, struct replica_manager
     inv->committed_bytes = committed;
     inv->strays = mem_calloc(inv->list.count + 1, sizeof *inv->strays);
     for (size_t i = 0; i < inv->list.count; i++)
-        if (inv->list.items[i].reason == ASIDE_STRAY &&
+        if (inv->list.items[i].reason == ASIDE_STRAY && !log_aside_is_kept(&inv->list.items[i]) &&
             identify(replica_manager_dir(m, dir), &inv->list.items[i], &inv->strays[inv->strays_count]))
             inv->strays_count++;
 }
@@ -100,6 +101,14 @@ void aside_inventory_fini(struct aside_inventory *inv)
     aside_list_fini(&inv->list);
     mem_free(inv->strays);
     *inv = (struct aside_inventory){0};
+}
+
+bool aside_inventory_read_end(struct stray_log *s, struct log_dir *dir)
+{
+    if (!s->was_read && log_aside_find_end(dir, s->item, &s->last_epoch, &s->end) != 0)
+        s->last_epoch = -1;
+    s->was_read = true;
+    return s->last_epoch >= 0;
 }
 
 bool aside_inventory_cutoff_of(const struct aside_item *item, const struct image *image, struct uuid *topic,

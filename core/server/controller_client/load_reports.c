@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // ReportLoad on the broker. A round is a job that measures, the request, and a job that obeys the response.
+// If that asks to compare strays, a request to their leaders and a job that deletes follow.
 //
 // The controller says when the next round is due. Failures:
 //  - no controller answers, or it does not serve the API: the next round tries again;
@@ -7,11 +8,13 @@
 #include "core/server/controller_client/load_reports.h"
 
 #include "core/base/mem.h"
+#include "core/controller/deleted_topics.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/report_load_response.h"
 #include "core/recovery/generation.h"
 #include "core/server/controller_client/aside_inventory.h"
 #include "core/server/controller_client/controller_channel.h"
+#include "core/server/controller_client/stray_comparison.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_manager.h"
@@ -29,7 +32,7 @@ typedef struct kp_report_load_request_replica replica_report;
 // Where a stray of the report is.
 struct stray_place {
     unsigned dir;
-    struct aside_item *item;
+    struct stray_log *log;
 };
 
 struct load_reports {
@@ -51,7 +54,10 @@ struct load_reports {
     int32_t replicas_room;             // of `out.replicas`
     unsigned *dirs;                    // for each of `out.dirs`, its index in log.dirs
     struct stray_place *strays;        // for each of `out.strays`
-    struct kp_report_load_response in; // only the deletions and transfers
+    struct kp_report_load_response in; // only the deletions, comparisons and transfers
+    struct stray_comparison comparison;
+    struct stray_question *questions;
+    int32_t questions_count;
 };
 
 // ---- measuring ----
@@ -108,6 +114,15 @@ static void measure_replica(void *data, struct partition *p)
                                                                 .damaged = usage.damaged};
 }
 
+static bool may_go(const struct stray_log *s, const struct image *image)
+{
+    if (!image_topic(image, s->described.topic_id))
+        return deleted_topics_have(image, s->described.topic_id);
+    // A stray may hold what the recovery of a quorum has dropped, under epochs that were given out again.
+    return !s->has_cutoff && generation_of(image) == 0 &&
+           image_partition(image, s->described.topic_id, s->described.partition_index);
+}
+
 static void describe_aside(struct load_reports *r, unsigned dir, const struct image *image)
 {
     struct aside_inventory *inv = &r->asides[dir];
@@ -120,17 +135,15 @@ static void describe_aside(struct load_reports *r, unsigned dir, const struct im
         for (replica_report *p = r->out.replicas; p < r->out.replicas + r->out.replicas_count; p++)
             p->has_cutoff = p->has_cutoff || (p->partition_index == index && uuid_equal(p->topic_id, topic));
     }
-    if (generation_of(image) != 0) // a stray may hold what the recovery of a quorum has dropped
-        return;
     for (size_t i = 0; i < inv->strays_count && r->out.strays_count < STRAYS_MAX; i++) {
-        const struct stray_log *s = &inv->strays[i];
-        if (s->item->removed || !image_partition(image, s->described.topic_id, s->described.partition_index))
+        struct stray_log *s = &inv->strays[i];
+        if (s->item->removed || !may_go(s, image))
             continue;
         if (!r->strays) {
             r->strays = arena_alloc(&r->arena, STRAYS_MAX * sizeof *r->strays);
             r->out.strays = arena_alloc(&r->arena, STRAYS_MAX * sizeof *r->out.strays);
         }
-        r->strays[r->out.strays_count] = (struct stray_place){dir, s->item};
+        r->strays[r->out.strays_count] = (struct stray_place){dir, s};
         r->out.strays[r->out.strays_count++] = s->described;
     }
 }
@@ -168,15 +181,16 @@ static void delete_stray(struct load_reports *r, struct stray_place place)
 {
     struct replica_manager *m = r->broker->replicas;
     struct errmsg why = {""};
-    if (place.item->removed || !replica_manager_dir_is_online(m, place.dir))
+    if (place.log->item->removed || !replica_manager_dir_is_online(m, place.dir))
         return;
-    if (log_aside_remove(replica_manager_dir(m, place.dir), place.item, &why) == 0)
-        log_info(r->broker->log, "autopilot", "deleted the old copy of a replica that was replaced",
-                 "dir=%s name=%s bytes=%llu", replica_manager_dir_path(m, place.dir), place.item->name,
-                 (unsigned long long)place.item->bytes);
+    if (log_aside_remove(replica_manager_dir(m, place.dir), place.log->item, &why) == 0)
+        log_info(r->broker->log, "autopilot",
+                 "deleted the old copy of a replica that was replaced or deleted",
+                 "dir=%s name=%s bytes=%llu", replica_manager_dir_path(m, place.dir), place.log->item->name,
+                 (unsigned long long)place.log->item->bytes);
     else
         log_warn(r->broker->log, "autopilot", "cannot delete the old copy of a replica", "name=%s reason=%s",
-                 place.item->name, why.text);
+                 place.log->item->name, why.text);
     replica_aside_changed(m);
     r->asides[place.dir].stray_bytes = -1; // a new stray of the same size must not go unnoticed
 }
@@ -192,6 +206,35 @@ static void transfer(struct load_reports *r, const struct kp_report_load_respons
     partition_unref(p);
 }
 
+static void prepare_question(struct load_reports *r, const struct kp_report_load_response_comparison *c,
+                             const struct image *image)
+{
+    if (c->stray < 0 || c->stray >= r->out.strays_count)
+        return;
+    struct replica_manager *m = r->broker->replicas;
+    struct stray_place place = r->strays[c->stray];
+    const struct image_topic *t = image_topic(image, r->out.strays[c->stray].topic_id);
+    if (!t || !replica_manager_dir_is_online(m, place.dir) ||
+        !aside_inventory_read_end(place.log, replica_manager_dir(m, place.dir)))
+        return;
+    r->questions[r->questions_count++] =
+        (struct stray_question){.stray = c->stray,
+                                .topic = arena_dup_slice(&r->arena, topic_name(t)),
+                                .partition = place.log->described.partition_index,
+                                .leader = c->leader,
+                                .current_epoch = c->leader_epoch,
+                                .last_epoch = place.log->last_epoch,
+                                .end = place.log->end};
+}
+
+static void delete_held_strays(struct node_job *job)
+{
+    struct load_reports *r = LIST_ENTRY(job, struct load_reports, job);
+    for (int32_t i = 0; i < r->questions_count; i++)
+        if (r->questions[i].held)
+            delete_stray(r, r->strays[r->questions[i].stray]);
+}
+
 static void obey(struct node_job *job)
 {
     struct load_reports *r = LIST_ENTRY(job, struct load_reports, job);
@@ -200,6 +243,12 @@ static void obey(struct node_job *job)
     for (int32_t i = 0; i < r->in.deletions_count; i++)
         if (r->in.deletions[i] >= 0 && r->in.deletions[i] < r->out.strays_count)
             delete_stray(r, r->strays[r->in.deletions[i]]);
+    const struct image *image = broker_image(r->broker);
+    r->questions = arena_alloc(&r->arena, ((size_t)r->in.comparisons_count + 1) * sizeof *r->questions);
+    r->questions_count = 0;
+    for (int32_t i = 0; i < r->in.comparisons_count; i++)
+        prepare_question(r, &r->in.comparisons[i], image);
+    image_unref(image);
 }
 
 // ---- rounds ----
@@ -213,6 +262,22 @@ static void end_round(struct node_job *job)
         node_timer_start(r->loop, &r->timer, r->interval_ms);
 }
 
+static void compared(struct stray_comparison *c)
+{
+    struct load_reports *r = LIST_ENTRY(c, struct load_reports, comparison);
+    r->job = (struct node_job){.work = delete_held_strays, .done = end_round, .loop = r->loop};
+    node_pool_run(r->broker->pool_stats, &r->job);
+}
+
+static void obeyed(struct node_job *job)
+{
+    struct load_reports *r = LIST_ENTRY(job, struct load_reports, job);
+    if (r->questions_count > 0 && !r->stopped)
+        stray_comparison_start(&r->comparison, r->questions, r->questions_count, &r->arena);
+    else
+        end_round(job);
+}
+
 static void take_response(struct load_reports *r, const struct kp_report_load_response *in)
 {
     r->interval_ms = in->interval_ms > INTERVAL_MS_MIN ? (uint32_t)in->interval_ms : INTERVAL_MS_MIN;
@@ -223,6 +288,11 @@ static void take_response(struct load_reports *r, const struct kp_report_load_re
     if (in->deletions_count > 0)
         r->in.deletions =
             arena_dup(&r->arena, in->deletions, (size_t)in->deletions_count * sizeof *in->deletions);
+    if (in->comparisons_count > 0) {
+        r->in.comparisons_count = in->comparisons_count;
+        r->in.comparisons =
+            arena_dup(&r->arena, in->comparisons, (size_t)in->comparisons_count * sizeof *in->comparisons);
+    }
     if (in->transfers_count > 0)
         r->in.transfers =
             arena_dup(&r->arena, in->transfers, (size_t)in->transfers_count * sizeof *in->transfers);
@@ -238,8 +308,8 @@ static enum channel_verdict answer(struct channel_request *request, int err, con
     bool taken = in && in->error_code == KE_NONE && !r->stopped;
     if (taken)
         take_response(r, in);
-    r->job = (struct node_job){.work = obey, .done = end_round, .loop = r->loop};
-    if (taken && (in->deletions_count > 0 || in->transfers_count > 0))
+    r->job = (struct node_job){.work = obey, .done = obeyed, .loop = r->loop};
+    if (taken && (in->deletions_count > 0 || in->comparisons_count > 0 || in->transfers_count > 0))
         node_pool_run(r->broker->pool_stats, &r->job);
     else
         end_round(&r->job);
@@ -283,11 +353,13 @@ struct load_reports *load_reports_start(struct broker *b, struct node_loop *loop
                                .loop = loop,
                                .ch = ch,
                                .timer.fire = start_round,
+                               .comparison.done = compared,
                                .interval_ms = INTERVAL_MS,
                                .sampled = node_clock(b->node),
                                .asides = mem_calloc(b->settings.log_dirs_count, sizeof *r->asides),
                                .dirs_count = b->settings.log_dirs_count};
     arena_init(&r->arena);
+    stray_comparison_init(&r->comparison, b, loop);
     node_timer_start(loop, &r->timer, START_POLL_MS);
     return r;
 }
@@ -296,6 +368,7 @@ void load_reports_stop(struct load_reports *r)
 {
     r->stopped = true;
     node_timer_stop(r->loop, &r->timer);
+    stray_comparison_close(&r->comparison);
 }
 
 void load_reports_free(struct load_reports *r)

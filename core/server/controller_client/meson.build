@@ -17,6 +17,7 @@ server_sources += files(
   'metadata_follower_snapshot.c',
   'metadata_history.c',
   'producer_ids.c',
+  'stray_comparison.c',
   'term_probe.c',
   'voter_directory.c',
   'voter_survey.c',

@@ -23,6 +23,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/topic_needs.h"
+#include "storage/log/log_aside.h"
 #include "core/server/scheduler/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_tiered.h"
@@ -156,11 +157,20 @@ static struct partition_log *new_log(struct replica_manager *m, unsigned dir, co
     return log;
 }
 
+static bool accepts_older_metadata(const struct replica_manager *m)
+{
+    return config_resolve_bool(&(struct config_chain){.file = m->env->settings->config}, CONFIG_KIND_BROKER,
+                               "kraft.metadata.accept.older");
+}
+
 // Puts a log that nobody claims aside.
 static void keep_aside(struct replica_manager *m, struct stored_log *s)
 {
     char hex[33];
     replica_random_hex(m, hex);
+    if (plog_adoption(s->log).kind == PLOG_COPIED_IN || accepts_older_metadata(m)) {
+        memcpy(hex, STRAY_KEPT_PREFIX, sizeof STRAY_KEPT_PREFIX - 1);
+    }
     (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
     (void)plog_set_stray(s->log, hex, NULL);
     replica_aside_changed(m);
@@ -337,12 +347,6 @@ static void set_apart(const struct image *image, struct partition *p)
     }
     bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end && !is_restored;
     partition_set_apart(p, apart ? r.id : 0, is_earlier);
-}
-
-static bool accepts_older_metadata(const struct replica_manager *m)
-{
-    return config_resolve_bool(&(struct config_chain){.file = m->env->settings->config}, CONFIG_KIND_BROKER,
-                               "kraft.metadata.accept.older");
 }
 
 // NULL: the walk was abandoned.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot's decisions at their default times, with the real plan runner.
 #include "core/config/tier_config.h"
+#include "core/controller/deleted_topics.h"
+#include "core/controller/losses.h"
 #include "core/controller/lost_logs.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
@@ -652,30 +654,37 @@ static void small_new_topics_are_not_led_by_a_busy_broker(void **state)
 
 // ---- reports ----
 
-static int deletions(struct flight *f, leader_epoch epoch, int64_t written_ms)
+enum fate { STAYS, GOES, GOES_IF_HELD };
+
+static enum fate fate_in(struct flight *f, struct uuid topic, leader_epoch epoch)
 {
     struct kp_report_load_request in = flight_report(f, 1);
-    struct kp_report_load_request_stray stray = {
-        .topic_id = topic_id(flight_topic(f)), .leader_epoch = epoch, .written_ms = written_ms};
+    struct kp_report_load_request_stray stray = {.topic_id = topic, .leader_epoch = epoch};
     in.strays = &stray;
     in.strays_count = 1;
-    return flight_send(f, in).deletions_count;
+    struct kp_report_load_response out = flight_send(f, in);
+    if (out.comparisons_count > 0)
+        return GOES_IF_HELD;
+    return out.deletions_count > 0 ? GOES : STAYS;
+}
+
+static enum fate fate(struct flight *f, leader_epoch epoch)
+{
+    return fate_in(f, topic_id(flight_topic(f)), epoch);
 }
 
 static void an_old_copy_goes_only_when_its_partition_is_whole(void **state)
 {
     struct flight *f = *state;
-    f->k.c.wall = 500;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
     fly(f, 10);
-    assert_int_equal(deletions(f, 0, 500), 1);
-    assert_int_equal(deletions(f, 0, 499), 0);
-    assert_int_equal(deletions(f, 1, 500), 0);
+    assert_int_equal(fate(f, 0), GOES);
+    assert_int_equal(fate(f, 1), STAYS);
     f->parts[0].damaged = true;
-    assert_int_equal(deletions(f, 0, 500), 0);
+    assert_int_equal(fate(f, 0), STAYS);
     f->parts[0].damaged = false;
     cluster_gone(&f->k, 2);
-    assert_int_equal(deletions(f, 0, 500), 0);
+    assert_int_equal(fate(f, 0), STAYS);
 }
 
 // The batch of the election is all that the next controller gets.
@@ -693,8 +702,8 @@ static void an_old_copy_outlives_an_unclean_election(void **state)
     flight_revive(f, 2);
     flight_revive(f, 3);
     fly(f, MINUTE);
-    assert_int_equal(deletions(f, unclean - 1, 0), 0);
-    assert_int_equal(deletions(f, unclean, 0), 1);
+    assert_int_equal(fate(f, unclean - 1), STAYS);
+    assert_int_equal(fate(f, unclean), GOES);
 }
 
 static void clean_elections_keep_no_old_copy(void **state)
@@ -706,7 +715,7 @@ static void clean_elections_keep_no_old_copy(void **state)
     for (broker_id id = 1; id <= 3; id++)
         flight_revive(f, id);
     fly(f, MINUTE);
-    assert_int_equal(deletions(f, 0, 0), 1);
+    assert_int_equal(fate(f, 0), GOES);
 }
 
 static void an_old_copy_outlives_the_election_of_a_last_member_that_crashed(void **state)
@@ -722,8 +731,8 @@ static void an_old_copy_outlives_the_election_of_a_last_member_that_crashed(void
     leader_epoch unclean = cluster_part(&f->k, "t", 0)->epoch;
     flight_revive(f, 2);
     fly(f, MINUTE);
-    assert_int_equal(deletions(f, unclean - 1, 0), 0);
-    assert_int_equal(deletions(f, unclean, 0), 1);
+    assert_int_equal(fate(f, unclean - 1), STAYS);
+    assert_int_equal(fate(f, unclean), GOES);
 }
 
 // Its broker may have come back with an empty disk.
@@ -737,36 +746,71 @@ static void an_old_copy_outlives_a_time_with_a_single_replica(void **state)
     assert_int_equal(reassign(&f->k, "t", ON(1, 2), true), KE_NONE);
     flight_join_isr(f, 0, 2);
     fly(f, 20);
-    assert_int_equal(deletions(f, 0, 0), 0);
-    assert_int_equal(deletions(f, cluster_part(&f->k, "t", 0)->epoch, 0), 1);
+    assert_int_equal(fate(f, 0), GOES_IF_HELD);
+    assert_int_equal(fate(f, cluster_part(&f->k, "t", 0)->epoch), GOES);
 }
 
-static void an_old_copy_outlives_a_time_with_an_older_node(void **state)
+static void an_old_copy_is_compared_after_an_election_by_another_release(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    (void)cluster_op(&f->k);
+    struct kp_partition_change_record *r =
+        &record_list_add(&f->k.records, METADATA_PARTITION_CHANGE, 0)->body.partition_change;
+    r->topic_id = topic_id(flight_topic(f));
+    r->partition_id = 0;
+    r->leader = 2;
+    cluster_commit(&f->k);
+    cluster_gone(&f->k, 2);
+    flight_revive(f, 2);
+    fly(f, MINUTE);
+    assert_int_equal(fate(f, 0), GOES_IF_HELD);
+    assert_int_equal(fate(f, 1), GOES);
+}
+
+static void an_old_copy_outlives_a_gap_until_the_loss_is_confirmed(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    fly(f, 10);
+    struct record_loss loss = {
+        .topic_id = topic_id(flight_topic(f)), .cause = SLICE_LIT(LOSS_GIVEN_UP), .to = 5};
+    loss_store(&f->k.records, cluster_op(&f->k)->image, loss);
+    cluster_commit(&f->k);
+    assert_int_equal(fate(f, 0), STAYS);
+    (void)cluster_op(&f->k);
+    loss_delete(&f->k.records, &loss);
+    cluster_commit(&f->k);
+    assert_int_equal(fate(f, 0), GOES);
+}
+
+static void no_old_copy_goes_beside_an_older_node(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
     register_older_broker(f, 4);
     fly(f, 20);
+    assert_int_equal(fate(f, 0), STAYS);
     flight_add_broker(f, 4, 0);
     fly(f, 20);
-    assert_int_equal(deletions(f, 0, 20000), 0);
-    assert_int_equal(deletions(f, 0, 40000), 1);
+    assert_int_equal(fate(f, 0), GOES);
 }
 
-static void an_old_copy_outlives_an_upgrade_that_ends_before_the_first_decision(void **state)
+// A controller of 0.3.0 goes by it after a rollback.
+static void the_time_of_known_elections_restarts_with_an_upgrade(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
     register_older_broker(f, 4);
     controller_activate(cluster_op(&f->k), NULL, 0, &f->k.records);
     cluster_commit(&f->k);
+    assert_int_equal(autopilot_number(f->k.img, "since"), -1);
     flight_add_broker(f, 4, 0);
     fly(f, 20);
-    assert_int_equal(deletions(f, 0, 0), 0);
-    assert_int_equal(deletions(f, 0, 20000), 1);
+    assert_in_range(autopilot_number(f->k.img, "since"), 1, 20000);
 }
 
-static void an_old_copy_outlives_a_pause_of_the_cleanup(void **state)
+static void no_old_copy_goes_while_the_cleanup_is_paused(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
@@ -776,11 +820,42 @@ static void an_old_copy_outlives_a_pause_of_the_cleanup(void **state)
         config_record_add(&f->k.records, CONFIG_RESOURCE_BROKER, SLICE_LIT(""), SLICE_LIT(CLEANUP_PAUSED_KEY),
                           paused ? SLICE_LIT("true") : SLICE_NULL);
         cluster_commit(&f->k);
-        assert_int_equal(deletions(f, 0, 10000), 0);
         fly(f, 10);
+        assert_int_equal(fate(f, 0), paused ? STAYS : GOES);
     }
-    assert_int_equal(deletions(f, 0, 10000), 0);
-    assert_int_equal(deletions(f, 0, 30000), 1);
+}
+
+static struct uuid id_in_first_section(int number)
+{
+    return (struct uuid){.b = {1, (uint8_t)(number >> 8), (uint8_t)number}};
+}
+
+// Commits only the notes, because these topics never existed.
+static void note_deleted(struct flight *f, int first, int count)
+{
+    struct controller *c = cluster_op(&f->k);
+    struct record_list records;
+    record_list_init(&records, c->arena);
+    for (int i = first; i < first + count; i++)
+        record_list_add(&records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id =
+            id_in_first_section(i);
+    deleted_topics_note(c, &records);
+    for (uint32_t i = (uint32_t)count; i < records.count; i++)
+        *record_list_add(&f->k.records, METADATA_CONFIG, 0) = records.items[i];
+    cluster_commit(&f->k);
+}
+
+static void only_old_copies_of_the_last_deleted_topics_go(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    assert_int_equal(fate_in(f, id_in_first_section(0), 0), STAYS);
+    note_deleted(f, 0, 2);
+    note_deleted(f, 2, DELETED_TOPICS_OF_SECTION - 2);
+    assert_int_equal(fate_in(f, id_in_first_section(0), 0), GOES);
+    note_deleted(f, DELETED_TOPICS_OF_SECTION, 2);
+    for (int i = 0; i < DELETED_TOPICS_OF_SECTION + 2; i++)
+        assert_int_equal(fate_in(f, id_in_first_section(i), 0), i < 2 ? STAYS : GOES);
 }
 
 static void a_report_out_of_range_is_refused(void **state)
@@ -844,9 +919,12 @@ TEST_GROUP("autopilot")
         flight_test(clean_elections_keep_no_old_copy),
         flight_test(an_old_copy_outlives_the_election_of_a_last_member_that_crashed),
         flight_test(an_old_copy_outlives_a_time_with_a_single_replica),
-        flight_test(an_old_copy_outlives_a_time_with_an_older_node),
-        flight_test(an_old_copy_outlives_an_upgrade_that_ends_before_the_first_decision),
-        flight_test(an_old_copy_outlives_a_pause_of_the_cleanup),
+        flight_test(an_old_copy_is_compared_after_an_election_by_another_release),
+        flight_test(an_old_copy_outlives_a_gap_until_the_loss_is_confirmed),
+        flight_test(no_old_copy_goes_beside_an_older_node),
+        flight_test(the_time_of_known_elections_restarts_with_an_upgrade),
+        flight_test(no_old_copy_goes_while_the_cleanup_is_paused),
+        flight_test(only_old_copies_of_the_last_deleted_topics_go),
         flight_test(a_report_out_of_range_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
