@@ -49,6 +49,21 @@ def test_logs_of_topics_that_were_deleted_meanwhile_go_but_a_backup_stays(cluste
     assert strays(away) == ['renewed', 'saved']
 
 
+def test_what_a_broker_sets_aside_while_it_accepts_older_metadata_stays(cluster):
+    brokers = replicated.start(cluster, brokers=2, extra=QUICK)
+    away = brokers[12]
+    for topic, doubted in ('doubted', 'true'), ('plain', 'false'):
+        brokers.create_topic(topic, [[11, 12]])
+        write(brokers, topic, 1)
+        away.stop()
+        admin(brokers[11], f'topics delete {topic} --yes')
+        away.extra = {**away.extra, 'kraft.metadata.accept.older': doubted}
+        away.write_config()
+        away.start()
+    kraft.wait_for('deletion of the other log', lambda: 'name=plain-0' in away.log_tail(1000))
+    assert strays(away) == ['doubted']
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(('commit', 'variable'), [(releases.THIRD_RELEASE, 'KRAFT_0_2_TOOLS'), (releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')])
 def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, commit, variable):

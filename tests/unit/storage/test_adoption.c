@@ -598,7 +598,7 @@ static void an_empty_segment_inside_another_is_removed(void **state)
 }
 
 // ---- what is set aside
-static const char STRAY_LOG[] = "/data/t-0.404142434445464748494a4b4c4d4e4f-stray/00000000000000000000.log";
+static const char STRAY_LOG[] = "/data/t-0.000000004041424348494a4b4c4d4e4f-stray/00000000000000000000.log";
 
 static void a_directory_of_another_topic_is_not_served(void **state)
 {

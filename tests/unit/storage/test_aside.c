@@ -236,6 +236,28 @@ static void only_what_is_set_aside_can_be_found_by_name(void **state)
     store_fini(&s);
 }
 
+static void a_stray_ends_with_its_last_batch_unless_that_segment_is_damaged(void **state)
+{
+    struct store s;
+    struct partition_log *log = three_segments(&s, 1);
+    leader_epoch written = plog_last_epoch(log);
+    assert_int_equal(plog_roll(log, s.now, NULL), 0); // an empty last segment
+    assert_int_equal(plog_set_stray(log, "0123", NULL), 0);
+    struct aside_item stray = {.name = (char[]){"t-0.0123-stray"}};
+    leader_epoch epoch = -1;
+    log_offset end = -1;
+    assert_false(log_aside_is_kept(&stray));
+    for (int with_index = 1; with_index >= 0; with_index--) {
+        assert_int_equal(log_aside_find_end(s.dir, &stray, &epoch, &end), 0);
+        assert_int_equal(end, RECORDS);
+        assert_int_equal(epoch, written);
+        put(&s, stray.name, "00000000000000000020.index", 3);
+    }
+    put(&s, stray.name, "00000000000000000030.log", 100);
+    assert_int_equal(log_aside_find_end(s.dir, &stray, &epoch, &end), ERR_CORRUPT);
+    store_fini(&s);
+}
+
 TEST_GROUP("aside")
 {
     const struct CMUnitTest tests[] = {
@@ -246,6 +268,7 @@ TEST_GROUP("aside")
         cmocka_unit_test(a_full_disk_evicts_older_files_or_else_drops_the_copy),
         cmocka_unit_test(eviction_goes_by_reason_and_age_and_spares_recovery_files_and_strays),
         cmocka_unit_test(only_what_is_set_aside_can_be_found_by_name),
+        cmocka_unit_test(a_stray_ends_with_its_last_batch_unless_that_segment_is_damaged),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
