@@ -72,6 +72,8 @@ struct vfs_ops {
     // writeback. ERR_UNSUPPORTED where it would not; sync each file instead. NULL if sync_fs is that
     // reliable.
     int (*sync_fs_since)(struct vfs_file *held);
+    // Stands for this run of the machine, within which `vfs_stat.fs` is unique. NULL or an error: not known.
+    int (*boot_id)(struct vfs *fs, uint64_t *out);
     int (*mkdir)(struct vfs *fs, const char *path); // ERR_EXISTS is an error
     // Takes all access to a directory from users outside its group. NULL where there are no permissions.
     int (*make_private)(struct vfs *fs, const char *path);

@@ -21,6 +21,7 @@
 #include <unistd.h>
 #include "core/base/assert.h"
 #include "core/base/cpu_yield.h"
+#include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "storage/vfs.h"
 #include "storage/vfs_memory.h"
@@ -388,6 +389,20 @@ static int posix_sync_fs_since(struct vfs_file *held)
     return syncfs(held->rope.fd) == 0 ? 0 : err_from_errno(errno);
 }
 
+static int posix_boot_id(struct vfs *fs, uint64_t *out)
+{
+    char text[64];
+    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_from_errno(errno);
+    ssize_t len = read(fd, text, sizeof text);
+    (void)close(fd);
+    if (len <= 0)
+        return ERR_UNSUPPORTED;
+    *out = hash_bytes(text, (size_t)len);
+    return 0;
+}
+
 static int posix_mkdir(struct vfs *fs, const char *path)
 {
     return mkdir(path, 0755) == 0 ? 0 : err_from_errno(errno);
@@ -520,6 +535,7 @@ static const struct vfs_ops posix_ops = {
     .sync_dir = posix_sync_dir,
     .sync_fs = posix_sync_fs,
     .sync_fs_since = posix_sync_fs_since,
+    .boot_id = posix_boot_id,
     .mkdir = posix_mkdir,
     .make_private = posix_make_private,
     .rename = posix_rename,

@@ -271,6 +271,12 @@ static int watch_space(struct vfs *fs, const char *path, uint64_t *free_bytes, u
     return leave(s, inner->ops->space(inner, path, free_bytes, total_bytes));
 }
 
+static int watch_boot_id(struct vfs *fs, uint64_t *out)
+{
+    struct vfs *inner = watch_of(fs)->inner;
+    return inner->ops->boot_id(inner, out);
+}
+
 static struct vfs_memory *watch_open_memory(struct vfs *fs, const char *name, size_t bytes_max)
 {
     struct vfs *inner = watch_of(fs)->inner;
@@ -304,7 +310,7 @@ static int watch_list(struct vfs *fs, const char *path, int (*each)(void *, cons
 }
 
 // ---- the watch --------------------------------------------------------------------------------------------
-_Static_assert(sizeof(struct vfs_ops) == 25 * sizeof(void *), "forward the new operation in watched_ops");
+_Static_assert(sizeof(struct vfs_ops) == 26 * sizeof(void *), "forward the new operation in watched_ops");
 
 static struct vfs_ops watched_ops(const struct vfs_ops *inner)
 {
@@ -325,6 +331,7 @@ static struct vfs_ops watched_ops(const struct vfs_ops *inner)
                             .sync_fs_since = inner->sync_fs_since ? watch_sync_fs_since : NULL,
                             .sync_dir = watch_sync_dir,
                             .sync_fs = watch_sync_fs,
+                            .boot_id = inner->boot_id ? watch_boot_id : NULL,
                             .mkdir = watch_mkdir,
                             .make_private = inner->make_private ? watch_make_private : NULL,
                             .rename = watch_rename,

@@ -8,7 +8,7 @@
 //   autopilot_apply     an operation of the controller that starts or withdraws moves
 //
 // The goals are tried in order, and the first that has moves makes the round. Nothing here is needed after a
-// failover: the plan is in the metadata log, and the new controller counts every time from zero.
+// failover: the plan, the absences and the notes are in the metadata log, and other times begin anew.
 #ifndef KRAFT_CONTROLLER_AUTOPILOT_H
 #define KRAFT_CONTROLLER_AUTOPILOT_H
 
@@ -21,8 +21,8 @@
 enum {
     AUTOPILOT_STALE = 3,   // 30 s: a report is too old, or a move's target is down
     AUTOPILOT_LEADERS = 3, // 30 s in sync, until a broker gets its leaders back
-    AUTOPILOT_RESTART = 6, // 1 min up, until a restart is over; also for a voter's old directory
-    AUTOPILOT_SETTLE = 30, // 5 min up, until optional moves; also the length of a round
+    AUTOPILOT_RESTART = 6, // 1 min up, until a restart is over; also a stall, and a voter's old directory
+    AUTOPILOT_SETTLE = 30, // 5 min up, until optional moves; also a round, a withdrawal and its back-off
     AUTOPILOT_WINDOW = 60, // 10 min of uneven traffic
     AUTOPILOT_REST = 360,  // 1 h between the moves of a partition
 };
@@ -33,46 +33,49 @@ struct autopilot_settings {
     int64_t throttle;      // kraft.autopilot.throttled.rate
     int32_t high_percent;  // kraft.autopilot.disk.high.percent
     bool returns_leaders;  // the settings of the leader rebalance allow it
+    int64_t step_ms_max; // a longer gap between observations is a pause of the controller, and does not count
 };
 
 // The marks of a disk, in points from the high one.
 enum { AUTOPILOT_DISK_LOW = -10, AUTOPILOT_DISK_LIMIT = -5, AUTOPILOT_DISK_URGENT = 10 };
-
-enum autopilot_goal {
-    AUTOPILOT_NO_GOAL,
-    AUTOPILOT_REPLACE,
-    AUTOPILOT_RELIEVE,
-    AUTOPILOT_RACKS,
-    AUTOPILOT_FILL, // this one and the next need the mode balance
-    AUTOPILOT_TRAFFIC,
-    AUTOPILOT_GOALS
-};
-const char *autopilot_goal_name(enum autopilot_goal goal);
 
 // ---- times (autopilot_watch.c) ----
 
 // The times are those of `autopilot_watch.clock_ms`.
 struct broker_watch {
     broker_id id;
-    broker_epoch epoch;      // -1: not registered
-    bool up;                 // unfenced
-    bool has_failed;         // the last decision found replicas in a failed directory
-    uint64_t dirs;           // a hash of its online directories
-    int64_t since;           // it came up, or went away
-    int64_t failed_since;    // those replicas appeared, or its directories changed
+    broker_epoch epoch; // -1: not registered
+    bool up;            // unfenced
+    bool has_failed;    // the last decision found replicas in a failed directory
+    uint64_t dirs;      // a hash of its online directories
+    int64_t since;      // it came up, or went away
+    int64_t missed_ms;  // for so long it has been away, or those replicas have been missing
+    int64_t excused_ms; // the part of that under a hold, or before the return of a broker that left with it
     int64_t displaced_since; // it has been in sync without leading all that prefers it
-    int64_t backlog;         // the least that the running round had left to copy to it; 0 nothing
-    int64_t gained;          // when that last fell
     int64_t even_until;      // the last time that it was not busy
-    int64_t shunned_until;   // it gets no replicas, because copies to it did not gain
+};
+
+// A running copy of the autopilot.
+struct copy_watch {
+    struct uuid topic;
+    partition_id index;
+    int64_t backlog; // the least that it has had left
+    int64_t active;  // when it began, or it or another copy to its target last gained
+    int64_t gained;  // when the backlog last fell; -1 never
 };
 
 struct autopilot_watch {
-    mono_us observed;               // when autopilot_observe last ran; 0 never
-    int64_t clock_ms;               // time for which this controller has been active and running
-    struct broker_watch *brokers;   // sorted by id; the registered ones, and others that hold replicas
-    int32_t brokers_count;          // of them
+    mono_us observed;             // when autopilot_observe last ran; 0 never
+    int64_t clock_ms;             // time for which this controller has been active and running
+    struct broker_watch *brokers; // sorted by id; the registered ones, and others that hold replicas
+    int32_t brokers_count;        // of them
+    struct copy_watch *copies;
+    int32_t copies_count;
+    bool held;                      // at the last observation
     struct plan plan;               // as last seen
+    log_offset planned_offset;      // of the image on which the last round was planned
+    log_offset yielded;             // as last seen in the metadata
+    int64_t yields_until;           // it adds nothing to the plan, so that an operator's command gets through
     log_offset settled_offset;      // reports from before it do not show the last round
     int64_t settled_since;          // when that last changed
     enum autopilot_goal unfinished; // its last round did not hold all its moves
@@ -80,7 +83,8 @@ struct autopilot_watch {
 
 // A zeroed watch is ready for use, and so is one after autopilot_watch_clear.
 void autopilot_watch_clear(struct autopilot_watch *w);
-void autopilot_observe(struct autopilot_watch *w, const struct image *img, mono_us now);
+void autopilot_observe(struct autopilot_watch *w, const struct image *img,
+                       const struct autopilot_settings *settings, mono_us now);
 
 // ---- the decision (autopilot_decide.c) ----
 
@@ -98,12 +102,19 @@ struct autopilot_transfer {
     struct uuid dir;
 };
 
+// A key of private_state.h that has lost its meaning.
+struct stale_note {
+    const char *section;
+    struct slice key;
+};
+
 struct autopilot_decision {
     // Set by autopilot_prepare. The references last until autopilot_learn or autopilot_decision_fini.
     const struct controller_opts *opts;
     const struct image *image;
     struct autopilot_settings settings;
     mono_us now;
+    time_ms wall;
     struct autopilot_watch watch; // a copy, which the decision updates
     struct broker_load **loads;   // for each broker of the watch; may hold NULL
     int32_t loads_count;          // of them
@@ -114,12 +125,15 @@ struct autopilot_decision {
     enum autopilot_goal goal;             // of the moves and transfers
     bool acts;                            // they are to start; else they are advice
     const char *summary;                  // what they are and why, for the history
-    struct plan_moves moves;              // of one round
+    struct plan_moves moves;              // of one round; without a goal, new targets for operators' moves
     struct autopilot_transfer *transfers; // of the same
     int32_t transfers_count;
     int64_t throttle;              // for the round
-    struct plan_moves withdrawals; // of the running round
+    struct plan_moves stalls;      // of its running moves, those whose trouble changes
+    struct plan_moves withdrawals; // of its moves; a trouble is a setback
     const char *withdrawn_for;     // the reason for the first of them
+    struct stale_note *stale;
+    int32_t stale_count;
     autopilot_wait waits[AUTOPILOT_WAITS_MAX];
     int32_t waits_count;
     broker_summary *brokers; // for each broker of the watch

@@ -3,7 +3,10 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "core/autopilot/autopilot_model.h"
+#include "core/autopilot/autopilot_goals.h"
+#include "core/base/unit_text.h"
+
+#define WAIT_BYTES 1024
 
 // Each text says what ends the wait.
 static const struct {
@@ -14,8 +17,8 @@ static const struct {
     [SKIP_NO_LEADER] = {"no_leader", true,
                         "there is no leader to copy from. See 'kraft-admin topics describe --unhealthy'"},
     [SKIP_LOST_TARGET] = {"operator", true,
-                          "a reassignment copies to the lost broker. Cancel it, and resume the autopilot if "
-                          "that pauses it"},
+                          "a move needs a lost broker, and no other can take its place. Add a broker, or end "
+                          "it with 'kraft-admin partitions move --cancel'"},
     [SKIP_COPYING] = {"reassigning", false, "it waits until its running reassignment has ended"},
     [SKIP_PINNED] = {"pinned", false, "the topic is pinned, and stays until it is unpinned"},
     [SKIP_DAMAGED] = {"damaged", true,
@@ -23,6 +26,7 @@ static const struct {
                       "repair"},
     [SKIP_UNMEASURED] = {"unmeasured", false, "it waits until an in-sync replica has reported its size"},
     [SKIP_SHRINKING] = {"reassigning", false, "it waits until its reassignment has removed a replica"},
+    [SKIP_ASKED] = {"operator", false, "it waits until the running plan has moved it"},
     [SKIP_CUTOFF] = {"cutoff", true,
                      "a move would delete its cutoff files. It waits until they are gone; 'kraft-admin "
                      "log-dirs' lists them"},
@@ -31,6 +35,11 @@ static const struct {
         {"min_insync_replicas", true,
          "it would refuse writes during the copy. It waits until every node runs 0.4.0, or the topic's "
          "min.insync.replicas is at most its replication factor"},
+    [SKIP_FAILING] = {"stalled", true, "its copy was withdrawn"},
+    [SKIP_BACKING_OFF] = {"shunned", false, "its copy was withdrawn"},
+    [SKIP_DEGRADED] = {"degraded", false, "it waits until its lost replica is replaced"},
+    [SKIP_CHOSEN] = {"chosen", true, "an operator has chosen its replicas"},
+    [SKIP_HOME_FULL] = {"no_room", false, "it waits until its former broker's disk has room"},
     [SKIP_RESTING] = {"resting", false, "it has moved lately, and rests"},
     [SKIP_TOO_FEW_BROKERS] = {"too_few_brokers", true,
                               "every usable broker has a replica already. Add a broker"},
@@ -43,7 +52,7 @@ static const struct {
 void autopilot__wait(struct model *m, const char *reason, bool blocked, const char *fmt, ...)
 {
     struct autopilot_decision *d = m->d;
-    char text[ERRMSG_BYTES];
+    char text[WAIT_BYTES];
     va_list args;
     va_start(args, fmt);
     (void)vsnprintf(text, sizeof text, fmt, args);
@@ -56,80 +65,145 @@ void autopilot__wait(struct model *m, const char *reason, bool blocked, const ch
 
 void autopilot__count_skip(struct skipped *s, enum skip why, const struct model_partition *p)
 {
-    if (why == SKIP_NONE)
+    if (why == SKIP_NONE || why == SKIP_PLANNED) // the status shows what the autopilot is doing
         return;
     if (s->counts[why]++ == 0 || (why == SKIP_RESTING && p->rest_ms < s->first[why]->rest_ms))
         s->first[why] = p;
 }
 
-bool autopilot__report_skips(struct model *m, enum autopilot_goal goal, const struct skipped *s)
+const char *autopilot__why_spared(const struct model *m, const struct model_broker *b)
+{
+    if (b->closed || b->shedding.offset < 0)
+        return b->closed;
+    return arena_printf(m->context.arena,
+                        "had replicas taken by an operator; 'kraft-admin brokers undrain %d' releases it",
+                        b->watch->id);
+}
+
+static bool shares_rack(const struct model *m, const struct model_partition *p, const struct model_broker *b)
+{
+    const struct planner_partition *plan = model_plan_of(m, p);
+    for (int32_t i = 0; i < plan->replicas.count; i++)
+        if (!broker_list_has(plan->leaving, plan->replicas.ids[i]) &&
+            slice_equal(model_broker(m, plan->replicas.ids[i])->summary->rack, b->summary->rack))
+            return true;
+    return false;
+}
+
+// A broker that the planner has left out although it lacks the partition; NULL if there is none.
+static const struct model_broker *find_left_out(const struct model *m, const struct model_partition *p,
+                                                enum skip why)
+{
+    const struct model_broker *found = NULL;
+    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
+        bool lost = !b->watch->up && model_countdown(m, b) <= 0;
+        if (m->plan_brokers[b - m->brokers].role == PLANNER_OPEN || !b->info || lost ||
+            partition_has_replica(p->state, b->watch->id) ||
+            (why == SKIP_TOO_FEW_RACKS && shares_rack(m, p, b)))
+            continue;
+        if (!found || b->closed_briefly)
+            found = b;
+    }
+    return found;
+}
+
+static const char *explain_obstacle(const struct model *m, enum autopilot_goal goal, enum skip why,
+                                    const struct model_partition *p, bool *lasts)
 {
     struct arena *arena = m->context.arena;
+    const struct model_broker *b = find_left_out(m, p, why);
+    const char *spared = b ? autopilot__why_spared(m, b) : NULL, *text = skips[why].text;
+    if (why == SKIP_NO_ROOM && goal == AUTOPILOT_REPLACE) {
+        int32_t mark = m->d->settings.high_percent + AUTOPILOT_DISK_URGENT;
+        text = arena_printf(arena, "no disk has room below %d %%. Add a disk or a broker",
+                            mark < 100 ? mark : 100);
+    }
+    if (!spared)
+        return text;
+    *lasts = !b->closed_briefly;
+    if (why == SKIP_NO_ROOM || why == SKIP_LOST_TARGET)
+        return arena_printf(arena, "%s. Broker %d is left out: it %s", text, b->watch->id, spared);
+    return arena_printf(arena, "broker %d could take it, but %s", b->watch->id, spared);
+}
+
+const char *autopilot__explain(const struct model *m, enum autopilot_goal goal, enum skip why,
+                               const struct model_partition *p, bool *lasts)
+{
+    struct arena *arena = m->context.arena;
+    const char *text = skips[why].text;
+    *lasts = skips[why].needs_operator;
+    switch (why) {
+    case SKIP_RESTING:
+        return arena_printf(arena, "%s for another %lld s", text, model_seconds(p->rest_ms));
+    case SKIP_FAILING:
+    case SKIP_BACKING_OFF:
+        return arena_printf(arena, "%s %s: %s. It is tried again in %lld s", text,
+                            p->setback.count > 1 ? units_count(p->setback.count, "time").text : "once",
+                            move_trouble_text(p->setback.trouble), model_seconds(p->backoff_ms));
+    case SKIP_ASKED:
+        *lasts = m->d->watch.plan.state == MOVE_PLAN_PAUSED;
+        return *lasts ? "the paused plan is to move it. Run 'kraft-admin rebalance --resume'" : text;
+    case SKIP_CHOSEN:
+        return arena_printf(arena, "%s; 'kraft-admin autopilot unpin " SLICE_FMT "' lets them move", text,
+                            SLICE_ARG(topic_name(p->topic)));
+    case SKIP_LOST_TARGET:
+    case SKIP_TOO_FEW_BROKERS:
+    case SKIP_TOO_FEW_RACKS:
+    case SKIP_NO_ROOM:
+        return explain_obstacle(m, goal, why, p, lasts);
+    default:
+        return text;
+    }
+}
+
+const char *autopilot__name_partitions(const struct model *m, const struct model_partition *first,
+                                       int32_t count)
+{
+    struct arena *arena = m->context.arena;
+    return arena_printf(arena, SLICE_FMT "-%d%s", SLICE_ARG(topic_name(first->topic)), first->index,
+                        count > 1 ? arena_printf(arena, " and %d more", count - 1) : "");
+}
+
+bool autopilot__report_skips(struct model *m, enum autopilot_goal goal, const struct skipped *s)
+{
     bool any = false;
     for (enum skip why = 0; why < SKIP_NONE; why++) {
-        const struct model_partition *p = s->first[why];
-        if (!p)
+        if (!s->first[why])
             continue;
         any = true;
-        const char *others =
-            s->counts[why] > 1 ? arena_printf(arena, " and %d more", s->counts[why] - 1) : "";
-        const char *end =
-            why == SKIP_RESTING ? arena_printf(arena, " for another %lld s", model_seconds(p->rest_ms)) : "";
-        autopilot__wait(m, skips[why].reason, skips[why].needs_operator && goal <= AUTOPILOT_RELIEVE,
-                        "cannot %s for " SLICE_FMT "-%d%s: %s%s", autopilot_goal_name(goal),
-                        SLICE_ARG(topic_name(p->topic)), p->index, others, skips[why].text, end);
+        bool lasts;
+        const char *text = autopilot__explain(m, goal, why, s->first[why], &lasts);
+        autopilot__wait(m, skips[why].reason, lasts && autopilot_goal_heals(goal), "cannot %s for %s: %s",
+                        autopilot_goal_name(goal),
+                        autopilot__name_partitions(m, s->first[why], s->counts[why]), text);
     }
     return any;
 }
 
-// ---- absent brokers ----
+// ---- brokers ----
 
-// An unregistered broker is gone by the operator's word, and an empty one is missed by nobody.
-static bool is_missed(const struct model *m, const struct model_broker *b)
+void autopilot__report_brokers(struct model *m)
 {
-    return b->info && !b->watch->up && b->summary->replicas > 0 &&
-           !autopilot_confirmed(m->d->image, b->info->id);
-}
-
-static bool is_rack_away(const struct model *m, struct slice rack)
-{
-    bool elsewhere = false;
-    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
-        if (b->watch->up && slice_equal(b->summary->rack, rack))
-            return false;
-        elsewhere = elsewhere || b->watch->up;
-    }
-    return elsewhere && !slice_is_null(rack);
-}
-
-struct hold autopilot__hold_for_absence(const struct model *m)
-{
-    struct arena *arena = m->context.arena;
-    int32_t missed = 0, all = 0;
-    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
-        if (is_missed(m, b) && is_rack_away(m, b->info->rack))
-            return (struct hold){
-                "rack_away", arena_printf(arena, "all brokers of rack " SLICE_FMT, SLICE_ARG(b->info->rack))};
-        missed += is_missed(m, b);
-        all += b->watch->up || is_missed(m, b);
-    }
-    return 3 * missed > all
-               ? (struct hold){"brokers_away", arena_printf(arena, "%d of %d brokers", missed, all)}
-               : (struct hold){0};
-}
-
-void autopilot__report_countdowns(struct model *m)
-{
+    bool balances = autopilot_mode(m->d->image) == AUTOPILOT_BALANCE;
     for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
         const struct broker_watch *w = b->watch;
-        int64_t left = m->d->settings.dead_after_ms - model_age(m, w->up ? w->failed_since : w->since);
-        if (left > 0 && (w->up ? w->has_failed : b->summary->replicas > 0))
+        int64_t left = model_countdown(m, b);
+        if (left > 0 && !m->hold.reason && (w->up ? w->has_failed : b->summary->replicas > 0))
             autopilot__wait(m, "countdown", false, "broker %d %s; its replicas count as lost in %lld s",
                             w->id, w->up ? "has a failed log directory" : "is away", model_seconds(left));
-        if (w->up && model_age(m, w->shunned_until) < 0)
-            autopilot__wait(
-                m, "shunned", false,
-                "copies to broker %d did not gain on their leaders; it gets replicas again in %lld s", w->id,
-                model_seconds(-model_age(m, w->shunned_until)));
+        const char *spared = w->up && !b->closed_briefly ? autopilot__why_spared(m, b) : NULL;
+        if (spared && (balances || b->shedding.emptied))
+            autopilot__wait(m, "closed", false, "broker %d is not filled: it %s", w->id, spared);
     }
+}
+
+const struct model_broker *autopilot__find_restarting(const struct model *m, int64_t intervals)
+{
+    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
+        if (b->watch->up
+                ? model_age(m, b->watch->since) < model_ms(m, intervals) || !image_broker_active(b->info)
+                : b->info && model_countdown(m, b) > 0)
+            return b;
+    }
+    return NULL;
 }

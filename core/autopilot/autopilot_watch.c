@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // The autopilot's sense of time, and the snapshot that a decision works on.
+#include "core/autopilot/autopilot_model.h"
 #include "core/base/mem.h"
-#include "core/autopilot/autopilot.h"
-
-#define STEP_MS_MAX 1000 // a longer gap is a pause of the controller, which counts against no broker
 
 void autopilot_watch_clear(struct autopilot_watch *w)
 {
     mem_free(w->brokers);
+    mem_free(w->copies);
     *w = (struct autopilot_watch){0};
 }
 
@@ -23,23 +22,27 @@ static struct broker_watch *watch_of(struct autopilot_watch *w, broker_id id)
     w->brokers[at] = (struct broker_watch){.id = id,
                                            .epoch = -1,
                                            .since = w->clock_ms,
-                                           .failed_since = w->clock_ms,
                                            .even_until = w->clock_ms,
                                            .displaced_since = w->clock_ms};
     return &w->brokers[at];
 }
 
-static void observe_broker(struct broker_watch *seen, const struct image *img, int64_t clock_ms)
+static void observe_broker(struct autopilot_watch *w, struct broker_watch *seen, const struct image *img,
+                           int64_t dead_after_ms)
 {
+    int64_t clock_ms = w->clock_ms;
     const struct image_broker *b = image_broker(img, seen->id);
     bool up = b && !b->fenced;
     uint64_t dirs = 0;
     for (int32_t i = 0; b && i < b->log_dirs_count; i++)
         dirs += uuid_hash(b->log_dirs[i]);
-    if (up != seen->up || (up && b->epoch != seen->epoch))
+    bool changed = up != seen->up || (up && b->epoch != seen->epoch);
+    if (changed)
         seen->since = clock_ms;
-    if (!seen->has_failed || dirs != seen->dirs || seen->since == clock_ms)
-        seen->failed_since = clock_ms;
+    if (up && !seen->up && seen->missed_ms > 0)
+        autopilot__excuse_companions(w, seen->missed_ms, dead_after_ms);
+    if (changed || (up && (!seen->has_failed || dirs != seen->dirs)))
+        seen->missed_ms = seen->excused_ms = 0;
     if (!image_broker_active(b) || image_set_count(img, IMAGE_SET_NOT_PREFERRED, seen->id) == 0 ||
         image_set_count(img, IMAGE_SET_ISR, seen->id) < image_set_count(img, IMAGE_SET_REPLICA, seen->id))
         seen->displaced_since = clock_ms;
@@ -48,26 +51,67 @@ static void observe_broker(struct broker_watch *seen, const struct image *img, i
     seen->dirs = dirs;
 }
 
-void autopilot_observe(struct autopilot_watch *w, const struct image *img, mono_us now)
+// The time since the last observation belongs to the state that was seen then.
+static void advance_clock(struct autopilot_watch *w, int64_t step)
 {
-    int64_t step = w->observed ? (int64_t)(now / 1000 - w->observed / 1000) : 0;
-    w->clock_ms += step < STEP_MS_MAX ? step : STEP_MS_MAX;
-    w->observed = now;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
-        (void)watch_of(w, b->id);
-    int32_t kept = 0;
-    for (int32_t i = 0; i < w->brokers_count; i++) {
-        observe_broker(&w->brokers[i], img, w->clock_ms);
-        if (w->brokers[i].epoch >= 0 || image_set_count(img, IMAGE_SET_REPLICA, w->brokers[i].id) > 0)
-            w->brokers[kept++] = w->brokers[i];
+    w->clock_ms += step;
+    for (struct broker_watch *b = w->brokers; b < w->brokers + w->brokers_count; b++) {
+        b->missed_ms += step;
+        b->excused_ms += w->held ? step : 0;
     }
-    w->brokers_count = kept;
+}
+
+// An unregistered broker may be among the noted ones.
+static void watch_noted(struct autopilot_watch *w, const struct image *img)
+{
+    const struct image_config *notes = private_state_section(img, AUTOPILOT_ABSENT);
+    for (int32_t i = 0; i < notes->entries_count; i++) {
+        struct slice key = notes->entries[i].key;
+        int64_t id = private_state_take_number(&key);
+        if (id >= 0 && id <= INT32_MAX)
+            (void)watch_of(w, (broker_id)id);
+    }
+}
+
+static void observe_plan(struct autopilot_watch *w, const struct image *img, int64_t interval_ms)
+{
     struct plan plan = plan_read(img);
     if (memcmp(&plan, &w->plan, sizeof plan) != 0) {
         w->plan = plan;
         w->settled_offset = image_offset(img);
         w->settled_since = w->clock_ms;
     }
+    log_offset yielded = autopilot_number(img, "yielded");
+    if (yielded > w->yielded)
+        w->yields_until = w->clock_ms + AUTOPILOT_STALE * interval_ms;
+    w->yielded = yielded;
+}
+
+void autopilot_observe(struct autopilot_watch *w, const struct image *img,
+                       const struct autopilot_settings *settings, mono_us now)
+{
+    bool first = w->observed == 0;
+    int64_t step = first ? 0 : (int64_t)(now / 1000 - w->observed / 1000);
+    advance_clock(w, step < settings->step_ms_max ? step : settings->step_ms_max);
+    w->observed = now;
+    if (first) {
+        watch_noted(w, img);
+        w->planned_offset = w->yielded = image_offset(img);
+    }
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;)
+        (void)watch_of(w, b->id);
+    for (int32_t i = 0; i < w->brokers_count; i++)
+        observe_broker(w, &w->brokers[i], img, settings->dead_after_ms);
+    int32_t kept = 0;
+    for (int32_t i = 0; i < w->brokers_count; i++) {
+        if (first)
+            autopilot__resume_absence(&w->brokers[i], img);
+        if (w->brokers[i].epoch >= 0 || image_set_count(img, IMAGE_SET_REPLICA, w->brokers[i].id) > 0)
+            w->brokers[kept++] = w->brokers[i];
+    }
+    w->brokers_count = kept;
+    w->held = autopilot__hold(img).reason != NULL;
+    observe_plan(w, img, settings->interval_ms);
 }
 
 void autopilot_prepare(struct autopilot_decision *d, const struct controller *c,
@@ -77,10 +121,13 @@ void autopilot_prepare(struct autopilot_decision *d, const struct controller *c,
                                      .image = image_ref(c->image),
                                      .settings = *settings,
                                      .now = c->now,
+                                     .wall = c->wall,
                                      .watch = *w,
                                      .loads_count = w->brokers_count};
     arena_init(&d->arena);
     d->watch.brokers = arena_alloc(&d->arena, ((size_t)w->brokers_count + 1) * sizeof *w->brokers);
+    if (w->copies_count > 0)
+        d->watch.copies = arena_dup(&d->arena, w->copies, (size_t)w->copies_count * sizeof *w->copies);
     d->loads = arena_alloc(&d->arena, ((size_t)w->brokers_count + 1) * sizeof(void *));
     for (int32_t i = 0; i < w->brokers_count; i++) {
         d->watch.brokers[i] = w->brokers[i];
@@ -100,11 +147,13 @@ void autopilot_learn(struct autopilot_watch *w, struct autopilot_decision *d)
         const struct broker_watch *from = &d->watch.brokers[i];
         struct broker_watch *to = watch_of(w, from->id);
         to->has_failed = from->has_failed;
-        to->backlog = from->backlog;
-        to->gained = from->gained;
         to->even_until = from->even_until;
-        to->shunned_until = from->shunned_until;
     }
+    w->copies = mem_realloc(w->copies, ((size_t)d->watch.copies_count + 1) * sizeof *w->copies);
+    for (w->copies_count = 0; w->copies_count < d->watch.copies_count; w->copies_count++)
+        w->copies[w->copies_count] = d->watch.copies[w->copies_count];
+    if (d->acts)
+        w->planned_offset = image_offset(d->image);
     w->unfinished = d->watch.unfinished;
     release_loads(d);
 }

@@ -2,13 +2,12 @@
 // The controller's operations for the autopilot: its rounds, its leaders, AlterAutopilot and
 // DescribeAutopilot.
 #include "core/config/check.h"
-#include "core/autopilot/autopilot.h"
+#include "core/autopilot/autopilot_model.h"
+#include "core/base/unit_text.h"
 #include "core/controller/plan_runner.h"
 #include "core/controller/reassignment.h"
 #include "core/protocol/gen/alter_autopilot_request.h"
 #include "core/protocol/gen/alter_autopilot_response.h"
-#include "core/protocol/gen/alter_move_plan_request.h"
-#include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_autopilot_request.h"
 
 #define PINS_MAX 1000 // of one request
@@ -36,60 +35,117 @@ static bool has_same_brokers(const struct image *a, const struct image *b)
     return true;
 }
 
-static bool is_listed(void *data, const struct plan_move *m, bool running)
+static const struct plan_move *find_listed(struct plan_moves listed, const struct plan_move *m)
 {
-    const struct plan_moves *listed = data;
-    for (int32_t i = 0; i < listed->count; i++)
-        if (listed->items[i].index == m->index && uuid_equal(listed->items[i].topic, m->topic))
-            return true;
-    return false;
+    for (int32_t i = 0; m->goal && i < listed.count; i++)
+        if (listed.items[i].index == m->index && uuid_equal(listed.items[i].topic, m->topic))
+            return &listed.items[i];
+    return NULL;
 }
 
-static const char *withdraw(struct controller *c, const struct autopilot_decision *d,
-                            struct record_list *records)
-{
+// Carries out one decision on the plan.
+struct applying {
     struct plan_change change;
-    struct plan_moves listed = d->withdrawals;
-    plan_change_begin(&change, c, records);
-    int64_t skipped = change.plan.moves_skipped;
-    plan_change_withdraw(&change, is_listed, &listed);
-    skipped = change.plan.moves_skipped - skipped;
-    plan_change_end(&change);
-    return skipped == 0 ? NULL
-                        : arena_printf(c->arena, "withdrew %lld move%s: %s", (long long)skipped,
-                                       skipped == 1 ? "" : "s", d->withdrawn_for);
+    const struct autopilot_decision *d;
+};
+
+static bool is_under_way(struct controller *c, const struct plan_move *m)
+{
+    return plan_move_is_under_way(c, m, image_partition(c->image, m->topic, m->index));
 }
 
-static bool start_round(struct controller *c, const struct autopilot_decision *d, struct record_list *records)
+// Notes the setback of a running move that it picks.
+static bool is_withdrawn(void *data, const struct plan_move *m, bool running)
 {
-    struct kp_alter_move_plan_request in = {
-        .action = MOVE_PLAN_START,
-        .goal = slice_str(arena_printf(c->arena, AUTOPILOT_GOAL_PREFIX "%s", autopilot_goal_name(d->goal))),
-        .throttle = d->throttle,
-        .moves = arena_alloc(c->arena, (size_t)d->moves.count * sizeof *in.moves)};
-    for (const struct plan_move *m = d->moves.items; m < d->moves.items + d->moves.count; m++) {
-        struct kp_alter_move_plan_request_move *move = &in.moves[in.moves_count++];
-        *move = (struct kp_alter_move_plan_request_move){
-            .topic_id = m->topic, .partition_index = m->index, .size = m->size};
-        BROKER_LIST_STORE(move, from, m->from);
-        BROKER_LIST_STORE(move, to, m->to);
+    struct applying *a = data;
+    const struct plan_move *listed = find_listed(a->d->withdrawals, m);
+    if (listed && listed->trouble && running && is_under_way(a->change.c, m)) {
+        struct plan_move failed = *m;
+        failed.trouble = listed->trouble;
+        autopilot_note_setback(a->change.c, &failed, AUTOPILOT_SETTLE * a->d->settings.interval_ms,
+                               a->change.records);
     }
-    struct kp_alter_move_plan_response out;
-    controller_alter_plan(c, &in, &out, records);
-    return out.error_code == KE_NONE;
+    return listed != NULL;
+}
+
+static void mark_stalls(struct applying *a)
+{
+    struct plan_moves running = plan_read_running(a->change.c->image, a->change.c->arena);
+    for (struct plan_move *m = running.items; m < running.items + running.count; m++) {
+        const struct plan_move *listed = find_listed(a->d->stalls, m);
+        if (!listed)
+            continue;
+        m->trouble = listed->trouble;
+        plan_write_running(m, true, a->change.records);
+    }
+}
+
+// The plan follows the rate of each new round, unless an operator has set its throttle.
+static void set_throttle(struct applying *a, bool is_new)
+{
+    const struct plan *plan = &a->change.plan;
+    int64_t rate = a->d->throttle;
+    if (is_new || (autopilot_sole_goal(a->change.c->image) && plan->own_throttle > 0))
+        plan_change_throttle(&a->change, rate, rate);
+    else if (!autopilot_sole_goal(a->change.c->image))
+        plan_change_throttle(&a->change, plan->throttle, rate);
+}
+
+static bool start_round(struct applying *a)
+{
+    struct controller *c = a->change.c;
+    const struct autopilot_decision *d = a->d;
+    if (d->moves.count == 0 || !d->moves.items->goal) {
+        plan_change_retarget(&a->change, d->moves);
+        return true;
+    }
+    bool is_new = !plan_active(&a->change.plan);
+    const char *goal = arena_printf(c->arena, AUTOPILOT_GOAL_PREFIX "%s", autopilot_goal_name(d->goal));
+    if (!plan_change_add(&a->change, slice_str(goal), SLICE_LIT(""), d->moves))
+        return false;
+    set_throttle(a, is_new);
+    return true;
+}
+
+// Whether nothing that the round was planned on has changed, except the progress of the plan.
+static bool is_current(const struct autopilot_decision *d, const struct image *img)
+{
+    return autopilot_settings_hold(d, img) && has_same_brokers(d->image, img) &&
+           !autopilot__hold(img).reason && is_same_section(d->image, img, INTENT_SHED) &&
+           (autopilot_goal_heals(d->goal) || !controller_plan_active(img));
+}
+
+static const char *change_plan(struct controller *c, const struct autopilot_decision *d,
+                               struct record_list *records)
+{
+    struct applying a = {.d = d};
+    plan_change_begin(&a.change, c, records);
+    bool started = d->acts && is_current(d, c->image) && start_round(&a);
+    if (d->stalls.count > 0)
+        mark_stalls(&a);
+    int64_t withdrawn = d->withdrawals.count > 0 ? plan_change_withdraw(&a.change, is_withdrawn, &a) : 0;
+    if (withdrawn > 0 && autopilot_sole_goal(c->image))
+        plan_change_cancel_if_empty(&a.change);
+    plan_change_end(&a.change);
+    if (withdrawn == 0)
+        return started ? arena_printf(c->arena, "%s", d->summary) : NULL;
+    return arena_printf(c->arena, "withdrew %s: %s%s%s", units_count(withdrawn, "move").text,
+                        d->withdrawn_for, started ? "; " : "", started ? d->summary : "");
 }
 
 const char *autopilot_apply(struct controller *c, const struct autopilot_decision *d,
                             struct record_list *records)
 {
     const char *line = NULL;
-    if (d->withdrawals.count > 0 && is_same_section(d->image, c->image, PLAN_GOALS))
-        line = withdraw(c, d, records);
-    else if (d->acts && is_same_section(d->image, c->image, "plan") && autopilot_settings_hold(d, c->image) &&
-             has_same_brokers(d->image, c->image) && (d->moves.count == 0 || start_round(c, d, records)))
-        line = arena_printf(c->arena, "%s", d->summary);
+    if ((d->acts || d->withdrawals.count + d->stalls.count > 0) &&
+        is_same_section(d->image, c->image, PLAN_GOALS))
+        line = change_plan(c, d, records);
     if (line)
         autopilot_remember(c, line, records);
+    for (const struct stale_note *note = d->stale; note < d->stale + d->stale_count; note++)
+        if (is_same_section(d->image, c->image, note->section))
+            private_state_set(records, note->section, note->key, SLICE_NULL);
+    autopilot__note_absences(c, d, records);
     autopilot_sweep(c, records);
     return line;
 }
@@ -141,6 +197,8 @@ static struct refusal set_pins(struct controller *c, const struct kp_alter_autop
                                       "The topic " SLICE_FMT " does not exist.", SLICE_ARG(in->topics[i]));
         autopilot_set_for_topic(c->image, AUTOPILOT_PINNED, topic_id(t),
                                 in->action == AUTOPILOT_PIN ? SLICE_LIT("true") : SLICE_NULL, records);
+        if (in->action == AUTOPILOT_UNPIN)
+            intent_release_topic(c->image, t, records);
     }
     return NO_REFUSAL;
 }
@@ -175,7 +233,7 @@ static struct refusal act(struct controller *c, const struct kp_alter_autopilot_
 
 static bool is_pending(void *data, const struct plan_move *m, bool running)
 {
-    return !running;
+    return m->goal && !running;
 }
 
 // No move starts under the old settings. The next decision looks at those that are copying.
@@ -195,7 +253,8 @@ void controller_alter_autopilot(struct controller *c, const struct kp_alter_auto
         return;
     struct plan_change change;
     plan_change_begin(&change, c, records);
-    plan_change_withdraw(&change, is_pending, NULL);
+    if (plan_change_withdraw(&change, is_pending, NULL) > 0 && autopilot_sole_goal(c->image))
+        plan_change_cancel_if_empty(&change);
     plan_change_end(&change);
 }
 
@@ -256,7 +315,8 @@ static void describe_proposal(struct controller *c, const struct autopilot_decis
     for (int32_t i = 0; i < d->transfers_count; i++) {
         const struct autopilot_transfer *t = &d->transfers[i];
         struct broker_list own = broker_list_of(&t->broker, 1);
-        propose(c, d, (struct plan_move){t->topic, t->index, t->size, own, own}, t->size, limit, out);
+        propose(c, d, (struct plan_move){.topic = t->topic, .index = t->index, .from = own, .to = own},
+                t->size, limit, out);
     }
 }
 

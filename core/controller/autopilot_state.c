@@ -97,14 +97,55 @@ bool autopilot_next_replaced(const struct image *img, int32_t *cursor, node_id *
     return false;
 }
 
-struct slice autopilot_running_goal(const struct image *img)
+const char *autopilot_goal_name(enum autopilot_goal goal)
+{
+    static const char *const names[AUTOPILOT_GOALS] = {
+        [AUTOPILOT_NO_GOAL] = "nothing",         [AUTOPILOT_REPLACE] = "replace lost replicas",
+        [AUTOPILOT_RELIEVE] = "relieve disks",   [AUTOPILOT_RETURN] = "give replicas back",
+        [AUTOPILOT_RACKS] = "spread over racks", [AUTOPILOT_FILL] = "fill brokers",
+        [AUTOPILOT_TRAFFIC] = "even out traffic"};
+    return names[goal];
+}
+
+enum autopilot_goal autopilot_goal_of(struct slice plan_goal)
+{
+    if (!autopilot_is_own_goal(plan_goal))
+        return AUTOPILOT_NO_GOAL;
+    size_t prefix = sizeof AUTOPILOT_GOAL_PREFIX - 1;
+    struct slice name = slice_of(plan_goal.data + prefix, plan_goal.len - prefix);
+    enum autopilot_goal goal = AUTOPILOT_TRAFFIC;
+    while (goal > AUTOPILOT_NO_GOAL && !slice_equal_str(name, autopilot_goal_name(goal)))
+        goal--;
+    return goal;
+}
+
+static enum autopilot_goal first_goal(const struct image *img, bool *alone)
 {
     const struct image_config *goals = private_state_section(img, PLAN_GOALS);
-    if (goals->entries_count != 1 || !autopilot_is_own_goal(goals->entries->key) ||
-        !controller_plan_active(img))
-        return SLICE_NULL;
-    size_t prefix = sizeof AUTOPILOT_GOAL_PREFIX - 1;
-    return slice_of(goals->entries->key.data + prefix, goals->entries->key.len - prefix);
+    enum autopilot_goal first = AUTOPILOT_NO_GOAL;
+    *alone = true;
+    for (int32_t i = 0; i < goals->entries_count; i++) {
+        enum autopilot_goal goal = autopilot_goal_of(goals->entries[i].key);
+        if (!goal)
+            *alone = false;
+        else if (!first || goal < first)
+            first = goal;
+    }
+    return first;
+}
+
+enum autopilot_goal autopilot_sole_goal(const struct image *img)
+{
+    bool alone;
+    enum autopilot_goal goal = first_goal(img, &alone);
+    return alone ? goal : AUTOPILOT_NO_GOAL;
+}
+
+struct slice autopilot_running_goal(const struct image *img)
+{
+    bool alone;
+    enum autopilot_goal goal = first_goal(img, &alone);
+    return goal && controller_plan_active(img) ? slice_str(autopilot_goal_name(goal)) : SLICE_NULL;
 }
 
 int64_t autopilot_number(const struct image *img, const char *key)

@@ -5,19 +5,22 @@
 //                        paused = true
 //                        since = for controllers of 0.3.0, the wall clock from which unclean epochs are
 //                        complete
+//                        yielded = offset at which it last withdrew moves for an operator's plan
+//   autopilot.absent     BROKER_ID = "STATE MISSED_MS EXCUSED_MS"; see struct broker_watch
 //   autopilot.pinned     TOPIC_ID = true
 //   autopilot.confirmed  BROKER_ID = true, from the operator's confirmation until the broker returns
 //   autopilot.voters     NODE_ID = the intended number of voters, while that voter is being replaced;
 //                        release 0.3.0 writes true
 //   autopilot.history    OFFSET = "TIME_MS TEXT", for the latest decisions
 //
-// A move plan is the autopilot's if its goal begins with AUTOPILOT_GOAL_PREFIX.
+// Its goals in a move plan begin with AUTOPILOT_GOAL_PREFIX. autopilot_notes.h has its notes on partitions.
 #ifndef KRAFT_CONTROLLER_AUTOPILOT_STATE_H
 #define KRAFT_CONTROLLER_AUTOPILOT_STATE_H
 
 #include "core/controller/controller.h"
 
 #define AUTOPILOT_SECTION "autopilot"
+#define AUTOPILOT_ABSENT "autopilot.absent"
 #define AUTOPILOT_PINNED "autopilot.pinned"
 #define AUTOPILOT_CONFIRMED "autopilot.confirmed"
 #define AUTOPILOT_VOTERS "autopilot.voters"
@@ -34,6 +37,24 @@ enum autopilot_action {
     AUTOPILOT_UNPIN,
     AUTOPILOT_CONFIRM
 };
+
+// In the order in which they are pursued. The numbers are stored with the moves of a plan.
+enum autopilot_goal {
+    AUTOPILOT_NO_GOAL, // of a move: it is an operator's
+    AUTOPILOT_REPLACE,
+    AUTOPILOT_RELIEVE,
+    AUTOPILOT_RETURN,
+    AUTOPILOT_RACKS,
+    AUTOPILOT_FILL, // this one and the next need the mode balance
+    AUTOPILOT_TRAFFIC,
+    AUTOPILOT_GOALS
+};
+
+// The moves of these goals cannot wait, so they join any plan. The others are optional.
+static inline bool autopilot_goal_heals(enum autopilot_goal goal)
+{
+    return goal == AUTOPILOT_REPLACE || goal == AUTOPILOT_RELIEVE;
+}
 
 static inline const char *autopilot_mode_name(int mode)
 {
@@ -56,7 +77,12 @@ bool autopilot_keeps_notes(const struct image *img);
 bool autopilot_knows_elections(const struct image *img);
 bool autopilot_pinned(const struct image *img, struct uuid topic);
 bool autopilot_confirmed(const struct image *img, broker_id id);
-// The goal of the active plan, without the prefix; null unless that is the autopilot's.
+const char *autopilot_goal_name(enum autopilot_goal goal);
+// What a goal of a plan stands for; AUTOPILOT_NO_GOAL for an operator's.
+enum autopilot_goal autopilot_goal_of(struct slice plan_goal);
+// Its first goal in the current or last plan, if no operator has a goal there; else AUTOPILOT_NO_GOAL.
+enum autopilot_goal autopilot_sole_goal(const struct image *img);
+// The name of its first goal in the active plan; null if it has none there.
 struct slice autopilot_running_goal(const struct image *img);
 // A number of the main section; -1 if it is absent.
 int64_t autopilot_number(const struct image *img, const char *key);

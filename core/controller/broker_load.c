@@ -45,7 +45,8 @@ static void copy_dirs(struct broker_load *load, const dir_load *dirs, int32_t li
                         .disk = dirs[i].disk,
                         .capacity = within(dirs[i].capacity, CAPACITY_MAX),
                         .releasing = within(dirs[i].releasing, CAPACITY_MAX),
-                        .cordoned = dirs[i].cordoned};
+                        .cordoned = dirs[i].cordoned,
+                        .file_system = dirs[i].file_system};
         d->free = within(dirs[i].free, d->capacity);
         if (d->cordoned || counted[d->disk])
             continue;

@@ -10,6 +10,7 @@
 #include "core/controller/controller_priv.h"
 #include "core/controller/drain.h"
 #include "core/controller/former_dirs.h"
+#include "core/controller/intent.h"
 #include "core/controller/node_logins.h"
 #include "core/controller/tier_store.h"
 #include "core/protocol/gen/broker_registration_request.h"
@@ -417,8 +418,10 @@ void controller_unregister_broker(struct controller *c, const struct kp_unregist
     controller__remove_from_isrs(c, b->id, controller__elr_enabled(c->image), records);
     if (records->count + FORMER_DIRS_RECORDS_MAX + 1 < CONTROLLER_RECORDS_MAX)
         former_dirs_update(c->image, b->id, NULL, 0, false, records);
-    if (records->count + 1 < CONTROLLER_RECORDS_MAX)
+    if (records->count + 2 < CONTROLLER_RECORDS_MAX) {
         drain__set_mark(c->image, b->id, false, records);
+        intent_release_broker(c->image, b->id, records);
+    }
     if (records->count + NODE_LISTENER_KINDS < CONTROLLER_RECORDS_MAX && !controller_is_voter(c, b->id))
         node_logins_forget(c->image, b->id, records);
     struct kp_unregister_broker_record *r =

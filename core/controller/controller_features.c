@@ -6,6 +6,7 @@
 // together, or none.
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/private_state.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
 
@@ -242,6 +243,8 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
     controller__keep_kafkas_min_isr(c, records);
     if (!autopilot_knows_elections(visible)) // an older predecessor may register anew before the first sweep
         autopilot_set_number(visible, "since", -1, records);
+    if (!release_cluster_can(visible, CAPABILITY_AUTOPILOT_NOTES, NULL)) // and it has not kept these current
+        private_state_clear(records, visible, AUTOPILOT_ABSENT);
     if (image_metadata_version(visible) != 0)
         return;
     int16_t level = METADATA_VERSION_DEFAULT;

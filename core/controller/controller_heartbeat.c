@@ -11,6 +11,7 @@
 //     SHUTDOWN_NOW  <--------------------------------------  CONTROLLED_SHUTDOWN
 //       (fenced)      leads nothing, and every active broker has
 //                     replayed what moved its leaders
+#include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/silent_brokers.h"
@@ -105,6 +106,7 @@ static void unfence(struct controller *c, const struct image_broker *b, struct r
     controller__stage_begin(c, &stage, records);
     controller_follow_min_isr(c, records);
     controller__staged(c, &stage, records);
+    autopilot_set_for_node(c->image, AUTOPILOT_ABSENT, b->id, false, records);
     change_record(c, b, records)->fenced = -1;
     controller__elect_leaderless(c, b->id, records);
     controller__stage_end(c, &stage);

@@ -6,6 +6,9 @@
 #include "core/controller/controller.h"
 
 #define MOVE_PLAN_CONCURRENCY 8 // default number of partitions copied at a time from or to one broker
+// The goals of the plans that kraft-admin computes, besides drains.
+#define MOVE_GOAL_REBALANCE "rebalance"
+#define MOVE_GOAL_FACTOR "replication factor "
 
 // The numbers of both enums are on the wire, and the states are in the metadata log.
 enum move_plan_action {

@@ -2,6 +2,7 @@
 // CreatePartitions: more partitions for a topic, on the brokers that its striping has come to.
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/intent.h"
 #include "core/protocol/gen/create_partitions_request.h"
 #include "core/protocol/gen/create_partitions_response.h"
 
@@ -71,6 +72,8 @@ static struct refusal add_partitions(struct controller *c, const asked_topic *in
         no = controller__charge_mutation(c, in->name, more);
     if (no.code != KE_NONE)
         record_list_cut(records, before);
+    else if (in->assignments_count >= 0)
+        intent_note_created(c, topic_id(t), now, more, records);
     return no;
 }
 

@@ -3,9 +3,11 @@
 //
 // The client computes the moves, which keeps the planner off the controller loop. The controller accepts them
 // only if the partitions are still where the client saw them. Every action can be repeated without harm.
-// An operator's plan ends the autopilot's, and is then computed again on the replicas that this leaves.
+// The autopilot's moves make way, except for healing that is under way on other partitions. The operator's
+// plan is then computed again on the replicas that this leaves.
 #include "core/controller/autopilot_state.h"
 #include "core/controller/drain.h"
+#include "core/controller/intent.h"
 #include "core/controller/plan_runner.h"
 #include "core/controller/reassignment.h"
 #include "core/controller/topic_growth.h"
@@ -26,6 +28,7 @@ struct proposal {
     struct hmap by_partition;   // reassignment__key -> struct plan_move
     struct broker_list drained; // brokers that they empty
     bool partial;               // or leave some replicas on
+    struct arena *arena;        // of the operation
 };
 
 static struct refusal outdated(struct controller *c)
@@ -67,8 +70,11 @@ static struct refusal read_proposal(struct controller *c, const request *in, str
     for (int32_t i = 0; i < in->moves_count; i++) {
         const struct kp_alter_move_plan_request_move *asked = &in->moves[i];
         struct plan_move *m = &out->moves.items[out->moves.count++];
-        *m = (struct plan_move){asked->topic_id, asked->partition_index, asked->size,
-                                BROKER_LIST(asked, from), BROKER_LIST(asked, to)};
+        *m = (struct plan_move){.topic = asked->topic_id,
+                                .index = asked->partition_index,
+                                .size = asked->size,
+                                .from = BROKER_LIST(asked, from),
+                                .to = BROKER_LIST(asked, to)};
         if (!well_formed(m) || intersects(m->to, out->drained) ||
             hmap_put(&out->by_partition, reassignment__key(c->arena, m->topic, m->index), m))
             return controller__refuse(c, KE_INVALID_REQUEST,
@@ -121,46 +127,63 @@ static bool goal_known(struct controller *c, const request *in)
     return !slice_is_null(private_state_get(c->image, PLAN_GOALS, in->goal));
 }
 
+// Whether the operator has named the replicas, rather than left them to the planner of kraft-admin.
+static bool names_replicas(const request *in)
+{
+    size_t length = sizeof MOVE_GOAL_FACTOR - 1;
+    bool sets_factor = in->goal.len >= length && memcmp(in->goal.data, MOVE_GOAL_FACTOR, length) == 0;
+    return in->brokers_count <= 0 && !sets_factor && !slice_equal_str(in->goal, MOVE_GOAL_REBALANCE);
+}
+
 static struct refusal add_moves(struct plan_change *change, const request *in, struct plan_moves moves)
 {
     struct controller *c = change->c;
-    struct plan plan = change->plan;
-    uint32_t before = change->records->count;
-    if (!plan_active(&plan)) {
-        plan = (struct plan){
-            .state = MOVE_PLAN_RUNNING, .started_ms = c->wall, .concurrency = MOVE_PLAN_CONCURRENCY};
-        private_state_clear(change->records, c->image, PLAN_GOALS);
-    }
-    if (!plan_append(&plan, moves, change->records)) {
-        record_list_cut(change->records, before);
+    bool takes_over = plan_active(&change->plan) && autopilot_sole_goal(c->image);
+    if (!plan_change_add(change, in->goal, slice_str(in->partial ? GOAL_PARTIAL : ""), moves))
         return too_large(c);
+    if (takes_over) {
+        change->plan.state = MOVE_PLAN_RUNNING;
+        plan_change_throttle(change, in->throttle > 0 ? in->throttle : 0, change->plan.own_throttle);
     }
-    change->plan = plan;
-    private_state_set(change->records, PLAN_GOALS, in->goal, slice_str(in->partial ? GOAL_PARTIAL : ""));
+    struct intent_change intent;
+    intent_begin(&intent, c, change->records);
+    for (int32_t i = 0; i < moves.count; i++)
+        intent_note_move(&intent, &moves.items[i], names_replicas(in));
+    intent_end(&intent);
     for (const struct plan_move *m = moves.items; m < moves.items + moves.count; m++)
         if (m->from.count != m->to.count && (m == moves.items || !uuid_equal(m->topic, m[-1].topic)))
             topic_growth__stop(c->image, m->topic, change->records);
     return NO_REFUSAL;
 }
 
-// Without a list of brokers, every move.
-static bool involves(void *brokers, const struct plan_move *m, bool running)
+static bool is_any(void *data, const struct plan_move *m, bool running)
 {
-    return !brokers || intersects(m->from, *(const struct broker_list *)brokers);
+    return true;
 }
 
-static void cancel(struct plan_change *change)
+static bool leaves(void *brokers, const struct plan_move *m, bool running)
 {
-    plan_change_withdraw(change, involves, NULL);
-    if (plan_active(&change->plan))
-        change->plan.state = MOVE_PLAN_CANCELLED;
+    return !m->goal && intersects(m->from, *(const struct broker_list *)brokers);
 }
 
-static struct refusal adopt(struct plan_change *change, const request *in, const struct proposal *p)
+static bool is_in_the_way(void *proposal, const struct plan_move *m, bool running)
+{
+    const struct proposal *p = proposal;
+    if (!m->goal)
+        return false;
+    return !running || !autopilot_goal_heals(m->goal) || intersects(m->from, p->drained) ||
+           intersects(m->to, p->drained) ||
+           hmap_get(&p->by_partition, reassignment__key(p->arena, m->topic, m->index));
+}
+
+static struct refusal adopt(struct plan_change *change, const request *in, struct proposal *p)
 {
     struct controller *c = change->c;
-    if (!slice_is_null(autopilot_running_goal(c->image))) {
-        cancel(change);
+    bool joins = p->moves.count == 0 && plan_active(&change->plan) && goal_known(c, in);
+    if (!joins && !slice_is_null(autopilot_running_goal(c->image)) &&
+        plan_change_withdraw(change, is_in_the_way, p) > 0) {
+        plan_change_cancel_if_empty(change);
+        autopilot_set_number(c->image, "yielded", c->next_offset, change->records);
         autopilot_remember(c, "withdrew its moves for an operator's plan", change->records);
         return outdated(c);
     }
@@ -190,27 +213,22 @@ static void set_limits(struct plan_change *change, const request *in)
         return;
     if (in->concurrency > 0)
         plan->concurrency = in->concurrency;
-    if (in->throttle < 0 || in->throttle == plan->throttle)
-        return;
-    throttle_restore_rates(&change->throttle, plan->throttle);
-    struct plan_moves running = plan_read_running(change->c->image, change->c->arena);
-    for (int32_t i = 0; i < running.count; i++) {
-        throttle_remove_move(&change->throttle, &running.items[i], plan->throttle);
-        throttle_add_move(&change->throttle, &running.items[i], in->throttle);
-    }
-    plan->throttle = in->throttle;
+    if (in->throttle >= 0 && in->throttle != plan->throttle)
+        plan_change_throttle(change, in->throttle,
+                             autopilot_sole_goal(change->c->image) ? 0 : plan->own_throttle);
 }
 
 static struct refusal start(struct plan_change *change, const request *in)
 {
-    struct proposal proposal = {.drained = BROKER_LIST(in, brokers), .partial = in->partial};
+    struct proposal proposal = {
+        .drained = BROKER_LIST(in, brokers), .partial = in->partial, .arena = change->c->arena};
     hmap_init_for_peers(&proposal.by_partition, HMAP_SLICE);
     struct refusal no = controller__require(change->c, CAPABILITY_REASSIGNMENT, KE_POLICY_VIOLATION);
     if (no.code == KE_NONE)
         no = read_proposal(change->c, in, &proposal);
     if (no.code == KE_NONE)
         no = adopt(change, in, &proposal);
-    if (no.code == KE_NONE)
+    if (no.code == KE_NONE && (in->moves_count > 0 || !autopilot_sole_goal(change->c->image)))
         set_limits(change, in);
     hmap_fini(&proposal.by_partition);
     return no;
@@ -229,7 +247,10 @@ static struct refusal undrain(struct plan_change *change, const request *in)
     }
     for (int32_t i = 0; i < marked.count; i++)
         drain__set_mark(c->image, marked.ids[i], false, change->records);
-    plan_change_withdraw(change, involves, &marked);
+    for (int32_t i = 0; i < in->brokers_count; i++)
+        intent_release_broker(c->image, in->brokers[i], change->records);
+    if (plan_change_withdraw(change, leaves, &marked) > 0)
+        plan_change_cancel_if_empty(change);
     return NO_REFUSAL;
 }
 
@@ -263,7 +284,9 @@ static struct refusal act(struct plan_change *change, const request *in)
         return NO_REFUSAL;
     case MOVE_PLAN_CANCEL:
         pause_autopilot(change);
-        cancel(change);
+        (void)plan_change_withdraw(change, is_any, NULL);
+        if (plan_active(&change->plan))
+            change->plan.state = MOVE_PLAN_CANCELLED;
         return NO_REFUSAL;
     case MOVE_PLAN_UNDRAIN:
         return undrain(change, in);

@@ -2,6 +2,7 @@
 // AlterPartitionReassignments and ListPartitionReassignments.
 #include "core/controller/controller_moves.h"
 #include "core/controller/drain.h"
+#include "core/controller/intent.h"
 #include "core/controller/reassignment.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
@@ -45,24 +46,35 @@ static struct refusal check_target(struct controller *c, const struct image_part
     return NO_REFUSAL;
 }
 
-static struct refusal alter(struct controller *c, const struct image_topic *t, const asked_partition *in,
-                            bool allow_factor_change, struct hmap *seen, struct record_list *records)
+static struct refusal alter(struct intent_change *intent, const struct image_topic *t,
+                            const asked_partition *in, bool allow_factor_change, struct hmap *seen,
+                            struct record_list *records)
 {
+    struct controller *c = intent->c;
     const struct image_partition *p = t ? topic_partition(t, in->partition_index) : NULL;
     if (!p)
         return controller__refuse(c, KE_UNKNOWN_TOPIC_OR_PARTITION, "There is no such topic or partition.");
     if (seen_before(c, seen, t, in->partition_index))
         return controller__refuse(c, KE_INVALID_REQUEST, "The partition is named twice in this request.");
-    if (records->count >= CONTROLLER_RECORDS_MAX)
+    if (hmap_count(seen) > CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION,
                                   "One request can reassign at most %d partitions: split it.",
                                   CONTROLLER_RECORDS_MAX);
-    if (in->replicas_count < 0)
-        return reassignment__cancel(c, t, in->partition_index, records);
+    struct plan_move move = {
+        .topic = topic_id(t), .index = in->partition_index, .from = reassignment__target(c->arena, p)};
+    if (in->replicas_count < 0) {
+        move.to = reassignment__original(c->arena, p);
+        struct refusal no = reassignment__cancel(c, t, in->partition_index, records);
+        if (no.code == KE_NONE)
+            intent_note_cancellation(intent, &move);
+        return no;
+    }
     struct refusal no = check_target(c, p, BROKER_LIST(in, replicas), allow_factor_change);
     if (no.code != KE_NONE)
         return no;
-    reassignment__start(c, t, in->partition_index, BROKER_LIST(in, replicas), records);
+    move.to = BROKER_LIST(in, replicas);
+    reassignment__start(c, t, in->partition_index, move.to, records);
+    intent_note_move(intent, &move, true);
     if (in->replicas_count != p->replicas_count - p->removing_count &&
         records->count < CONTROLLER_RECORDS_MAX)
         topic_growth__stop(c->image, topic_id(t), records);
@@ -81,6 +93,8 @@ void controller_alter_reassignments(struct controller *c,
     out->responses_count = in->topics_count;
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
+    struct intent_change intent;
+    intent_begin(&intent, c, records);
     for (int32_t i = 0; i < in->topics_count; i++) {
         const asked_topic *asked = &in->topics[i];
         const struct image_topic *t = image_topic_named(c->image, asked->name);
@@ -91,13 +105,14 @@ void controller_alter_reassignments(struct controller *c,
         result->partitions_count = asked->partitions_count;
         for (int32_t k = 0; k < asked->partitions_count; k++) {
             struct refusal no =
-                alter(c, t, &asked->partitions[k], in->allow_replication_factor_change, &seen, records);
+                alter(&intent, t, &asked->partitions[k], in->allow_replication_factor_change, &seen, records);
             result->partitions[k] =
                 (partition_result){.partition_index = asked->partitions[k].partition_index,
                                    .error_code = (int16_t)no.code,
                                    .error_message = no.text};
         }
     }
+    intent_end(&intent);
     hmap_fini(&seen);
 }
 

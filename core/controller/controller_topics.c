@@ -4,6 +4,7 @@
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/deleted_topics.h"
+#include "core/controller/intent.h"
 #include "core/controller/topic_growth.h"
 #include "core/protocol/gen/create_topics_request.h"
 #include "core/protocol/gen/create_topics_response.h"
@@ -247,6 +248,8 @@ static struct refusal create_topic(struct controller *c, const creatable_topic *
         record_list_cut(records, before);
         return no;
     }
+    if (in->assignments_count > 0)
+        intent_note_created(c, id, 0, placed.count, records);
     out->topic_id = id;
     if (!may_describe_configs) {
         out->topic_config_error_code = KE_TOPIC_AUTHORIZATION_FAILED;

@@ -1,30 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs the move plan: starts pending moves as reassignments, a few per broker, and retires finished ones.
-//
-//   pending -> running -> done      the partition has its target; its preferred replica is elected
-//      |          |
-//      +----------+-----> skipped   topic deleted, target unregistered, or reassigned by other means
-//
-// A step reads everything from the image and writes one atomic batch, so any controller can take the next
-// one.
+// Changes of the move plan: adding, retiring, withdrawing and retargeting moves, and what holds one up.
 #include "core/controller/plan_runner.h"
 
+#include "core/controller/autopilot_notes.h"
 #include "core/controller/drain.h"
+#include "core/controller/intent.h"
 #include "core/controller/reassignment.h"
-
-#define RUNNING_MAX 256 // moves at a time in the cluster; bounds the records of a step
-
-// What the running moves occupy.
-struct slots {
-    struct hmap sending;   // broker id -> partitions being copied from it
-    struct hmap receiving; // broker id -> partitions being copied to it
-    int32_t running;       // moves
-};
+#include "core/metadata/min_isr.h"
+#include "core/metadata/release.h"
 
 void plan_change_begin(struct plan_change *change, struct controller *c, struct record_list *records)
 {
     *change = (struct plan_change){.c = c, .records = records, .plan = plan_read(c->image)};
-    throttle_edit_init(&change->throttle, c->image, records);
+    config_edit_init(&change->throttle, c->image, records);
 }
 
 void plan_change_end(struct plan_change *change)
@@ -33,9 +21,46 @@ void plan_change_end(struct plan_change *change)
     if (plan_active(plan) && plan->moves_done + plan->moves_skipped >= plan->moves_total)
         plan->state = MOVE_PLAN_DONE;
     if (!plan_active(plan))
-        throttle_restore_rates(&change->throttle, plan->throttle);
+        throttle_restore_rates(&change->throttle, plan);
     plan_write(change->c->image, plan, change->records);
-    throttle_edit_fini(&change->throttle);
+    config_edit_fini(&change->throttle);
+}
+
+bool plan_change_add(struct plan_change *change, struct slice goal, struct slice note,
+                     struct plan_moves moves)
+{
+    struct controller *c = change->c;
+    struct plan plan = change->plan;
+    uint32_t before = change->records->count;
+    if (!plan_active(&plan)) {
+        plan = (struct plan){
+            .state = MOVE_PLAN_RUNNING, .started_ms = c->wall, .concurrency = MOVE_PLAN_CONCURRENCY};
+        private_state_clear(change->records, c->image, PLAN_GOALS);
+    }
+    while (plan.chunks > 0 && plan_read_chunk(c->image, plan.chunks - 1, c->arena).count == 0)
+        plan.chunks--;
+    if (!plan_append(&plan, moves, change->records)) {
+        record_list_cut(change->records, before);
+        return false;
+    }
+    change->plan = plan;
+    private_state_set(change->records, PLAN_GOALS, goal, note);
+    return true;
+}
+
+void plan_change_throttle(struct plan_change *change, int64_t throttle, int64_t own_throttle)
+{
+    struct plan old = change->plan;
+    if (throttle == old.throttle && own_throttle == old.own_throttle)
+        return;
+    change->plan.throttle = throttle;
+    change->plan.own_throttle = own_throttle;
+    throttle_restore_rates(&change->throttle, &old);
+    struct plan_moves running = plan_read_running(change->c->image, change->c->arena);
+    for (int32_t i = 0; i < running.count; i++) {
+        throttle_remove_move(&change->throttle, &old, &running.items[i]);
+        throttle_add_move(&change->throttle, &change->plan, &running.items[i]);
+    }
 }
 
 void plan_change_count(struct plan_change *change, const struct plan_move *m, bool done)
@@ -49,9 +74,21 @@ void plan_change_count(struct plan_change *change, const struct plan_move *m, bo
         change->plan.bytes_total -= bytes;
 }
 
-static bool heads_for(struct controller *c, const struct image_partition *p, struct broker_list replicas)
+bool plan_heads_for(struct controller *c, const struct image_partition *p, struct broker_list replicas)
 {
     return p && broker_list_equal(reassignment__target(c->arena, p), replicas);
+}
+
+bool plan_move_is_under_way(struct controller *c, const struct plan_move *m, const struct image_partition *p)
+{
+    if (!plan_heads_for(c, p, m->to))
+        return false;
+    return plan_move_renews(m) ? !partition_in_isr(p, m->renewed) : partition_reassigning(p);
+}
+
+bool plan_is_at_risk(const struct controller *c, const struct image_topic *t, const struct image_partition *p)
+{
+    return p->isr_count < 2 || p->isr_count < min_isr_effective_of(c->image, p, controller__min_isr(c, t));
 }
 
 void plan_change_retire(struct plan_change *change, const struct plan_move *m)
@@ -59,30 +96,32 @@ void plan_change_retire(struct plan_change *change, const struct plan_move *m)
     struct controller *c = change->c;
     const struct image_topic *t = image_topic(c->image, m->topic);
     const struct image_partition *p = image_partition(c->image, m->topic, m->index);
-    bool ours = heads_for(c, p, m->to), done = ours && !partition_reassigning(p);
+    bool ours = plan_heads_for(c, p, m->to), done = ours && !plan_move_is_under_way(c, m, p);
     if (done) {
         struct partition_change election;
         partition_change__init(&election, c, t, m->index, p);
         election.election = ELECTION_PREFERRED;
         (void)partition_change__finish(&election, change->records);
-    } else if (ours) {
+        autopilot_note_arrival(c, m, change->records);
+    } else if (ours && !plan_move_renews(m)) {
         struct broker_list original = reassignment__original(c->arena, p);
         // `from` has the old order, unless this move replaced another reassignment.
         reassignment__start(c, t, m->index, broker_list_missing(m->from, original) == 0 ? m->from : original,
                             change->records);
     }
-    throttle_remove_move(&change->throttle, m, change->plan.throttle);
+    throttle_remove_move(&change->throttle, &change->plan, m);
     plan_write_running(m, false, change->records);
     plan_change_count(change, m, done);
 }
 
-void plan_change_withdraw(struct plan_change *change,
-                          bool (*chosen)(void *data, const struct plan_move *m, bool running), void *data)
+int64_t plan_change_withdraw(struct plan_change *change,
+                             bool (*chosen)(void *data, const struct plan_move *m, bool running), void *data)
 {
     struct controller *c = change->c;
     struct plan *plan = &change->plan;
     if (!plan_active(plan))
-        return;
+        return 0;
+    int64_t before = plan->moves_done + plan->moves_skipped;
     struct plan_moves running = plan_read_running(c->image, c->arena);
     for (int32_t i = 0; i < running.count; i++)
         if (chosen(data, &running.items[i], true))
@@ -98,8 +137,67 @@ void plan_change_withdraw(struct plan_change *change,
         if (left.count < pending.count)
             plan_write_chunk(chunk, left, change->records);
     }
-    if (plan->moves_done + plan->moves_skipped >= plan->moves_total)
+    return plan->moves_done + plan->moves_skipped - before;
+}
+
+void plan_change_cancel_if_empty(struct plan_change *change)
+{
+    struct plan *plan = &change->plan;
+    if (plan_active(plan) && plan->moves_done + plan->moves_skipped >= plan->moves_total)
         plan->state = MOVE_PLAN_CANCELLED;
+}
+
+// Returns whether `m` has a new target now.
+static bool retarget(struct plan_change *change, const struct hmap *targets, struct plan_move *m)
+{
+    const struct plan_move *wanted =
+        hmap_get(targets, reassignment__key(change->c->arena, m->topic, m->index));
+    if (m->goal || !wanted || !broker_list_equal(wanted->from, m->to))
+        return false;
+    change->plan.bytes_total -= m->size * plan_move_copies(m);
+    m->to = wanted->to;
+    change->plan.bytes_total += m->size * plan_move_copies(m);
+    return true;
+}
+
+static void retarget_plan(struct plan_change *change, const struct hmap *targets)
+{
+    struct controller *c = change->c;
+    struct plan_moves running = plan_read_running(c->image, c->arena);
+    for (struct plan_move *m = running.items; m < running.items + running.count; m++) {
+        struct plan_move old = *m;
+        if (!plan_move_is_under_way(c, m, image_partition(c->image, m->topic, m->index)) ||
+            !retarget(change, targets, m))
+            continue;
+        throttle_remove_move(&change->throttle, &change->plan, &old);
+        throttle_add_move(&change->throttle, &change->plan, m);
+        plan_write_running(m, true, change->records);
+    }
+    for (int64_t chunk = 0; chunk < change->plan.chunks; chunk++) {
+        struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena);
+        bool changed = false;
+        for (int32_t i = 0; i < pending.count; i++)
+            changed |= retarget(change, targets, &pending.items[i]);
+        if (changed)
+            plan_write_chunk(chunk, pending, change->records);
+    }
+}
+
+void plan_change_retarget(struct plan_change *change, struct plan_moves targets)
+{
+    struct controller *c = change->c;
+    struct hmap by_partition;
+    hmap_init(&by_partition, HMAP_SLICE);
+    for (int32_t i = 0; i < targets.count; i++) {
+        struct plan_move *m = &targets.items[i];
+        const struct image_partition *p = image_partition(c->image, m->topic, m->index);
+        (void)hmap_put(&by_partition, reassignment__key(c->arena, m->topic, m->index), m);
+        if (plan_heads_for(c, p, m->from) && partition_reassigning(p))
+            reassignment__start(c, image_topic(c->image, m->topic), m->index, m->to, change->records);
+    }
+    if (targets.count > 0 && plan_active(&change->plan))
+        retarget_plan(change, &by_partition);
+    hmap_fini(&by_partition);
 }
 
 // A reassignment may never end if it involves a closed broker, or if it only removes replicas while one that
@@ -113,20 +211,24 @@ static bool waits_for_other_reassignment(struct controller *c, const struct plan
     if (broker_list_missing(PARTITION_LIST(p, adding), PARTITION_LIST(p, removing)) == 0 &&
         broker_list_missing(m->from, PARTITION_LIST(p, isr)) > 0)
         return false;
-    return partition_reassigning(p) && !heads_for(c, p, m->to);
+    return partition_reassigning(p) && !plan_heads_for(c, p, m->to);
 }
 
 static const char *replica_obstacle(struct controller *c, const struct plan_move *m,
                                     const struct image_partition *p, broker_id id)
 {
     const struct image_broker *b = image_broker(c->image, id);
-    bool stays = broker_list_has(m->from, id), shrinks = m->to.count < m->from.count;
+    bool stays = !plan_move_copies_to(m, id), shrinks = m->to.count < m->from.count;
     if (partition_in_isr(p, id) || (stays && !shrinks))
         return NULL;
     if (!image_broker_active(b))
         return "is down";
     if (!release_broker_can(b, CAPABILITY_REASSIGNMENT))
         return "runs a release that cannot replicate";
+    if (plan_move_renews(m))
+        return NULL;
+    if (m->goal && !partition_has_replica(p, id) && intent_shedding(c->image, id).emptied)
+        return "was emptied by an operator";
     if (!partition_has_replica(p, id))
         return drain__why_closed(c->image, id);
     if (!image_broker_dir_online(b, partition_directory_of(p, id)))
@@ -146,109 +248,11 @@ const char *plan_move_obstacle(struct controller *c, const struct plan_move *m,
         if (why)
             return arena_printf(c->arena, "broker %d %s", m->to.ids[i], why);
     }
-    return NULL;
-}
-
-static bool targets_registered(const struct controller *c, const struct plan_move *m)
-{
-    for (int32_t i = 0; i < m->to.count; i++)
-        if (!broker_list_has(m->from, m->to.ids[i]) && !image_broker(c->image, m->to.ids[i]))
-            return false;
-    return true;
-}
-
-static intptr_t used(const struct hmap *slots, broker_id id)
-{
-    return (intptr_t)hmap_get_u64(slots, (uint32_t)id);
-}
-
-static bool slots_free(const struct slots *s, const struct plan_move *m, broker_id leader,
-                       int64_t concurrency)
-{
-    for (int32_t i = 0; i < m->to.count; i++)
-        if (!broker_list_has(m->from, m->to.ids[i]) &&
-            (used(&s->receiving, m->to.ids[i]) >= concurrency || used(&s->sending, leader) >= concurrency))
-            return false;
-    return s->running < RUNNING_MAX;
-}
-
-static void slots_take(struct slots *s, const struct plan_move *m, broker_id leader)
-{
-    s->running++;
-    if (plan_move_copies(m) > 0)
-        (void)hmap_put_u64(&s->sending, (uint32_t)leader, (void *)(used(&s->sending, leader) + 1));
-    for (int32_t i = 0; i < m->to.count; i++)
-        if (!broker_list_has(m->from, m->to.ids[i]))
-            (void)hmap_put_u64(&s->receiving, (uint32_t)m->to.ids[i],
-                               (void *)(used(&s->receiving, m->to.ids[i]) + 1));
-}
-
-static void retire_finished(struct plan_change *change, struct slots *slots)
-{
-    struct controller *c = change->c;
-    struct plan_moves running = plan_read_running(c->image, c->arena);
-    for (const struct plan_move *m = running.items; m < running.items + running.count; m++) {
-        const struct image_partition *p = image_partition(c->image, m->topic, m->index);
-        if (heads_for(c, p, m->to) && partition_reassigning(p) && targets_registered(c, m))
-            slots_take(slots, m, p->leader);
-        else
-            plan_change_retire(change, m);
-    }
-}
-
-// Starts or skips a pending move. False: it stays pending.
-static bool advance(struct plan_change *change, struct slots *slots, const struct plan_move *m)
-{
-    struct controller *c = change->c;
-    const struct image_partition *p = image_partition(c->image, m->topic, m->index);
-    if (!heads_for(c, p, m->from) || !targets_registered(c, m)) {
-        plan_change_count(change, m, false);
-        return true;
-    }
-    if (!slots_free(slots, m, p->leader, change->plan.concurrency) || plan_move_obstacle(c, m, p))
-        return false;
-    slots_take(slots, m, p->leader);
-    throttle_add_move(&change->throttle, m, change->plan.throttle);
-    reassignment__start(c, image_topic(c->image, m->topic), m->index, m->to, change->records);
-    plan_write_running(m, true, change->records);
-    return true;
-}
-
-static void start_pending(struct plan_change *change, struct slots *slots, uint32_t *cursor)
-{
-    int32_t scanned = 0;
-    *cursor = change->plan.chunks > 0 ? *cursor % (uint32_t)change->plan.chunks : 0;
-    for (int64_t i = 0; i < change->plan.chunks && scanned < PLAN_SCAN_MOVES && slots->running < RUNNING_MAX;
-         i++) {
-        int64_t chunk = (*cursor)++ % change->plan.chunks;
-        struct plan_moves pending = plan_read_chunk(change->c->image, chunk, change->c->arena);
-        struct plan_moves left = {pending.items, 0};
-        for (int32_t k = 0; k < pending.count; k++)
-            if (!advance(change, slots, &pending.items[k]))
-                left.items[left.count++] = pending.items[k];
-        if (left.count < pending.count)
-            plan_write_chunk(chunk, left, change->records);
-        scanned += pending.count;
-    }
+    return move_trouble_text(m->trouble);
 }
 
 bool controller_plan_active(const struct image *img)
 {
     struct plan plan = plan_read(img);
     return plan_active(&plan);
-}
-
-void controller_step_plan(struct controller *c, uint32_t *cursor, struct record_list *records)
-{
-    struct plan_change change;
-    struct slots slots = {0};
-    hmap_init(&slots.sending, HMAP_U64);
-    hmap_init(&slots.receiving, HMAP_U64);
-    plan_change_begin(&change, c, records);
-    retire_finished(&change, &slots);
-    if (change.plan.state == MOVE_PLAN_RUNNING)
-        start_pending(&change, &slots, cursor);
-    plan_change_end(&change);
-    hmap_fini(&slots.sending);
-    hmap_fini(&slots.receiving);
 }

@@ -2,8 +2,6 @@
 // The text form of the move plan.
 #include "core/controller/plan_store.h"
 
-#include "core/base/strbuf.h"
-
 #define CHUNK_BYTES 2048           // a chunk is closed when it has this much
 #define CHUNKS_MAX 3000            // one batch can write them all, or delete them all
 #define APPEND_BYTES_MAX (6 << 20) // with other operations this stays below the size limit of a batch
@@ -29,7 +27,7 @@ static int64_t take_number(struct slice *text, char separator)
     return (int64_t)(number & INT64_MAX);
 }
 
-static struct broker_list take_brokers(struct slice *text, struct arena *arena)
+struct broker_list plan_take_brokers(struct slice *text, struct arena *arena)
 {
     struct slice ids = plan_take_field(text, ' ');
     struct broker_list list = broker_list_create(arena, (int32_t)ids.len);
@@ -38,15 +36,52 @@ static struct broker_list take_brokers(struct slice *text, struct arena *arena)
     return list;
 }
 
-// A line that cannot be read yields a move of an unknown topic, which the runner skips.
-static struct plan_move take_move(struct slice *text, struct arena *arena)
+void plan_print_brokers(struct strbuf *text, struct broker_list brokers)
+{
+    for (int32_t i = 0; i < brokers.count; i++)
+        strbuf_printf(text, i ? ",%d" : " %d", brokers.ids[i]);
+}
+
+struct broker_list plan_move_receivers(const struct plan_move *m, struct arena *arena)
+{
+    if (plan_move_renews(m))
+        return broker_list_copy(arena, broker_list_of(&m->renewed, 1));
+    return broker_list_minus(arena, m->to, m->from);
+}
+
+enum move_trouble move_trouble_of(int64_t number)
+{
+    return number > 0 && number < TROUBLES ? (enum move_trouble)number : TROUBLE_NONE;
+}
+
+const char *move_trouble_text(enum move_trouble trouble)
+{
+    static const char *const texts[TROUBLES] = {
+        [TROUBLE_NO_GAIN] = "the copy does not gain on its leader; see 'kraft-admin partitions explain'",
+        [TROUBLE_TIER] = "the copy of a tiered partition does not advance; check the object store",
+        [TROUBLE_THROTTLE] = "the throttle is below the partition's writes; raise it",
+        [TROUBLE_DISK_FILLING] = "its target disk is filling; add a disk or delete data",
+        [TROUBLE_DIR_FAILED] = "its target directory has failed",
+        [TROUBLE_TARGET_DOWN] = "its target is down"};
+    return texts[trouble];
+}
+
+// A line that cannot be read yields a move of an unknown topic, which the runner skips. One without a goal
+// has `sole_goal`, since release 0.3.0 has written it.
+static struct plan_move take_move(struct slice *text, enum autopilot_goal sole_goal, struct arena *arena)
 {
     struct slice line = plan_take_field(text, '\n');
     struct slice topic = plan_take_field(&line, ' ');
     struct plan_move m = {.index = (partition_id)take_number(&line, ' ')};
     m.size = take_number(&line, ' ');
-    m.from = take_brokers(&line, arena);
-    m.to = take_brokers(&line, arena);
+    m.from = plan_take_brokers(&line, arena);
+    m.to = plan_take_brokers(&line, arena);
+    int64_t goal = take_number(&line, ' ');
+    m.goal = goal > 0 && goal < AUTOPILOT_GOALS ? (enum autopilot_goal)goal : sole_goal;
+    m.trouble = move_trouble_of(take_number(&line, ' '));
+    m.renewed = (broker_id)take_number(&line, ' ');
+    if (line.len > 0 && !(broker_list_has(m.to, m.renewed) && uuid_parse(line, &m.dir)))
+        m.dir = UUID_ZERO;
     if (m.from.count > 0 && m.to.count > 0)
         (void)uuid_parse(topic, &m.topic);
     return m;
@@ -57,10 +92,15 @@ static void print_move(struct strbuf *text, const struct plan_move *m)
     char topic[UUID_TEXT_BYTES];
     uuid_format(m->topic, topic);
     strbuf_printf(text, "%s %d %lld", topic, m->index, (long long)m->size);
-    for (int32_t i = 0; i < m->from.count; i++)
-        strbuf_printf(text, i ? ",%d" : " %d", m->from.ids[i]);
-    for (int32_t i = 0; i < m->to.count; i++)
-        strbuf_printf(text, i ? ",%d" : " %d", m->to.ids[i]);
+    plan_print_brokers(text, m->from);
+    plan_print_brokers(text, m->to);
+    if (m->goal)
+        strbuf_printf(text, " %d %d", m->goal, m->trouble);
+    if (plan_move_renews(m)) {
+        char dir[UUID_TEXT_BYTES];
+        uuid_format(m->dir, dir);
+        strbuf_printf(text, " %d %s", m->renewed, dir);
+    }
     strbuf_add_char(text, '\n');
 }
 
@@ -87,9 +127,16 @@ struct plan_moves plan_read_chunk(const struct image *img, int64_t chunk, struct
     for (struct slice rest = text; rest.len > 0; lines++)
         (void)plan_take_field(&rest, '\n');
     struct plan_moves moves = {arena_alloc(arena, lines * sizeof *moves.items + 1), 0};
+    enum autopilot_goal sole_goal = lines > 0 ? autopilot_sole_goal(img) : AUTOPILOT_NO_GOAL;
     while (text.len > 0)
-        moves.items[moves.count++] = take_move(&text, arena);
+        moves.items[moves.count++] = take_move(&text, sole_goal, arena);
     return moves;
+}
+
+enum autopilot_goal plan_chunk_goal(const struct image *img, int64_t chunk, struct arena *arena)
+{
+    struct slice text = private_state_get(img, chunk_section(chunk, arena), SLICE_LIT("moves"));
+    return text.len > 0 ? take_move(&text, autopilot_sole_goal(img), arena).goal : AUTOPILOT_NO_GOAL;
 }
 
 struct plan_moves plan_read_running(const struct image *img, struct arena *arena)
@@ -97,9 +144,10 @@ struct plan_moves plan_read_running(const struct image *img, struct arena *arena
     const struct image_config *running = private_state_section(img, PLAN_RUNNING);
     struct plan_moves moves = {arena_alloc(arena, (size_t)running->entries_count * sizeof *moves.items + 1),
                                0};
+    enum autopilot_goal sole_goal = autopilot_sole_goal(img);
     for (; moves.count < running->entries_count; moves.count++) {
         struct slice line = running->entries[moves.count].value;
-        moves.items[moves.count] = take_move(&line, arena);
+        moves.items[moves.count] = take_move(&line, sole_goal, arena);
     }
     return moves;
 }

@@ -34,20 +34,28 @@ static void consider(struct choice *best, struct choice next)
 
 enum room_rule { WITHIN_ROOM, WITHIN_RESERVE, ANY_ROOM };
 
+static bool may_take(const struct layout *l, const struct layout_partition *p, int32_t to,
+                     enum room_rule rule)
+{
+    if (rule == WITHIN_ROOM)
+        return layout_fits(l, p, to);
+    return layout_admits(l, p, to) &&
+           (rule == ANY_ROOM || p->size <= *l->brokers[to].room + l->in->brokers[to].reserve);
+}
+
 // The best broker for one more replica; LAYOUT_NONE if no broker can take one.
 static int32_t best_taker(const struct layout *l, const struct layout_partition *p, enum room_rule rule)
 {
     struct choice best = {.broker = LAYOUT_NONE};
     for (int32_t i = 0; i < l->in->brokers_count; i++) {
         const struct layout_broker *b = &l->brokers[i];
-        int64_t reserve = rule == ANY_ROOM         ? p->size - b->room
-                          : rule == WITHIN_RESERVE ? l->in->brokers[i].reserve
-                                                   : 0;
-        // A better rack outweighs the use of the reserve.
-        int64_t place = 2 * layout_in_rack(p, b->rack) + (p->size > b->room), fill = layout_fill(l, i, 1);
+        // A better rack outweighs a broker's reluctance, and that the use of the reserve.
+        int64_t place =
+            4 * layout_in_rack(p, b->rack) + 2 * layout_is_reluctant(l, p, i) + (p->size > *b->room);
+        int64_t fill = layout_fill(l, i, 1);
         bool beaten = best.broker != LAYOUT_NONE &&
                       (place > best.keys[0] || (place == best.keys[0] && fill > best.keys[1]));
-        if (b->open && !beaten && !layout_holds(p, i) && layout_fits(l, p, i, reserve))
+        if (b->open && !beaten && !layout_holds(p, i) && may_take(l, p, i, rule))
             consider(&best, (struct choice){i,
                                             {place, fill, layout_topic_load(p->topic, LAYOUT_REPLICAS, i),
                                              l->in->brokers[i].other_replicas, b->bytes}});
@@ -248,9 +256,12 @@ static bool make_all_required_changes(struct layout *l)
         in->partitions[i].obstacle = PLANNER_FEASIBLE;
         if (in->scope <= PLANNER_REBALANCE)
             in->partitions[i].obstacle = make_required_changes(l, &l->partitions[i], LAYOUT_NONE);
-        else if (in->scope == PLANNER_REPLACE)
+        else if (in->scope == PLANNER_REPLACE && in->partitions[i].urgent)
             replace_one_leaving(l, &l->partitions[i]);
     }
+    for (int32_t i = 0; in->scope == PLANNER_REPLACE && i < in->partitions_count; i++)
+        if (!in->partitions[i].urgent)
+            replace_one_leaving(l, &l->partitions[i]);
     for (int32_t b = 0; in->scope == PLANNER_RELIEVE && b < in->brokers_count; b++)
         if (in->brokers[b].excess > 0)
             relieve(l, b);

@@ -30,6 +30,8 @@ struct planner_broker {
     int64_t capacity;       // bytes of its disks; 0: unknown, and the fields below are ignored
     int64_t room;           // bytes that may be copied to it
     int64_t reserve;        // further bytes for a required copy that fits nowhere else
+    int32_t disk;           // brokers with the same number share their room; 0: with none
+    bool reluctant;         // it gets only a required copy, and is the last choice in its rack
     int64_t excess;         // PLANNER_RELIEVE: bytes that should leave it
 };
 
@@ -57,6 +59,9 @@ struct planner_partition {
     int64_t traffic;                // bytes per second that its leader takes and serves
     enum planner_freedom freedom;   // see there
     struct broker_list leaving;     // PLANNER_REPLACE, PLANNER_RELIEVE: one of these replicas should go
+    struct broker_list avoided;     // brokers that get no replica of it
+    struct broker_list disliked;    // brokers that are reluctant for this partition
+    bool urgent;                    // PLANNER_REPLACE: it gets room before the others
     struct broker_list target;      // out: the planned replicas; equal to `replicas` if it stays
     enum planner_obstacle obstacle; // out
 };

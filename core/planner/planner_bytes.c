@@ -30,7 +30,7 @@ static struct layout_partition *closest(const struct layout *l, int32_t from, in
         for (int32_t i = 0; i < h->count; i++) {
             struct layout_partition *p = h->items[i];
             if (llabs(p->size - want.ideal) < distance && p->size >= want.min && p->size <= want.max &&
-                layout_fits(l, p, to, 0) && layout_may_move(l, p, from, to)) {
+                layout_fits(l, p, to) && layout_may_move(l, p, from, to)) {
                 distance = llabs(p->size - want.ideal);
                 best = p;
             }

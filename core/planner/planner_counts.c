@@ -56,7 +56,7 @@ static bool may_pass(const struct leveler *v, const struct layout_partition *p, 
 {
     const struct layout *l = v->layout;
     if (v->measure == LAYOUT_REPLICAS)
-        return layout_fits(l, p, to, 0) && layout_may_move(l, p, from, to);
+        return layout_fits(l, p, to) && layout_may_move(l, p, from, to);
     if (p->leader != from || p->freedom == PLANNER_FIXED || !layout_holds(p, to))
         return false;
     int64_t traffic = l->brokers[to].traffic + p->input->traffic;
@@ -65,7 +65,7 @@ static bool may_pass(const struct leveler *v, const struct layout_partition *p, 
 
 static bool can_pass(const struct leveler *v, int32_t from, int32_t to)
 {
-    if (*blocked(v, from, to) || (v->measure == LAYOUT_REPLICAS && v->layout->brokers[to].room < 0))
+    if (*blocked(v, from, to) || (v->measure == LAYOUT_REPLICAS && *v->layout->brokers[to].room < 0))
         return false;
     if (v->measure == LAYOUT_LEADERS)
         return v->layout->brokers[from].followers[to] > 0;

@@ -74,7 +74,7 @@ static void attach(struct layout *l, struct layout_partition *p, int32_t broker)
     p->replicas[p->count++] = (struct layout_replica){broker, l->brokers[broker].rack, h->count, origin};
     h->items[h->count++] = p;
     l->brokers[broker].bytes += p->size;
-    l->brokers[broker].room -= exists ? 0 : p->size;
+    *l->brokers[broker].room -= exists ? 0 : p->size;
     count_load(l, p, LAYOUT_REPLICAS, broker, 1);
 }
 
@@ -93,7 +93,7 @@ static void detach(struct layout *l, struct layout_partition *p, int32_t broker)
     struct layout_holding *h = &l->brokers[broker].holdings[r->origin];
     h->items[r->position] = h->items[--h->count];
     replica_on(h->items[r->position], broker)->position = r->position;
-    l->brokers[broker].room += r->origin == LAYOUT_PLANNED ? p->size : 0;
+    *l->brokers[broker].room += r->origin == LAYOUT_PLANNED ? p->size : 0;
     *r = p->replicas[--p->count];
     l->brokers[broker].bytes -= p->size;
     count_load(l, p, LAYOUT_REPLICAS, broker, -1);
@@ -143,7 +143,11 @@ static void weigh_brokers(struct layout *l)
                              ? LAYOUT_WEIGHT_MAX
                              : (int32_t)(2 * LAYOUT_WEIGHT_MAX * share + 1) / 2;
         l->brokers[i].weight = weight > 0 ? weight : 1;
-        l->brokers[i].room = b->capacity > 0 ? b->room : ROOM_UNLIMITED;
+        l->brokers[i].own_room = b->capacity > 0 ? b->room : ROOM_UNLIMITED;
+        int32_t first = b->disk ? 0 : i;
+        while (l->in->brokers[first].disk != b->disk)
+            first++;
+        l->brokers[i].room = &l->brokers[first].own_room;
     }
 }
 

@@ -53,7 +53,8 @@ struct layout_broker {
     int32_t load[LAYOUT_MEASURES];                  // replicas and preferred leaders
     int64_t bytes;                                  // of its replicas
     int32_t weight;                                 // its share of replicas, from 1 to LAYOUT_WEIGHT_MAX
-    int64_t room;                                   // less the planned replicas
+    int64_t own_room;                               // less the planned replicas
+    int64_t *room;                                  // that of the first broker on its disk
     int64_t traffic;                                // of the partitions led here
     int32_t *followers;                             // by broker: partitions led here that may be led there
     struct layout_holding holdings[LAYOUT_ORIGINS]; // its replicas
@@ -99,13 +100,22 @@ static inline bool layout_first_in_rack(const struct layout_partition *p, int32_
     return true;
 }
 
-// Whether `to` has room for the partition, given `reserve` more bytes, and is not a broker that it is
-// leaving.
-static inline bool layout_fits(const struct layout *l, const struct layout_partition *p, int32_t to,
-                               int64_t reserve)
+// Whether `to` is neither a broker that the partition is leaving nor one that it avoids.
+static inline bool layout_admits(const struct layout *l, const struct layout_partition *p, int32_t to)
 {
-    return p->size <= l->brokers[to].room + reserve &&
-           !broker_list_has(p->input->leaving, l->in->brokers[to].id);
+    broker_id id = l->in->brokers[to].id;
+    return !broker_list_has(p->input->leaving, id) && !broker_list_has(p->input->avoided, id);
+}
+
+static inline bool layout_is_reluctant(const struct layout *l, const struct layout_partition *p, int32_t to)
+{
+    return l->in->brokers[to].reluctant || broker_list_has(p->input->disliked, l->in->brokers[to].id);
+}
+
+// Whether a copy that is not required may go to `to`.
+static inline bool layout_fits(const struct layout *l, const struct layout_partition *p, int32_t to)
+{
+    return p->size <= *l->brokers[to].room && layout_admits(l, p, to) && !layout_is_reluctant(l, p, to);
 }
 
 // The replicas of a broker, with `more` of them, relative to its weight.

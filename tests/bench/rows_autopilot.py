@@ -183,6 +183,7 @@ def grow(bench):
     with bench.trio('kraft', QUICK | {'log.segment.delete.delay.ms': 600_000}) as trio:
         fill(bench, trio, THROTTLE * (seconds + 1) // moved)
         trio.create_topic('live', 1, replicas=[1, 2, 3])
+        run_admin(trio, 'autopilot unpin filled')
         run_admin(trio, 'autopilot pin live')  # the load generator follows no leader
         before = stored_bytes(trio.nodes)
         trio.add_broker()

@@ -3,7 +3,7 @@
 
 const MODES = {
   advise: 'It moves nothing, and shows what it would do.',
-  heal: 'It replaces lost replicas, relieves disks and restores the spread over racks.',
+  heal: 'It replaces lost replicas, relieves disks, gives back what it took and restores the spread over racks.',
   balance: 'It heals, fills new brokers and evens out the leaders’ traffic.',
 };
 

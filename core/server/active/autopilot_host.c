@@ -11,6 +11,7 @@
 #include "core/server/partition/image_configs.h"
 
 #define EARLY_RETRY_MS 2000 // at most, while reports are due
+#define STEP_MS_MAX 1000    // several ticks
 #define LOOKS_PER_TIMEOUT 4 // at least, so that a short timeout is kept without a short interval
 
 struct pilot_op {
@@ -41,6 +42,7 @@ static struct autopilot_settings read_settings(struct controller_node *cn)
         .dead_after_ms = read_number(&chain, "kraft.autopilot.dead.after.ms"),
         .throttle = read_number(&chain, "kraft.autopilot.throttled.rate"),
         .high_percent = (int32_t)read_number(&chain, "kraft.autopilot.disk.high.percent"),
+        .step_ms_max = STEP_MS_MAX,
         .returns_leaders =
             config->auto_rebalance &&
             config_values_get(&config->values, "leader.imbalance.check.interval.seconds").len == 0};
@@ -198,7 +200,7 @@ void autopilot_host_tick(struct controller_node *cn)
         return;
     }
     h->settings = read_settings(cn);
-    autopilot_observe(&h->watch, cn->committed, node_now(cn->opts.loop));
+    autopilot_observe(&h->watch, cn->committed, &h->settings, node_now(cn->opts.loop));
     bool outdated = h->last && !autopilot_settings_hold(h->last, cn->committed);
     if (!h->running && !h->applying && (outdated || h->watch.clock_ms >= h->next_decision))
         start_decision(h);

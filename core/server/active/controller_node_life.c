@@ -231,8 +231,10 @@ static void image_hook(void *data, struct image *image, log_offset end_offset, l
         cn->latest = image_ref(image);
     }
     controller_node_move_replicas(cn);
-    if (cn->state == CONTROLLER_SERVING && cn->quorum) // a broker can come and go between two ticks
-        autopilot_observe(&autopilot_host_of(cn)->watch, image, node_now(cn->opts.loop));
+    if (cn->state == CONTROLLER_SERVING && cn->quorum) { // a broker can come and go between two ticks
+        struct autopilot_host *pilot = autopilot_host_of(cn);
+        autopilot_observe(&pilot->watch, image, &pilot->settings, node_now(cn->opts.loop));
+    }
     if (cn->presence)
         broker_presence_update(cn->presence, image);
     if (cn->opts.on_image)

@@ -7,6 +7,7 @@
 //  - a disk hangs under the job: the reports stop, and the autopilot gives this broker no replicas.
 #include "core/server/controller_client/load_reports.h"
 
+#include "core/base/hash.h"
 #include "core/base/mem.h"
 #include "core/controller/deleted_topics.h"
 #include "core/protocol/gen/apis.h"
@@ -70,6 +71,15 @@ static int32_t report_index(const struct load_reports *r, const struct log_dir *
     return -1;
 }
 
+// Containers on one machine see the same boot and the same devices.
+static int64_t name_file_system(struct vfs *fs, uint64_t device)
+{
+    uint64_t boot;
+    if (!fs->ops->boot_id || fs->ops->boot_id(fs, &boot) != 0)
+        return 0;
+    return (int64_t)(hash_pair(&boot, sizeof boot, device) >> 1);
+}
+
 static void measure_dir(struct load_reports *r, unsigned index, uint64_t *file_systems)
 {
     struct replica_manager *m = r->broker->replicas;
@@ -90,7 +100,8 @@ static void measure_dir(struct load_reports *r, unsigned index, uint64_t *file_s
                                    .capacity = (int64_t)total,
                                    .free = log_dir_is_full(dir) ? 0 : (int64_t)available,
                                    .releasing = atomic_load(&r->broker->env.dirs[index].releasing),
-                                   .cordoned = replica_manager_dir_is_cordoned(m, index)};
+                                   .cordoned = replica_manager_dir_is_cordoned(m, index),
+                                   .file_system = name_file_system(fs, stat.fs)};
 }
 
 // Takes no lock of a partition on a failed disk, where a stuck thread may hold it.

@@ -548,7 +548,7 @@ static const char *why_keep(const struct applying *a, const struct delta_partiti
                                        : NULL;
 }
 
-static void remove_partition(struct applying *a, const struct delta_partition *d)
+static void remove_replica(struct applying *a, const struct delta_partition *d, const char *keep)
 {
     struct uuid id = topic_id(d->topic);
     struct partition *p = replica_manager_find(a->m, &id, d->index);
@@ -557,10 +557,37 @@ static void remove_partition(struct applying *a, const struct delta_partition *d
     }
     a->removed = true;
     step_begin(a, p->dir);
-    delete_log(a->m, p, d, why_keep(a, d), &a->wl);
+    delete_log(a->m, p, d, keep, &a->wl);
     if (step_end(a)) {
         remove_from_table(a->m, p);
         notify_role(a->m, p, d, REPLICA_NONE);
+    }
+    partition_unref(p);
+}
+
+static void remove_partition(struct applying *a, const struct delta_partition *d)
+{
+    remove_replica(a, d, why_keep(a, d));
+}
+
+// The autopilot renews a replica of a failed directory by assigning it to a working one. The replica leaves
+// the table here, and is then created like any new one.
+static void abandon_failed(struct applying *a, const struct delta_partition *d)
+{
+    struct replica_manager *m = a->m;
+    broker_id self = m->env->settings->id;
+    struct uuid id = topic_id(d->topic), wanted = partition_directory_of(d->after, self);
+    if (d->before == NULL || uuid_is_reserved(wanted) || partition_in_isr(d->after, self) ||
+        uuid_equal(wanted, partition_directory_of(d->before, self))) {
+        return;
+    }
+    unsigned dir = find_dir(m, wanted);
+    struct partition *p = replica_manager_find(m, &id, d->index);
+    struct log_dir *old = p != NULL ? p->dir : NULL;
+    if (p != NULL && (old == NULL || log_dir_is_offline(old)) && dir < m->dirs_count &&
+        replica_manager_dir_is_online(m, dir)) {
+        mark_deleted(a, d);
+        remove_replica(a, d, "log is in a failed directory, and is made anew in another");
     }
     partition_unref(p);
 }
@@ -855,6 +882,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     apply_role(&a, DELTA_ROLE_REMOVED, mark_deleted);
     checkpoint_watermarks(&a);
     apply_role(&a, DELTA_ROLE_REMOVED, remove_partition);
+    apply_role(&a, DELTA_ROLE_FOLLOWER, abandon_failed);
     sync_removals(&a);
     if (delta->configs_count > 0) {
         apply_role(&a, DELTA_ROLE_LEADER, raise_min_isr);

@@ -2,6 +2,7 @@
 // The replica manager's dynamic broker settings: throttle rates and cordoned directories.
 #include "core/config/check.h"
 #include "core/config/server_config.h"
+#include "core/controller/plan_throttle.h"
 #include "core/metadata/metadata_version.h"
 #include "core/recovery/generation.h"
 #include "core/server/partition/image_configs.h"
@@ -46,13 +47,24 @@ static bool lists_dir(const struct replica_manager *m, struct slice list, unsign
     return false;
 }
 
+// The autopilot's rate hides no lower one of the cluster or of the broker's file.
+static int64_t resolve_rate(const struct image *image, broker_id id, struct config_chain chain,
+                            const char *key)
+{
+    int64_t rate = config_resolve_long(&chain, CONFIG_KIND_BROKER, key);
+    if (!throttle_rate_is_autopilots(image, id, key))
+        return rate;
+    chain.broker = (struct config_layer){0};
+    int64_t standing = config_resolve_long(&chain, CONFIG_KIND_BROKER, key);
+    return standing < rate ? standing : rate;
+}
+
 void replica_read_settings(struct replica_manager *m, const struct image *image)
 {
     const struct broker_settings *s = m->env->settings;
     struct config_chain chain = image_configs(image, s->config, s->id, CONFIG_RESOURCE_BROKER, SLICE_NULL);
     for (unsigned i = 0; i < THROTTLE_KINDS; i++)
-        throttle_set_rate(&m->env->throttles[i],
-                          config_resolve_long(&chain, CONFIG_KIND_BROKER, rate_keys[i]));
+        throttle_set_rate(&m->env->throttles[i], resolve_rate(image, s->id, chain, rate_keys[i]));
     replica_aside_set_limit(m, config_resolve_long(&chain, CONFIG_KIND_BROKER, "kraft.log.cutoff.max.bytes"));
     remote_cache_configure(m->env->remote, &chain);
     atomic_store(&m->env->generation, generation_of(image));

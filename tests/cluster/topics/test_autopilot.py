@@ -4,6 +4,7 @@ import collections
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -177,6 +178,8 @@ def test_a_new_broker_is_advised_first_and_filled_in_the_mode_balance(cluster):
     create_events(brokers, 12, 3)
     http = kraft.free_ports(1)[0]
     add_broker(cluster, brokers, {'http.listener': f'{kraft.HOST}:{http}'})
+    wait_status(brokers, 'the chosen replicas', lambda s: 'chosen' in reasons(s) and not s['proposal'])
+    run(brokers, 'autopilot unpin events')
     with Load(brokers) as load:
         advice = wait_status(brokers, 'advice', lambda s: s['proposal'])
         assert advice['proposal']['goal'] == 'fill brokers' and column(advice, 'replicas')[14] == 0
@@ -201,6 +204,7 @@ def test_a_new_broker_is_advised_first_and_filled_in_the_mode_balance(cluster):
 def test_an_operators_plan_takes_over_and_a_cancel_pauses_the_autopilot(cluster):
     brokers = replicated.start(cluster, extra={**QUICK, **CRAWL})
     create_events(brokers, 4, 2, FILLED_BYTES)
+    run(brokers, 'autopilot unpin events')
     run(brokers, 'autopilot mode balance')
     add_broker(cluster, brokers)
     wait_status(brokers, 'moves', lambda s: s['doing'])
@@ -210,6 +214,45 @@ def test_an_operators_plan_takes_over_and_a_cancel_pauses_the_autopilot(cluster)
     wait_status(brokers, 'moves', lambda s: s['doing'])
     run(brokers, 'brokers drain 11 --wait')
     assert all(11 not in replicas for replicas in placement(brokers))
+
+
+@pytest.mark.parametrize('restarts', [pytest.param(False, marks=pytest.mark.slow), pytest.param(True, marks=pytest.mark.extended)])
+def test_the_replicas_of_a_failed_disk_are_made_anew_on_the_other_disk_of_their_broker(cluster, restarts):
+    brokers = replicated.start(cluster, brokers=2, extra={
+        **QUICK, 'kraft.autopilot.dead.after.ms': 1000, 'replica.high.watermark.checkpoint.interval.ms': 200})
+    good, bad = (os.path.join(cluster.root, name) for name in ('good', 'bad'))
+    node = add_broker(cluster, brokers, {'log.dirs': f'{good},{bad}'})
+    kraft.wait_for('the third broker', lambda: len(kraft.live_brokers(brokers[11].port)) == 3)
+    create_events(brokers, 4, 3, 100_000)
+    run(brokers, 'autopilot pause')
+    assert len(glob.glob(f'{bad}/events-*')) == 2
+    os.rename(bad, f'{bad}-unplugged')
+    kraft.wait_for('the failure', lambda: any(13 not in p.isr for p in replicated.partitions(brokers[11], 'events')), 30, 0.1)
+    if restarts:
+        node.stop()
+        pathlib.Path(bad).touch()
+        node.start()
+    run(brokers, 'autopilot resume')
+    wait_status(brokers, 'the renewal', lambda s: not s['doing'] and any('replace lost' in e['message'] for e in s['history']))
+    wait_in_sync(brokers, 3)
+    for partition in range(4):
+        assert replicated.log_bytes(good, 'events', partition) == replicated.log_bytes(brokers[11].data, 'events', partition) != b''
+
+
+@pytest.mark.extended
+def test_a_lower_throttle_in_a_brokers_file_holds_for_healing_and_the_replicas_are_given_back(cluster):
+    brokers = replicated.start(cluster, extra={**QUICK, 'kraft.autopilot.dead.after.ms': 1000})
+    create_events(brokers, 1, 3, 10 * FILLED_BYTES)
+    spare = add_broker(cluster, brokers, {'follower.replication.throttled.rate': 1000})
+    brokers[13].kill()
+    kraft.wait_for('the first fetch', lambda: replicated.log_bytes(spare.data, 'events'), 30, 0.1)
+    wait_status(brokers, 'the stall', lambda s: 'stalled' in reasons(s))
+    assert 'does not gain' in run(brokers, 'rebalance --status').stdout
+    run(brokers, f'configs alter --broker {spare.id} --set follower.replication.throttled.rate=100000000')
+    wait_in_sync(brokers, 3, without=13)
+    brokers[13].start()
+    wait_in_sync(brokers, 3, without=spare.id)
+    assert placement(brokers) == [[11, 12, 13]]
 
 
 def start_with_disks(cluster, sizes):

@@ -50,12 +50,14 @@ static bool is_lost(const struct rounds *r, const struct image *img, const struc
     return (double)(now - r->away_since[id]) >= CLOCK_SLACK * 1000 * dead_ms;
 }
 
-static void check_move(struct rounds *r, const struct image *img, const struct pending_move *m, bool heals,
-                       mono_us now)
+static void check_move(struct rounds *r, const struct image *img, const struct pending_move *m, mono_us now)
 {
     const struct image_partition *p = image_partition(img, m->topic, m->index);
     if (!p)
         return;
+    bool heals = m->goal == AUTOPILOT_REPLACE;
+    if (m->renewed >= 0 && !is_lost(r, img, p, m->renewed, now))
+        sim_fail(r->sim, NAME, "a replica on broker %d is renewed although its directory works", m->renewed);
     if (m->to.count != m->from.count)
         sim_fail(r->sim, NAME, "a move changes the number of replicas from %d to %d", m->from.count,
                  m->to.count);
@@ -67,26 +69,39 @@ static void check_move(struct rounds *r, const struct image *img, const struct p
     }
 }
 
+static bool has_same_brokers(const struct image *before, const struct image *after)
+{
+    for (const struct image_broker *b = NULL; (b = image_broker_next(after, b)) != NULL;)
+        if (image_broker(before, b->id) != b)
+            return false;
+    return true;
+}
+
+// A round is what one batch adds to the autopilot's moves, in a plan of its own or in an operator's.
 static void check_round(struct rounds *r, const struct image *before, const struct reference_batch *batch)
 {
-    struct slice goal = autopilot_running_goal(batch->after);
-    bool heals = slice_equal_str(goal, "replace lost replicas");
-    if (!autopilot_engaged(before))
-        sim_fail(r->sim, NAME, "a round starts while the autopilot is paused");
-    // Another operation of the batch may have come before or after the round.
-    for (const struct image_broker *b = NULL; (b = image_broker_next(batch->after, b)) != NULL;)
-        if (image_broker(before, b->id) != b)
-            return;
-    check_absence(r, before);
     struct arena arena;
     arena_init(&arena);
     int32_t count;
     const struct pending_move *moves = pending_moves(batch->after, &arena, &count);
-    for (int32_t i = 0; i < count; i++)
-        check_move(r, before, &moves[i], heals, batch->since_us);
+    // Another operation of the batch may have come before or after the round.
+    bool judged = has_same_brokers(before, batch->after);
+    enum autopilot_goal goal = AUTOPILOT_NO_GOAL;
+    for (const struct pending_move *m = moves; m < moves + count; m++) {
+        if (!m->goal || autopilot_moves_partition(before, m, &arena))
+            continue;
+        goal = m->goal;
+        if (judged)
+            check_move(r, before, m, batch->since_us);
+    }
     arena_fini(&arena);
+    if (goal && !autopilot_engaged(before))
+        sim_fail(r->sim, NAME, "a round starts while the autopilot is paused");
+    if (!goal || !judged)
+        return;
+    check_absence(r, before);
     if (batch->since_us / 1000 > r->sim->plan->faults_ms && ++r->calm_rounds > CALM_ROUNDS_MAX)
-        sim_fail(r->sim, NAME, "the moves do not end with the faults: " SLICE_FMT, SLICE_ARG(goal));
+        sim_fail(r->sim, NAME, "the moves do not end with the faults: %s", autopilot_goal_name(goal));
 }
 
 static void changed(void *state, struct sim_node *n, unsigned what)
@@ -96,8 +111,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     for (; r->seen < sim_reference_count(reference); r->seen++) {
         const struct reference_batch *batch = sim_reference_batch(reference, r->seen);
         const struct image *before = r->seen > 0 ? sim_reference_batch(reference, r->seen - 1)->after : NULL;
-        if (before && !batch->founds && !slice_is_null(autopilot_running_goal(batch->after)) &&
-            !controller_plan_active(before))
+        if (before && !batch->founds && !slice_is_null(autopilot_running_goal(batch->after)))
             check_round(r, before, batch);
         for (broker_id id = 1; id <= SIM_NODES_MAX; id++) {
             const struct image_broker *b = image_broker(batch->after, id);

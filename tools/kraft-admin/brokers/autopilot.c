@@ -253,6 +253,7 @@ const struct admin_verb autopilot_verbs[] = {
     {{.name = "autopilot unpin",
       .positional = "TOPIC...",
       .purpose = "let the autopilot move a topic's replicas again",
+      .details = "This also releases the replicas that were placed by name, at the creation or by a move.",
       .options = pin_options,
       .example = "kraft-admin autopilot unpin orders"},
      unpin},

@@ -321,6 +321,7 @@ const struct admin_verb brokers_verbs[] = {
     {{.name = "brokers undrain",
       .positional = "BROKER...",
       .purpose = "stop a drain and let the broker take replicas again",
+      .details = "The autopilot also fills a broker again that replicas were taken from with other tools.",
       .options = undrain_options,
       .example = "kraft-admin brokers undrain 4"},
      undrain},

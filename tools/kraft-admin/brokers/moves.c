@@ -38,7 +38,10 @@ int moves_send(struct admin *a, const struct kp_alter_move_plan_request *request
 
 bool moves_are_autopilots(const struct kp_describe_move_plan_response *plan)
 {
-    return plan->goals_count == 1 && autopilot_is_own_goal(plan->goals[0]);
+    for (int32_t i = 0; i < plan->goals_count; i++)
+        if (!autopilot_is_own_goal(plan->goals[i]))
+            return false;
+    return plan->goals_count > 0;
 }
 
 // The autopilot's plan gives way. Sets *running if the active plan pursues this goal already.
@@ -158,7 +161,7 @@ int moves_run(struct admin *a, const struct move_goal *goal)
 
 static struct move_goal factor_goal(struct admin *a, const char *topic, int32_t factor, bool dry_run)
 {
-    return (struct move_goal){.name = arena_printf(&a->arena, "replication factor %d for %s", factor, topic),
+    return (struct move_goal){.name = arena_printf(&a->arena, MOVE_GOAL_FACTOR "%d for %s", factor, topic),
                               .scope = PLANNER_REQUIRED,
                               .topic = topic,
                               .factor = factor,
@@ -233,7 +236,7 @@ static int rebalance(struct admin *a)
         return admin_usage(a, "--wait goes with --execute, --status or --resume");
     if (plan || execute)
         return moves_run(
-            a, &(struct move_goal){.name = "rebalance", .scope = PLANNER_REBALANCE, .dry_run = plan});
+            a, &(struct move_goal){.name = MOVE_GOAL_REBALANCE, .scope = PLANNER_REBALANCE, .dry_run = plan});
     if (pause || resume)
         return steer(a, pause ? MOVE_PLAN_PAUSE : MOVE_PLAN_RESUME);
     return cancel ? steer(a, MOVE_PLAN_CANCEL) : show_status(a);

@@ -2,6 +2,8 @@
 groups = [
   'acls',
   'autopilot',
+  'autopilot_model',
+  'autopilot_moves',
   'best_log',
   'brokers',
   'configs',

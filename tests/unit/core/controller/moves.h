@@ -24,11 +24,11 @@
 #define assert_list(k, topic, field, expected)                                                               \
     assert_true(broker_list_equal(PARTITION_LIST(cluster_part(k, topic, 0), field), expected))
 
-static inline enum kafka_error reassign(struct cluster *k, const char *name, struct broker_list target,
-                                        bool allow_factor_change)
+static inline enum kafka_error reassign_partition(struct cluster *k, const char *name, partition_id index,
+                                                  struct broker_list target, bool allow_factor_change)
 {
     struct kp_alter_partition_reassignments_request_reassignable_partition partition = {
-        .replicas = target.ids, .replicas_count = target.count};
+        .partition_index = index, .replicas = target.ids, .replicas_count = target.count};
     struct kp_alter_partition_reassignments_request_reassignable_topic topic = {
         .name = slice_str(name), .partitions = &partition, .partitions_count = 1};
     struct kp_alter_partition_reassignments_request in = {
@@ -37,6 +37,12 @@ static inline enum kafka_error reassign(struct cluster *k, const char *name, str
     controller_alter_reassignments(cluster_op(k), &in, &out, &k->records);
     cluster_commit(k);
     return (enum kafka_error)out.responses[0].partitions[0].error_code;
+}
+
+static inline enum kafka_error reassign(struct cluster *k, const char *name, struct broker_list target,
+                                        bool allow_factor_change)
+{
+    return reassign_partition(k, name, 0, target, allow_factor_change);
 }
 
 static inline enum kafka_error set_isr(struct cluster *k, const char *topic, struct broker_list isr)

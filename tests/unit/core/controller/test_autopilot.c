@@ -4,8 +4,6 @@
 #include "core/controller/deleted_topics.h"
 #include "core/controller/losses.h"
 #include "core/controller/lost_logs.h"
-#include "core/protocol/gen/alter_move_plan_request.h"
-#include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/unregister_broker_request.h"
 #include "core/protocol/gen/unregister_broker_response.h"
 #include "tests/unit/core/controller/flight.h"
@@ -24,23 +22,6 @@ static int64_t copied(const struct flight *f)
     for (int id = 0; id < NODES; id++)
         bytes += f->brokers[id].copied;
     return bytes;
-}
-
-static int count_waits(const struct flight *f, const char *reason, bool blocked)
-{
-    int count = 0;
-    for (int32_t i = 0; i < f->last.waits_count; i++)
-        count += (!reason || slice_equal_str(f->last.waits[i].reason, reason)) &&
-                 f->last.waits[i].blocked == blocked;
-    return count;
-}
-
-static bool says(const struct flight *f, const char *text)
-{
-    for (int32_t i = 0; i < f->last.waits_count; i++)
-        if (memmem(f->last.waits[i].message.data, f->last.waits[i].message.len, text, strlen(text)))
-            return true;
-    return false;
 }
 
 static void assert_within_one(const struct flight *f, enum image_set set, broker_id brokers)
@@ -75,14 +56,6 @@ static void register_older_broker(struct flight *f, broker_id id)
     assert_int_equal(cluster_register(&f->k, old), KE_NONE);
 }
 
-static enum kafka_error alter_plan(struct flight *f, struct kp_alter_move_plan_request in)
-{
-    struct kp_alter_move_plan_response out;
-    controller_alter_plan(cluster_op(&f->k), &in, &out, &f->k.records);
-    cluster_commit(&f->k);
-    return (enum kafka_error)out.error_code;
-}
-
 // ---- lost replicas ----
 
 static void a_dead_broker_is_replaced_after_the_timeout_at_the_throttle(void **state)
@@ -93,7 +66,7 @@ static void a_dead_broker_is_replaced_after_the_timeout_at_the_throttle(void **s
     cluster_gone(&f->k, 5);
     fly(f, TIMEOUT - 1);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "countdown", false), 1);
+    assert_int_equal(flight_waits(f, "countdown", false), 1);
     fly(f, 3 * 9 * GB / f->settings.throttle / 2); // 36 replicas for four brokers
     assert_whole(f, 3);
     assert_int_equal(copied(f), 36 * GB);
@@ -105,10 +78,10 @@ static void a_minimum_above_the_factor_holds_no_replica_back(void **state)
     struct flight *f = *state;
     f->k.opts.min_insync_replicas = 4;
     begin_healing(f);
-    assert_int_equal(count_waits(f, "min_insync_replicas", true), 0);
+    assert_int_equal(flight_waits(f, "min_insync_replicas", true), 0);
 }
 
-static void a_new_controller_finishes_the_round_and_counts_from_zero(void **state)
+static void a_new_controller_finishes_the_round_and_goes_on_counting(void **state)
 {
     struct flight *f = *state;
     begin_healing(f);
@@ -118,8 +91,10 @@ static void a_new_controller_finishes_the_round_and_counts_from_zero(void **stat
     cluster_gone(&f->k, 4);
     fly(f, TIMEOUT - MINUTE);
     flight_fail_over(f);
-    fly(f, TIMEOUT - MINUTE);
+    fly(f, MINUTE - 10);
     assert_int_equal(f->rounds, 1);
+    fly(f, MINUTE);
+    assert_int_equal(f->rounds, 2);
     fly(f, 20 * MINUTE);
     assert_whole(f, 3);
 }
@@ -142,7 +117,7 @@ static void a_single_replica_is_reported_and_left_alone(void **state)
     cluster_gone(&f->k, 5);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "no_leader", true), 1);
+    assert_int_equal(flight_waits(f, "no_leader", true), 1);
 }
 
 static void an_unregistered_broker_is_replaced_by_a_later_controller(void **state)
@@ -185,12 +160,12 @@ static void pinned_and_damaged_partitions_stay(void **state)
     f->parts[w.index].damaged = true;
     cluster_gone(&f->k, 4);
     fly(f, TIMEOUT + MINUTE);
-    assert_int_equal(count_waits(f, "pinned", false), 1);
+    assert_int_equal(flight_waits(f, "pinned", false), 1);
     assert_int_equal(f->rounds, 0);
     assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
     fly(f, 5 * MINUTE);
     assert_int_equal(replicas_on(f, 4), 1);
-    assert_int_equal(count_waits(f, "damaged", true), 1);
+    assert_int_equal(flight_waits(f, "damaged", true), 1);
 }
 
 static void a_returning_broker_keeps_what_is_not_replaced_and_is_refilled(void **state)
@@ -202,11 +177,11 @@ static void a_returning_broker_keeps_what_is_not_replaced_and_is_refilled(void *
     fly(f, 20);
     assert_whole(f, 3);
     assert_in_range(replicas_on(f, 5), 10, 30);
+    int64_t replaced = copied(f);
     assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, AUTOPILOT_BALANCE), KE_NONE);
     fly(f, 20 * MINUTE);
     assert_within_one(f, IMAGE_SET_REPLICA, 5);
-    for (int i = 0; i < 60; i++)
-        assert_in_range(f->parts[i].copies, 0, 1);
+    assert_int_equal(copied(f), 2 * replaced);
 }
 
 static void a_copy_that_does_not_gain_goes_to_another_broker(void **state)
@@ -214,12 +189,12 @@ static void a_copy_that_does_not_gain_goes_to_another_broker(void **state)
     struct flight *f = *state;
     f->brokers[1].stalls = true;
     begin_healing(f);
-    int minutes_shunned = 0;
+    int minutes_stalled = 0;
     for (int minute = 0; minute < 15; minute++) {
         fly(f, MINUTE);
-        minutes_shunned += count_waits(f, "shunned", false);
+        minutes_stalled += flight_waits(f, "stalled", false);
     }
-    assert_in_range(minutes_shunned, 4, 6);
+    assert_in_range(minutes_stalled, 4, 6);
     assert_whole(f, 3);
 }
 
@@ -244,17 +219,19 @@ static void healing_goes_on_after_a_moving_partition_had_no_leader(void **state)
     assert_int_equal(replicas_on(f, 2), 0);
 }
 
-static void an_operators_copy_to_a_lost_broker_is_reported_and_left_alone(void **state)
+static void an_operators_copy_to_a_lost_broker_gets_a_new_target_once_there_is_one(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
     flight_add_broker(f, 4, 0);
-    flight_add_broker(f, 5, 0);
     cluster_gone(&f->k, 4);
     assert_int_equal(reassign(&f->k, "t", ON(1, 2, 4), true), KE_NONE);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "operator", true), 1);
+    assert_int_equal(flight_waits(f, "operator", true), 1);
+    flight_add_broker(f, 5, 0);
+    fly(f, 2 * MINUTE);
+    assert_list(&f->k, "t", replicas, ON(1, 2, 5));
 }
 
 static void a_voter_without_its_successor_is_reported_whatever_is_confirmed(void **state)
@@ -264,7 +241,7 @@ static void a_voter_without_its_successor_is_reported_whatever_is_confirmed(void
     autopilot_set_for_node(cluster_op(&f->k)->image, AUTOPILOT_VOTERS, 102, true, &f->k.records);
     cluster_commit(&f->k);
     fly(f, 10);
-    assert_int_equal(count_waits(f, "voter", true), 1);
+    assert_int_equal(flight_waits(f, "voter", true), 1);
     assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
     assert_true(autopilot_replaces_voter(f->k.img, 102));
 }
@@ -294,8 +271,8 @@ static void an_absent_rack_holds_everything_until_it_is_confirmed(void **state)
     cluster_gone(&f->k, 6);
     fly(f, 3 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "rack_away", true), 1);
-    assert_int_equal(count_waits(f, NULL, true), 1);
+    assert_int_equal(flight_waits(f, "rack_away", true), 1);
+    assert_int_equal(flight_waits(f, NULL, true), 1);
     assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
     fly(f, 5 * MINUTE);
     assert_whole(f, 2);
@@ -310,9 +287,9 @@ static void an_absent_rack_blocks_only_once_healing_is_due(void **state)
     flight_begin(f, AUTOPILOT_HEAL, 3, 3, 6, 2);
     cluster_gone(&f->k, 3);
     fly(f, TIMEOUT - MINUTE);
-    assert_int_equal(count_waits(f, "rack_away", false), 1);
-    assert_int_equal(count_waits(f, NULL, true), 0);
-    assert_false(says(f, "confirm"));
+    assert_int_equal(flight_waits(f, "rack_away", false), 1);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+    assert_false(flight_says(f, "confirm"));
 }
 
 static void an_absent_rack_does_not_block_what_could_not_heal_anyway(void **state)
@@ -321,9 +298,9 @@ static void an_absent_rack_does_not_block_what_could_not_heal_anyway(void **stat
     flight_begin(f, AUTOPILOT_HEAL, 3, 3, 6, 3);
     cluster_gone(&f->k, 3);
     fly(f, 2 * TIMEOUT);
-    assert_int_equal(count_waits(f, "too_few_brokers", false), 1);
-    assert_int_equal(count_waits(f, NULL, true), 0);
-    assert_false(says(f, "confirm"));
+    assert_int_equal(flight_waits(f, "too_few_brokers", false), 1);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+    assert_false(flight_says(f, "confirm"));
 }
 
 static void healing_names_the_size_that_it_waits_for(void **state)
@@ -334,7 +311,7 @@ static void healing_names_the_size_that_it_waits_for(void **state)
     flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 2);
     cluster_gone(&f->k, 4);
     fly(f, TIMEOUT + MINUTE);
-    assert_int_equal(count_waits(f, "unmeasured", false), 1);
+    assert_int_equal(flight_waits(f, "unmeasured", false), 1);
 }
 
 static void no_mode_is_suggested_while_an_older_node_would_refuse_it(void **state)
@@ -344,8 +321,8 @@ static void no_mode_is_suggested_while_an_older_node_would_refuse_it(void **stat
     register_older_broker(f, 5);
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
-    assert_int_equal(count_waits(f, "upgrade", false), 1);
-    assert_false(says(f, "autopilot mode"));
+    assert_int_equal(flight_waits(f, "upgrade", false), 1);
+    assert_false(flight_says(f, "autopilot mode"));
 }
 
 static void healing_never_narrows_the_racks(void **state)
@@ -356,7 +333,7 @@ static void healing_never_narrows_the_racks(void **state)
     assert_int_equal(flight_alter(f, AUTOPILOT_CONFIRM, 0), KE_NONE);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "too_few_racks", true), 1);
+    assert_int_equal(flight_waits(f, "too_few_racks", true), 1);
 }
 
 static void over_a_third_of_the_brokers_hold_everything(void **state)
@@ -367,7 +344,7 @@ static void over_a_third_of_the_brokers_hold_everything(void **state)
     cluster_gone(&f->k, 5);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "brokers_away", true), 1);
+    assert_int_equal(flight_waits(f, "brokers_away", true), 1);
 }
 
 static void without_a_mode_it_only_advises(void **state)
@@ -380,7 +357,7 @@ static void without_a_mode_it_only_advises(void **state)
     fly(f, 2 * TIMEOUT);
     assert_int_equal(image_offset(f->k.img), offset);
     assert_int_equal(f->last.moves.count, 9);
-    assert_int_equal(count_waits(f, "mode", false), 1);
+    assert_int_equal(flight_waits(f, "mode", false), 1);
 }
 
 static void an_older_node_closes_the_gate(void **state)
@@ -392,7 +369,7 @@ static void an_older_node_closes_the_gate(void **state)
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "upgrade", true), 1);
+    assert_int_equal(flight_waits(f, "upgrade", true), 1);
 }
 
 static void an_operators_plan_wins_and_a_cancel_pauses(void **state)
@@ -400,16 +377,18 @@ static void an_operators_plan_wins_and_a_cancel_pauses(void **state)
     struct flight *f = *state;
     struct kp_alter_move_plan_request start = {.goal = SLICE_LIT("mine"), .throttle = -1};
     begin_healing(f);
-    assert_int_equal(alter_plan(f, start), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(flight_alter_plan(f, start), KE_INVALID_UPDATE_VERSION);
     fly(f, 1);
-    assert_int_equal(image_reassigning_count(f->k.img), 0);
+    struct plan plan = plan_read(f->k.img);
+    assert_int_equal(plan.moves_total - plan.moves_skipped, image_reassigning_count(f->k.img));
     fly(f, 19);
-    assert_int_equal(alter_plan(f, start), KE_NONE);
+    assert_int_equal(flight_alter_plan(f, start), KE_NONE);
     fly(f, 30);
     assert_true(controller_plan_active(f->k.img));
-    assert_int_equal(alter_plan(f, (struct kp_alter_move_plan_request){.action = MOVE_PLAN_CANCEL}), KE_NONE);
+    assert_int_equal(flight_alter_plan(f, (struct kp_alter_move_plan_request){.action = MOVE_PLAN_CANCEL}),
+                     KE_NONE);
     fly(f, 5 * MINUTE);
-    assert_int_equal(count_waits(f, "paused", true), 1);
+    assert_int_equal(flight_waits(f, "paused", true), 1);
     assert_int_equal(flight_alter(f, AUTOPILOT_RESUME, 0), KE_NONE);
     fly(f, 5 * MINUTE);
     assert_whole(f, 3);
@@ -441,8 +420,8 @@ static void filling_names_the_rest_and_goes_on_when_it_ends(void **state)
         f->parts[i].moved_s = f->seconds;
     flight_add_broker(f, 4, 0);
     fly(f, 50 * MINUTE);
-    assert_int_equal(count_waits(f, "resting", false), 1);
-    assert_true(says(f, "rests for another 60"));
+    assert_int_equal(flight_waits(f, "resting", false), 1);
+    assert_true(flight_says(f, "rests for another 60"));
     fly(f, 20 * MINUTE);
     assert_int_equal(replicas_on(f, 4), 9);
     assert_int_equal(f->last.waits_count, 0);
@@ -455,12 +434,12 @@ static void filling_names_a_pin_and_a_lack_of_room(void **state)
     assert_int_equal(flight_alter(f, AUTOPILOT_PIN, 0), KE_NONE);
     flight_add_broker(f, 4, 0);
     fly(f, 10 * MINUTE);
-    assert_int_equal(count_waits(f, "pinned", false), 1);
+    assert_int_equal(flight_waits(f, "pinned", false), 1);
     f->brokers[4].foreign = 750 * GB;
     fly(f, MINUTE);
     assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
     fly(f, MINUTE);
-    assert_int_equal(count_waits(f, "no_room", false), 1);
+    assert_int_equal(flight_waits(f, "no_room", false), 1);
     assert_int_equal(f->last.waits_count, 1);
 }
 
@@ -471,11 +450,12 @@ static void a_full_disk_whose_replicas_rest_asks_for_no_disk(void **state)
     fly(f, 10);
     for (int i = 0; i < 8; i++)
         f->parts[i].moved_s = f->seconds;
-    f->brokers[4].foreign = 830 * GB;
+    f->brokers[4].capacity = 50 * GB;
+    f->brokers[4].foreign = 38 * GB;
     fly(f, 3 * MINUTE);
-    assert_true(says(f, "cannot relieve disks for t-"));
-    assert_int_equal(count_waits(f, "resting", false), 1);
-    assert_int_equal(count_waits(f, NULL, true), 0);
+    assert_true(flight_says(f, "cannot relieve disks for t-"));
+    assert_int_equal(flight_waits(f, "resting", false), 1);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
 }
 
 static void a_broker_without_a_rack_is_named(void **state)
@@ -484,7 +464,7 @@ static void a_broker_without_a_rack_is_named(void **state)
     flight_begin(f, AUTOPILOT_HEAL, 2, 2, 6, 2);
     flight_add_broker(f, 3, 0);
     fly(f, 10 * MINUTE);
-    assert_int_equal(count_waits(f, "rack_unset", false), 1);
+    assert_int_equal(flight_waits(f, "rack_unset", false), 1);
 }
 
 static void filling_waits_for_a_broker_that_does_not_report(void **state)
@@ -534,12 +514,14 @@ static void nothing_moves_when_all_disks_are_full(void **state)
 {
     struct flight *f = *state;
     flight_begin(f, AUTOPILOT_BALANCE, 4, 0, 40, 2);
-    for (broker_id id = 1; id <= 4; id++)
-        f->brokers[id].foreign = 830 * GB;
+    for (broker_id id = 1; id <= 4; id++) {
+        f->brokers[id].capacity = 100 * GB;
+        f->brokers[id].foreign = 70 * GB;
+    }
     cluster_gone(&f->k, 4);
     fly(f, 2 * TIMEOUT);
     assert_int_equal(f->rounds, 0);
-    assert_int_equal(count_waits(f, "no_room", true), 4);
+    assert_int_equal(flight_waits(f, "no_room", true), 4);
 }
 
 static void a_disk_is_relieved_within_its_broker_first(void **state)
@@ -571,7 +553,7 @@ static void replicas_that_share_a_rack_are_spread_unless_they_keep_cutoff_files(
     fly(f, 10 * MINUTE);
     assert_int_equal(replicas_on(f, 3), 5);
     assert_int_equal(f->parts[0].copies, 0);
-    assert_int_equal(count_waits(f, "cutoff", false), 1);
+    assert_int_equal(flight_waits(f, "cutoff", false), 1);
 }
 
 static void hot_leaders_are_spread_once(void **state)
@@ -875,7 +857,7 @@ TEST_GROUP("autopilot")
     const struct CMUnitTest tests[] = {
         flight_test(a_dead_broker_is_replaced_after_the_timeout_at_the_throttle),
         flight_test(a_minimum_above_the_factor_holds_no_replica_back),
-        flight_test(a_new_controller_finishes_the_round_and_counts_from_zero),
+        flight_test(a_new_controller_finishes_the_round_and_goes_on_counting),
         flight_test(a_pause_of_the_controller_is_no_absence),
         flight_test(a_single_replica_is_reported_and_left_alone),
         flight_test(an_unregistered_broker_is_replaced_by_a_later_controller),
@@ -884,7 +866,7 @@ TEST_GROUP("autopilot")
         flight_test(a_returning_broker_keeps_what_is_not_replaced_and_is_refilled),
         flight_test(a_copy_that_does_not_gain_goes_to_another_broker),
         flight_test(healing_goes_on_after_a_moving_partition_had_no_leader),
-        flight_test(an_operators_copy_to_a_lost_broker_is_reported_and_left_alone),
+        flight_test(an_operators_copy_to_a_lost_broker_gets_a_new_target_once_there_is_one),
         flight_test(a_voter_without_its_successor_is_reported_whatever_is_confirmed),
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The move plan on the controller: its steps, its throttle, drains, and internal topics that grow.
-#include "core/controller/private_state.h"
+#include "core/controller/intent.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
 #include "core/protocol/gen/alter_move_plan_response.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
@@ -89,8 +89,10 @@ static void unregister(struct cluster *k, broker_id id)
 
 static int is_leftover(const struct image_config *config, void *data)
 {
-    return !slice_equal_str(config->name, "plan") && !slice_equal_str(config->name, "plan.goals") &&
-           config->name.len > 0;
+    bool is_intent = slice_equal_str(config->name, INTENT_SHED) ||
+                     memmem(config->name.data, config->name.len, INTENT_CHOSEN, strlen(INTENT_CHOSEN));
+    return !is_intent && !slice_equal_str(config->name, "plan") &&
+           !slice_equal_str(config->name, "plan.goals") && config->name.len > 0;
 }
 
 static void a_plan_runs_within_its_concurrency_and_elects_the_new_leaders(void **state)

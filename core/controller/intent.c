@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+// Stores which placements operators have chosen, and which brokers they take replicas from.
+#include "core/controller/intent.h"
+
+#include <stdio.h>
+
+#include "core/controller/autopilot_notes.h"
+#include "core/metadata/release.h"
+
+#define CHOICES_KEY "partitions"
+
+struct shedding intent_shedding(const struct image *img, broker_id id)
+{
+    char key[12];
+    (void)snprintf(key, sizeof key, "%d", id);
+    struct slice text = private_state_get(img, INTENT_SHED, slice_str(key));
+    log_offset offset = private_state_take_number(&text);
+    return (struct shedding){offset, offset >= 0 && private_state_take_number(&text) == 0};
+}
+
+struct slice intent_choices(const struct image_config *section)
+{
+    bool found = section->entries_count > 0 && slice_equal_str(section->entries[0].key, CHOICES_KEY);
+    return found ? section->entries[0].value : SLICE_NULL;
+}
+
+// The partitions must lie in one section.
+static void set_choices(struct config_edit *e, struct uuid topic, partition_id first, int32_t count,
+                        enum choice choice)
+{
+    char section[PARTITION_SECTION_BYTES], letters[INTENT_SPAN];
+    (void)partition_section(INTENT_CHOSEN, topic, first / INTENT_SPAN, section);
+    struct config_setting s = {PRIVATE_STATE_RESOURCE, slice_str(section), SLICE_LIT(CHOICES_KEY)};
+    struct slice old = config_edit_get(e, s);
+    memset(letters, CHOICE_NONE, sizeof letters);
+    if (old.len > 0)
+        memcpy(letters, old.data, old.len < sizeof letters ? old.len : sizeof letters);
+    memset(letters + first % INTENT_SPAN, (int)choice, (size_t)count);
+    size_t length = sizeof letters;
+    while (length > 0 && letters[length - 1] == CHOICE_NONE)
+        length--;
+    config_edit_set(e, s, length > 0 ? slice_of(letters, length) : SLICE_NULL);
+}
+
+void intent_note_created(struct controller *c, struct uuid topic, partition_id first, int32_t count,
+                         struct record_list *records)
+{
+    if (!release_cluster_can(c->image, CAPABILITY_REASSIGNMENT, NULL))
+        return;
+    struct config_edit edit;
+    config_edit_init(&edit, c->image, records);
+    while (count > 0) {
+        int32_t room = INTENT_SPAN - first % INTENT_SPAN, taken = count < room ? count : room;
+        set_choices(&edit, topic, first, taken, CHOICE_CREATED);
+        first += taken;
+        count -= taken;
+    }
+    config_edit_fini(&edit);
+}
+
+void intent_begin(struct intent_change *change, struct controller *c, struct record_list *records)
+{
+    *change = (struct intent_change){.c = c};
+    config_edit_init(&change->edit, c->image, records);
+    hmap_init(&change->gains, HMAP_U64);
+}
+
+static int64_t *gain_of(struct intent_change *change, broker_id id)
+{
+    int64_t *gain = hmap_get_u64(&change->gains, (uint32_t)id);
+    if (!gain) {
+        gain = arena_zalloc(change->c->arena, sizeof *gain);
+        (void)hmap_put_u64(&change->gains, (uint32_t)id, gain);
+    }
+    return gain;
+}
+
+void intent_note_move(struct intent_change *change, const struct plan_move *m, bool chosen)
+{
+    change->chosen = change->chosen || chosen;
+    for (int32_t i = 0; i < m->from.count; i++)
+        --*gain_of(change, m->from.ids[i]);
+    for (int32_t i = 0; i < m->to.count; i++)
+        ++*gain_of(change, m->to.ids[i]);
+    set_choices(&change->edit, m->topic, m->index, 1, chosen ? CHOICE_MOVED : CHOICE_NONE);
+    autopilot_notes_clear(change->c->image, m->topic, m->index, change->edit.records);
+}
+
+void intent_note_cancellation(struct intent_change *change, const struct plan_move *m)
+{
+    for (int32_t i = 0; i < m->to.count; i++)
+        *gain_of(change, m->to.ids[i]) += !broker_list_has(m->from, m->to.ids[i]);
+}
+
+// The replicas that the broker would keep without this request.
+static int64_t replicas_staying(struct controller *c, broker_id id)
+{
+    int64_t count = 0;
+    for (struct image_walk w = {0}; image_walk_next(c->image, IMAGE_SET_REPLICA, id, &w);)
+        count += !broker_list_has(PARTITION_LIST(w.partition, removing), id) &&
+                 !broker_list_has(PARTITION_LIST(w.partition, adding), id);
+    struct plan plan = plan_read(c->image);
+    struct arena scratch;
+    arena_init(&scratch);
+    for (int64_t chunk = 0; plan_active(&plan) && chunk < plan.chunks; chunk++) {
+        struct plan_moves moves = plan_read_chunk(c->image, chunk, &scratch);
+        for (const struct plan_move *m = moves.items; m < moves.items + moves.count; m++)
+            count -= !m->goal && broker_list_has(m->from, id) && !broker_list_has(m->to, id);
+        arena_reset(&scratch);
+    }
+    arena_fini(&scratch);
+    return count;
+}
+
+static void mark_shedding(struct intent_change *change, broker_id id, int64_t taken)
+{
+    struct controller *c = change->c;
+    int64_t left = replicas_staying(c, id) - taken;
+    const char *value =
+        arena_printf(c->arena, "%lld %lld", (long long)c->next_offset, (long long)(left > 0 ? left : 0));
+    private_state_set(change->edit.records, INTENT_SHED, slice_str(arena_printf(c->arena, "%d", id)),
+                      slice_str(value));
+}
+
+void intent_end(struct intent_change *change)
+{
+    const struct image *img = change->c->image;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+        const int64_t *gain = hmap_get_u64(&change->gains, (uint32_t)b->id);
+        if (gain && *gain > 0)
+            intent_release_broker(img, b->id, change->edit.records);
+        else if (gain && *gain < 0 && change->chosen)
+            mark_shedding(change, b->id, -*gain);
+    }
+    hmap_fini(&change->gains);
+    config_edit_fini(&change->edit);
+}
+
+void intent_release_broker(const struct image *img, broker_id id, struct record_list *records)
+{
+    if (intent_shedding(img, id).offset >= 0)
+        private_state_set(records, INTENT_SHED, slice_str(arena_printf(records->arena, "%d", id)),
+                          SLICE_NULL);
+}
+
+void intent_release_topic(const struct image *img, const struct image_topic *t, struct record_list *records)
+{
+    char section[PARTITION_SECTION_BYTES];
+    for (int32_t span = 0; span <= topic_partition_count(t) / INTENT_SPAN; span++)
+        private_state_clear(records, img, partition_section(INTENT_CHOSEN, topic_id(t), span, section));
+}

@@ -1,0 +1,527 @@
+// SPDX-License-Identifier: Apache-2.0
+// The autopilot beside operators and obstacles: absence, giving back, intent, risk, stalls and disks.
+#include "core/config/tier_config.h"
+#include "core/controller/autopilot_notes.h"
+#include "core/controller/intent.h"
+#include "core/protocol/gen/delete_topics_request.h"
+#include "core/protocol/gen/delete_topics_response.h"
+#include "core/protocol/gen/describe_move_plan_request.h"
+#include "core/protocol/gen/describe_move_plan_response.h"
+#include "tests/unit/core/controller/flight.h"
+#include "tests/unit/test_group.h"
+
+#define TIMEOUT (15 * MINUTE)
+#define HOUR (60 * MINUTE)
+#define FOLLOWER_REPLICAS "follower.replication.throttled.replicas"
+
+static int64_t replicas_on(const struct flight *f, broker_id id)
+{
+    return image_set_count(f->k.img, IMAGE_SET_REPLICA, id);
+}
+
+static struct broker_list replicas_of(const struct flight *f, partition_id index)
+{
+    return PARTITION_LIST(cluster_part(&f->k, "t", index), replicas);
+}
+
+static void assert_on(const struct flight *f, partition_id index, struct broker_list brokers)
+{
+    assert_int_equal(replicas_of(f, index).count, brokers.count);
+    assert_int_equal(broker_list_missing(brokers, PARTITION_LIST(cluster_part(&f->k, "t", index), isr)), 0);
+}
+
+// Brokers from 1 on, and the topic "t" with all its partitions of 1 GB created on the named ones.
+static void begin_on(struct flight *f, enum autopilot_mode mode, int brokers, int racks, int partitions,
+                     struct broker_list replicas)
+{
+    assert_int_equal(flight_alter(f, AUTOPILOT_SET_MODE, mode), KE_NONE);
+    for (broker_id id = 1; id <= brokers; id++)
+        flight_add_broker(f, id, racks);
+    struct kp_create_topics_request *in = cluster_topic(&f->k, "t", -1, -1);
+    in->topics->assignments = arena_zalloc(&f->k.arena, (size_t)partitions * sizeof *in->topics->assignments);
+    for (partition_id i = 0; i < partitions; i++) {
+        in->topics->assignments[i].partition_index = i;
+        BROKER_LIST_STORE(&in->topics->assignments[i], broker_ids, replicas);
+        f->parts[i].size = GB;
+    }
+    in->topics->assignments_count = partitions;
+    assert_int_equal(cluster_create_with(&f->k, in).error_code, KE_NONE);
+}
+
+// An operator's plan that moves the first partitions, one at a time.
+static enum kafka_error start_plan(struct flight *f, const char *goal, int partitions, struct broker_list to,
+                                   int64_t throttle)
+{
+    struct kp_alter_move_plan_request_move moves[PARTS];
+    for (partition_id i = 0; i < partitions; i++) {
+        moves[i] = (struct kp_alter_move_plan_request_move){
+            .topic_id = topic_id(flight_topic(f)), .partition_index = i, .size = f->parts[i].size};
+        BROKER_LIST_STORE(&moves[i], from, replicas_of(f, i));
+        BROKER_LIST_STORE(&moves[i], to, to);
+    }
+    return flight_alter_plan(f, (struct kp_alter_move_plan_request){.goal = slice_str(goal),
+                                                                    .throttle = throttle,
+                                                                    .concurrency = 1,
+                                                                    .moves = moves,
+                                                                    .moves_count = partitions});
+}
+
+static void register_at(struct flight *f, broker_id id, int16_t release, struct uuid dir)
+{
+    struct kp_broker_registration_request *in =
+        cluster_registration(&f->k, id, 900 + (uint64_t)f->seconds, NULL);
+    in->features[in->features_count - 1].max_supported_version = release;
+    in->log_dirs[0] = dir;
+    assert_int_equal(cluster_register(&f->k, in), KE_NONE);
+    flight_revive(f, id);
+}
+
+static void set_capacities(struct flight *f, int64_t capacity, int64_t foreign)
+{
+    for (broker_id id = 1; id < NODES; id++)
+        f->brokers[id] = (struct flight_broker){.capacity = capacity, .foreign = foreign};
+}
+
+// ---- absence ----
+
+static void absence_adds_up_under_changing_controllers(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 3);
+    cluster_gone(&f->k, 4);
+    for (int minute = 0; minute < 20; minute++) {
+        assert_true(minute > 15 || f->rounds == 0);
+        fly(f, MINUTE);
+        flight_fail_over(f);
+    }
+    assert_int_equal(replicas_on(f, 4), 0);
+}
+
+static void a_return_ends_the_absence_for_the_next_controller_too(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 3);
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT - MINUTE);
+    flight_revive(f, 4);
+    cluster_gone(&f->k, 4);
+    flight_fail_over(f);
+    fly(f, TIMEOUT - MINUTE);
+    assert_int_equal(f->rounds, 0);
+}
+
+static void no_absence_is_stored_beside_an_older_node(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 4, 3);
+    cluster_gone(&f->k, 4);
+    fly(f, MINUTE);
+    assert_int_equal(private_state_section(f->k.img, AUTOPILOT_ABSENT)->entries_count, 1);
+    register_at(f, 5, RELEASE_HAND_OVER, uuid_number(5005));
+    fly(f, MINUTE);
+    assert_int_equal(private_state_section(f->k.img, AUTOPILOT_ABSENT)->entries_count, 0);
+    fly(f, TIMEOUT);
+    assert_int_equal(replicas_on(f, 4), 0);
+}
+
+static void time_under_a_hold_does_not_count(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 6, 3, 12, 3);
+    cluster_gone(&f->k, 3);
+    fly(f, 10 * MINUTE);
+    cluster_gone(&f->k, 6);
+    fly(f, HOUR);
+    flight_fail_over(f);
+    fly(f, MINUTE);
+    flight_revive(f, 6);
+    fly(f, 4 * MINUTE);
+    assert_int_equal(f->rounds, 0);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 0);
+}
+
+static void brokers_that_left_together_get_time_to_return_together(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 7, 0, 14, 3);
+    cluster_gone(&f->k, 6);
+    cluster_gone(&f->k, 7);
+    fly(f, TIMEOUT - MINUTE);
+    flight_revive(f, 6);
+    fly(f, TIMEOUT - MINUTE);
+    assert_int_equal(f->rounds, 0);
+    cluster_gone(&f->k, 6); // a later absence is no reason to wait again
+    fly(f, 30);
+    flight_revive(f, 6);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 7), 0);
+}
+
+// ---- giving back ----
+
+static void a_broker_gets_back_what_was_taken_in_the_old_order(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 6, ON(3, 1, 2));
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 0);
+    flight_revive(f, 3);
+    flight_fail_over(f);
+    fly(f, 10 * MINUTE);
+    assert_true(flight_says(f, "cannot give replicas back for t-") && flight_says(f, "rests for another"));
+    fly(f, HOUR);
+    for (partition_id i = 0; i < 6; i++)
+        assert_true(broker_list_equal(replicas_of(f, i), ON(3, 1, 2)));
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_LEADER, 3), 6);
+}
+
+static void an_operators_later_move_is_not_given_back(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 2, ON(1, 2, 3));
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    flight_reassign(f, 0, ON(1, 2, 4));
+    flight_revive(f, 3);
+    fly(f, 2 * HOUR);
+    assert_on(f, 0, ON(1, 2, 4));
+    assert_on(f, 1, ON(1, 2, 3));
+}
+
+static void a_relieved_disk_is_refilled_only_when_it_has_room(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 40, 2);
+    set_capacities(f, 100 * GB, 0);
+    f->brokers[4].foreign = 62 * GB;
+    fly(f, 2 * HOUR);
+    assert_int_equal(replicas_on(f, 4), 8);
+    assert_true(flight_says(f, "until its former broker's disk has room"));
+    f->brokers[4].foreign = 0;
+    fly(f, 10 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 20);
+}
+
+static void the_notes_of_a_deleted_topic_go(void **state)
+{
+    struct flight *f = *state;
+    char notes[PARTITION_SECTION_BYTES], choices[PARTITION_SECTION_BYTES];
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 3));
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 2 * MINUTE);
+    (void)partition_section(AUTOPILOT_NOTES, topic_id(flight_topic(f)), 0, notes);
+    (void)partition_section(INTENT_CHOSEN, topic_id(flight_topic(f)), 0, choices);
+    for (int left = 1; left >= 0; left--) {
+        assert_int_equal(private_state_section(f->k.img, notes)->entries_count, left);
+        assert_int_equal(private_state_section(f->k.img, choices)->entries_count, left);
+        struct kp_delete_topics_request_delete_topic_state topic = {.name = SLICE_LIT("t")};
+        struct kp_delete_topics_response out;
+        controller_delete_topics(cluster_op(&f->k),
+                                 &(struct kp_delete_topics_request){.topics = &topic, .topics_count = 1}, 6,
+                                 &out, &f->k.records);
+        cluster_commit(&f->k);
+        fly(f, 10);
+    }
+}
+
+// ---- intent ----
+
+static void an_emptied_broker_gets_nothing_until_it_is_released(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_BALANCE, 4, 0, 4, ON(1, 2, 4));
+    for (partition_id i = 0; i < 4; i++)
+        flight_reassign(f, i, ON(1, 2, 3));
+    fly(f, 5 * MINUTE);
+    cluster_gone(&f->k, 2);
+    fly(f, 2 * HOUR);
+    assert_int_equal(replicas_on(f, 4), 0);
+    assert_int_equal(flight_waits(f, "too_few_brokers", true), 1);
+    assert_true(flight_says(f, "broker 4 could take it, but was emptied by an operator"));
+    flight_release(f, 4);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 4);
+}
+
+static void a_broker_that_an_operator_takes_from_gets_only_what_has_no_other_place(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_BALANCE, 5, 0, 8, ON(1, 2, 4));
+    for (partition_id i = 0; i < 7; i++)
+        flight_reassign(f, i, ON(1, 2, 3));
+    assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
+    cluster_gone(&f->k, 2);
+    fly(f, 2 * HOUR);
+    assert_int_equal(replicas_on(f, 4), 1);
+    assert_true(flight_says(f, "broker 4 is not filled: it had replicas taken by an operator"));
+    cluster_gone(&f->k, 1);
+    fly(f, HOUR);
+    assert_int_equal(replicas_on(f, 4), 8);
+}
+
+static void a_chosen_placement_is_only_advised_against(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_BALANCE, 4, 2, 4, ON(1, 3));
+    fly(f, 2 * HOUR);
+    assert_int_equal(f->rounds, 0);
+    assert_true(flight_says(f, "cannot spread over racks for t-0 and 3 more: an operator has chosen"));
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+    assert_int_equal(flight_alter(f, AUTOPILOT_UNPIN, 0), KE_NONE);
+    assert_int_equal(start_plan(f, "move t-0 to 3,1", 1, ON(3, 1), 0), KE_NONE);
+    fly(f, 2 * HOUR);
+    assert_true(broker_list_equal(replicas_of(f, 0), ON(3, 1)));
+    assert_int_equal(replicas_on(f, 2) + replicas_on(f, 4), 3);
+}
+
+static void a_computed_plan_chooses_nothing(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_BALANCE, 3, 0, 6, ON(1));
+    assert_int_equal(start_plan(f, MOVE_GOAL_REBALANCE, 6, ON(2), 0), KE_NONE);
+    fly(f, 2 * HOUR);
+    assert_int_equal(replicas_on(f, 1), 2);
+}
+
+static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 4));
+    flight_limit(f, "3", 1000000);
+    cluster_set_config(&f->k, CONFIG_RESOURCE_TOPIC, "t", FOLLOWER_REPLICAS, "0:2");
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + 15 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 1);
+    assert_true(flight_says(f, "holds its copies to 1.0 MB/s"));
+    assert_true(throttle_rate_is_autopilots(f->k.img, 1, "leader.replication.throttled.rate"));
+    fly(f, 5 * MINUTE);
+    assert_on(f, 0, ON(1, 2, 3));
+    assert_int_equal(throttle_rate_between(f->k.img, 1, 3), 1000000);
+    assert_true(slice_equal_str(
+        image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), SLICE_LIT(FOLLOWER_REPLICAS)),
+        "0:2"));
+}
+
+// ---- beside plans ----
+
+static void healing_runs_beside_a_paused_plan_which_then_reaches_its_goal(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 6, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 4, ON(1, 4, 3), 0), KE_NONE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 30);
+    assert_int_equal(throttle_rate_between(f->k.img, 1, 5), f->settings.throttle);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 0);
+    assert_int_equal(replicas_on(f, 2), 6);
+    assert_true(slice_is_null(autopilot_running_goal(f->k.img)));
+    assert_int_equal(flight_steer(f, MOVE_PLAN_RESUME), KE_NONE);
+    fly(f, 5 * MINUTE);
+    for (partition_id i = 0; i < 4; i++)
+        assert_on(f, i, ON(1, 4, 5));
+    assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_DONE);
+    assert_int_equal(throttle_rate_between(f->k.img, 1, 5), INT64_MAX);
+}
+
+static void running_and_pending_moves_to_a_lost_broker_get_a_new_target(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 3, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 3, ON(1, 2, 5), 20000000), KE_NONE);
+    fly(f, 5);
+    cluster_gone(&f->k, 5);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    for (partition_id i = 0; i < 3; i++)
+        assert_on(f, i, ON(1, 2, 4));
+    assert_int_equal(plan_read(f->k.img).moves_done, 3);
+    assert_int_equal(plan_read(f->k.img).bytes_done, plan_read(f->k.img).bytes_total);
+}
+
+static void an_operators_plan_leaves_healing_of_other_partitions_running(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 2, ON(1, 2, 3));
+    flight_reassign(f, 0, ON(1, 2, 4));
+    f->parts[1].size = 20 * GB;
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 2 * MINUTE);
+    assert_int_equal(start_plan(f, "mine", 1, ON(4, 2, 1), -1), KE_NONE);
+    fly(f, 6 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 0);
+    assert_int_equal(f->rounds, 1);
+    assert_int_equal(plan_read(f->k.img).moves_done, 2);
+}
+
+static void beside_an_older_node_healing_waits_for_the_plan_and_says_so(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 2, ON(1, 2, 3));
+    register_at(f, 5, RELEASE_HAND_OVER, uuid_number(5005));
+    assert_int_equal(start_plan(f, "mine", 1, ON(1, 4, 3), 0), KE_NONE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
+    cluster_gone(&f->k, 3);
+    fly(f, 2 * TIMEOUT);
+    assert_int_equal(flight_waits(f, "operator", true), 1);
+}
+
+// ---- risk and stalls ----
+
+static void a_last_copy_overtakes_the_round(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 7, 0, 60, ON(1, 2, 3));
+    flight_reassign(f, 59, ON(1, 3, 4));
+    fly(f, MINUTE);
+    f->settings.throttle = 10000000;
+    f->parts[59].size = GB / 10;
+    cluster_gone(&f->k, 4);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 30);
+    assert_true(cluster_part(&f->k, "t", 59)->isr_count > 1);
+    assert_true(replicas_on(f, 3) >= 59);
+}
+
+static void stalled_copies_give_up_their_slots_back_off_and_block(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 12, ON(1, 2, 4));
+    cluster_set_config(&f->k, CONFIG_RESOURCE_TOPIC, "t", TIER_ENABLE_KEY, "true");
+    for (partition_id i = 0; i < 10; i++)
+        f->parts[i].stalls = true;
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + 4 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 10);
+    struct kp_describe_move_plan_response plan;
+    controller_describe_plan(cluster_op(&f->k), &(struct kp_describe_move_plan_request){0}, &plan,
+                             &f->k.records);
+    assert_true(slice_equal_str(plan.moves[0].blocked_by, move_trouble_text(TROUBLE_TIER)));
+    fly(f, 5 * MINUTE);
+    assert_int_equal(flight_waits(f, "shunned", false), 1);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+    flight_fail_over(f);
+    fly(f, 10 * MINUTE);
+    for (int minute = 0; minute < 60; minute++) {
+        fly(f, MINUTE);
+        assert_true(flight_waits(f, "stalled", true) > 0 && flight_says(f, "check the object store"));
+    }
+    for (partition_id i = 0; i < 10; i++)
+        f->parts[i].stalls = false;
+    fly(f, 30 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 0);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+}
+
+// ---- disks ----
+
+static void lost_replicas_fill_disks_up_to_the_urgent_mark(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 20, ON(1, 2, 4));
+    f->brokers[3] = (struct flight_broker){.capacity = 100 * GB, .foreign = 77 * GB};
+    cluster_gone(&f->k, 4);
+    fly(f, HOUR);
+    assert_int_equal(replicas_on(f, 3), 13);
+    assert_true(flight_says(f, "t-13 and 6 more: no disk has room below 90 %"));
+}
+
+static void brokers_on_one_file_system_share_its_room(void **state)
+{
+    struct flight *f = *state;
+    f->shares_disk = true;
+    begin_on(f, AUTOPILOT_HEAL, 6, 0, 10, ON(1, 2, 3));
+    f->brokers[1] = (struct flight_broker){.capacity = 100 * GB, .foreign = 55 * GB};
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 20);
+    assert_int_equal(plan_read(f->k.img).moves_total, 5);
+}
+
+static void a_new_broker_is_filled_on_a_shared_disk_above_the_low_mark(void **state)
+{
+    struct flight *f = *state;
+    f->shares_disk = true;
+    flight_begin(f, AUTOPILOT_BALANCE, 3, 0, 12, 3);
+    flight_add_broker(f, 4, 0);
+    f->brokers[1].foreign = 740 * GB;
+    fly(f, 20 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 9);
+}
+
+static void replicas_of_a_failed_disk_are_renewed_on_another_of_their_broker(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 12, 3);
+    cluster_gone(&f->k, 3);
+    register_at(f, 3, RELEASE_CURRENT, uuid_number(7000));
+    fly(f, TIMEOUT - MINUTE);
+    flight_fail_over(f);
+    fly(f, 3 * MINUTE);
+    assert_in_range(image_set_count(f->k.img, IMAGE_SET_ISR, 3), 1, 7); // at the throttle
+    fly(f, 3 * MINUTE);
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_ISR, 3), 12);
+    assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_DONE);
+}
+
+static void a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 4, 0, 20, 2);
+    f->brokers[4].foreign = 840 * GB;
+    fly(f, HOUR);
+    assert_int_equal(f->rounds, 0);
+    assert_int_equal(flight_waits(f, "no_gain", false), 1);
+    f->brokers[4].foreign = 975 * GB;
+    fly(f, 10 * MINUTE);
+    assert_int_equal(replicas_on(f, 4), 0);
+}
+
+static void a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 3, 0, 11, ON(1));
+    set_capacities(f, 100 * GB, 0);
+    for (partition_id i = 0; i < 10; i++)
+        flight_reassign(f, i, ON(2));
+    f->brokers[2].foreign = 73 * GB;
+    fly(f, 2 * HOUR);
+    assert_int_equal(flight_waits(f, "chosen", true), 1);
+    f->brokers[2].foreign = 83 * GB;
+    fly(f, 10 * MINUTE);
+    assert_int_equal(replicas_on(f, 3), 10);
+}
+
+TEST_GROUP("autopilot_moves")
+{
+    const struct CMUnitTest tests[] = {
+        flight_test(absence_adds_up_under_changing_controllers),
+        flight_test(a_return_ends_the_absence_for_the_next_controller_too),
+        flight_test(no_absence_is_stored_beside_an_older_node),
+        flight_test(time_under_a_hold_does_not_count),
+        flight_test(brokers_that_left_together_get_time_to_return_together),
+        flight_test(a_broker_gets_back_what_was_taken_in_the_old_order),
+        flight_test(an_operators_later_move_is_not_given_back),
+        flight_test(a_relieved_disk_is_refilled_only_when_it_has_room),
+        flight_test(the_notes_of_a_deleted_topic_go),
+        flight_test(an_emptied_broker_gets_nothing_until_it_is_released),
+        flight_test(a_broker_that_an_operator_takes_from_gets_only_what_has_no_other_place),
+        flight_test(a_chosen_placement_is_only_advised_against),
+        flight_test(a_computed_plan_chooses_nothing),
+        flight_test(a_lower_throttle_of_an_operator_wins_and_stays),
+        flight_test(healing_runs_beside_a_paused_plan_which_then_reaches_its_goal),
+        flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
+        flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
+        flight_test(beside_an_older_node_healing_waits_for_the_plan_and_says_so),
+        flight_test(a_last_copy_overtakes_the_round),
+        flight_test(stalled_copies_give_up_their_slots_back_off_and_block),
+        flight_test(lost_replicas_fill_disks_up_to_the_urgent_mark),
+        flight_test(brokers_on_one_file_system_share_its_room),
+        flight_test(a_new_broker_is_filled_on_a_shared_disk_above_the_low_mark),
+        flight_test(replicas_of_a_failed_disk_are_renewed_on_another_of_their_broker),
+        flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
+        flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
