@@ -17,8 +17,9 @@
 // Whatever the interval, a slow start of a copy is no stall.
 #define STALL_MS_MIN 5000
 #define WITHDRAW_MS_MIN 60000
-#define FETCHES_BYTES (16 << 20) // under a throttle, a broker may pause for as long as these take
-#define OVERSHOOT 2              // points by which a disk may pass the mark that a move was planned for
+#define FETCHES_BYTES (16 << 20)  // under a throttle, a broker may pause for as long as these take
+#define OVERSHOOT 2               // points by which a disk may pass the mark that a move was planned for
+#define BACKLOG_UNKNOWN INT64_MAX // the leader has not reported
 
 struct review {
     struct model *m;
@@ -47,7 +48,7 @@ static int64_t backlog_of(const struct model *m, const struct model_partition *p
         if (plan_move_copies_to(p->own, id) && !partition_in_isr(p->state, id))
             backlog += 1 + (gap > 0 ? gap : 0);
     }
-    return backlog;
+    return backlog == 0 || model_report(model_broker(m, p->state->leader), p) ? backlog : BACKLOG_UNKNOWN;
 }
 
 static struct copy_watch *watch_of(const struct autopilot_watch *w, const struct plan_move *move)
@@ -73,8 +74,8 @@ static void follow_copies(struct review *r)
         struct copy_watch *c = &copies[count++];
         *c = seen ? *seen : (struct copy_watch){p->own->topic, p->index, backlog, w->clock_ms, -1};
         if (backlog < c->backlog) {
+            c->gained = c->backlog == BACKLOG_UNKNOWN ? c->gained : w->clock_ms;
             c->backlog = backlog;
-            c->gained = w->clock_ms;
         }
         for (int32_t i = 0; i < p->own->to.count; i++) {
             int64_t *gained = &r->gained[model_broker(m, p->own->to.ids[i]) - m->brokers];

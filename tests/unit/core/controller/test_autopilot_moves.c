@@ -385,6 +385,19 @@ static void a_last_copy_overtakes_the_round(void **state)
     assert_true(replicas_on(f, 3) >= 59);
 }
 
+static void a_long_copy_goes_on_under_the_next_controller(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 4));
+    f->parts[0].size = 60 * GB; // 20 minutes
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + 2 * MINUTE - 1);
+    flight_fail_over(f); // it decides before the first report
+    fly(f, 20 * MINUTE);
+    assert_on(f, 0, ON(1, 2, 3));
+    assert_int_equal(f->rounds, 1);
+}
+
 static void stalled_copies_give_up_their_slots_back_off_and_block(void **state)
 {
     struct flight *f = *state;
@@ -515,6 +528,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
         flight_test(beside_an_older_node_healing_waits_for_the_plan_and_says_so),
         flight_test(a_last_copy_overtakes_the_round),
+        flight_test(a_long_copy_goes_on_under_the_next_controller),
         flight_test(stalled_copies_give_up_their_slots_back_off_and_block),
         flight_test(lost_replicas_fill_disks_up_to_the_urgent_mark),
         flight_test(brokers_on_one_file_system_share_its_room),
