@@ -75,7 +75,9 @@ static struct broker_list doomed_target(const struct model *m, const struct mode
         return none;
     if (p->asked_runs)
         return p->has_lost && broker_list_equal(p->asked->to, p->replicas) ? p->replicas : none;
-    return !p->has_lost && lost_among(m, p, p->asked->to).count > 0 ? p->asked->to : none;
+    // A lost replica that a pending move would keep is healed, and the move then follows.
+    struct broker_list receivers = plan_move_receivers(p->asked, m->context.arena);
+    return !p->has_lost && lost_among(m, p, receivers).count > 0 ? p->asked->to : none;
 }
 
 // Sets what the planner is to do for the partition, unless it is skipped or has an offer at once.

@@ -327,6 +327,23 @@ static void healing_runs_beside_a_paused_plan_which_then_reaches_its_goal(void *
     assert_int_equal(throttle_rate_between(f->k.img, 1, 5), INT64_MAX);
 }
 
+static void a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 2, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 2, ON(1, 4, 3), 0), KE_NONE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+    flight_add_broker(f, 6, 0);
+    fly(f, MINUTE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_RESUME), KE_NONE);
+    fly(f, 5 * MINUTE);
+    for (partition_id i = 0; i < 2; i++)
+        assert_on(f, i, ON(1, 4, 5));
+}
+
 static void running_and_pending_moves_to_a_lost_broker_get_a_new_target(void **state)
 {
     struct flight *f = *state;
@@ -524,6 +541,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_computed_plan_chooses_nothing),
         flight_test(a_lower_throttle_of_an_operator_wins_and_stays),
         flight_test(healing_runs_beside_a_paused_plan_which_then_reaches_its_goal),
+        flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
         flight_test(beside_an_older_node_healing_waits_for_the_plan_and_says_so),
