@@ -5,6 +5,7 @@
 #define CHUNK_BYTES 2048           // a chunk is closed when it has this much
 #define CHUNKS_MAX 3000            // one batch can write them all, or delete them all
 #define APPEND_BYTES_MAX (6 << 20) // with other operations this stays below the size limit of a batch
+#define UNTHROTTLED "unthrottled"  // ends the status if its throttle is only that of the autopilot
 #define PLAN_FIELDS (sizeof(struct plan) / sizeof(int64_t))
 
 struct slice plan_take_field(struct slice *text, char separator)
@@ -82,17 +83,21 @@ static struct plan_move take_move(struct slice *text, enum autopilot_goal sole_g
     m.renewed = (broker_id)take_number(&line, ' ');
     if (line.len > 0 && !(broker_list_has(m.to, m.renewed) && uuid_parse(line, &m.dir)))
         m.dir = UUID_ZERO;
+    if (plan_move_renews(&m))
+        m.from = m.to;
     if (m.from.count > 0 && m.to.count > 0)
         (void)uuid_parse(topic, &m.topic);
     return m;
 }
 
-static void print_move(struct strbuf *text, const struct plan_move *m)
+static void print_move(struct strbuf *text, const struct plan_move *m, struct arena *arena)
 {
     char topic[UUID_TEXT_BYTES];
     uuid_format(m->topic, topic);
     strbuf_printf(text, "%s %d %lld", topic, m->index, (long long)m->size);
-    plan_print_brokers(text, m->from);
+    plan_print_brokers(text, plan_move_renews(m)
+                                 ? broker_list_minus(arena, m->from, plan_move_receivers(m, arena))
+                                 : m->from);
     plan_print_brokers(text, m->to);
     if (m->goal)
         strbuf_printf(text, " %d %d", m->goal, m->trouble);
@@ -117,6 +122,8 @@ struct plan plan_read(const struct image *img)
         fields[i] = take_number(&text, ' ');
     struct plan plan;
     memcpy(&plan, fields, sizeof plan);
+    if (slice_equal_str(text, UNTHROTTLED))
+        plan.throttle = 0;
     return plan;
 }
 
@@ -164,11 +171,15 @@ void plan_write(const struct image *img, const struct plan *plan, struct record_
     struct plan stored = plan_read(img);
     if (memcmp(&stored, plan, sizeof stored) == 0)
         return;
+    stored = *plan;
+    stored.throttle = plan->throttle > 0 ? plan->throttle : plan->own_throttle;
     int64_t fields[PLAN_FIELDS];
-    memcpy(fields, plan, sizeof fields);
+    memcpy(fields, &stored, sizeof fields);
     struct strbuf text = {0};
     for (size_t i = 0; i < PLAN_FIELDS; i++)
         strbuf_printf(&text, i ? " %lld" : "%lld", (long long)fields[i]);
+    if (stored.throttle != plan->throttle)
+        strbuf_printf(&text, " " UNTHROTTLED);
     write_text("plan", "status", &text, records);
 }
 
@@ -176,7 +187,7 @@ void plan_write_chunk(int64_t chunk, struct plan_moves moves, struct record_list
 {
     struct strbuf text = {0};
     for (int32_t i = 0; i < moves.count; i++)
-        print_move(&text, &moves.items[i]);
+        print_move(&text, &moves.items[i], records->arena);
     write_text(chunk_section(chunk, records->arena), "moves", &text, records);
 }
 
@@ -186,7 +197,7 @@ void plan_write_running(const struct plan_move *m, bool running, struct record_l
     uuid_format(m->topic, topic);
     struct strbuf text = {0};
     if (running)
-        print_move(&text, m);
+        print_move(&text, m, records->arena);
     write_text(PLAN_RUNNING, arena_printf(records->arena, "%s:%d", topic, m->index), &text, records);
 }
 
@@ -197,7 +208,7 @@ bool plan_append(struct plan *plan, struct plan_moves moves, struct record_list 
         struct strbuf text = {0};
         bool overflow = false;
         for (; m < end && text.len < CHUNK_BYTES; m++) {
-            print_move(&text, m);
+            print_move(&text, m, records->arena);
             overflow |=
                 __builtin_add_overflow(plan->bytes_total, m->size * plan_move_copies(m), &plan->bytes_total);
         }

@@ -12,6 +12,10 @@
 // Pending moves are kept in small chunks: a large plan fits in one batch, and starting a move rewrites
 // little. The moves of a chunk have one goal. Release 0.3.0 ignores the ends of lines and of the status that
 // it does not know, and drops them when it writes.
+//
+// It removes only the throttle configs that it can account for. So a renewal's FROM lacks the renewed broker,
+// and the status of a plan without a throttle has the autopilot's rate in its place, and the word
+// "unthrottled" at its end.
 #ifndef KRAFT_CONTROLLER_PLAN_STORE_H
 #define KRAFT_CONTROLLER_PLAN_STORE_H
 

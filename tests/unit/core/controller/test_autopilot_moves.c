@@ -82,6 +82,34 @@ static void set_capacities(struct flight *f, int64_t capacity, int64_t foreign)
         f->brokers[id] = (struct flight_broker){.capacity = capacity, .foreign = foreign};
 }
 
+static void keep_words(struct flight *f, const char *section, int count)
+{
+    const struct image_config *found = private_state_section(f->k.img, section);
+    (void)cluster_op(&f->k);
+    for (const struct image_config_entry *e = found->entries; e < found->entries + found->entries_count;
+         e++) {
+        struct slice rest = e->value;
+        for (int i = 0; i < count; i++)
+            (void)private_state_take_word(&rest);
+        private_state_set(&f->k.records, section, e->key, slice_of(e->value.data, e->value.len - rest.len));
+    }
+    cluster_commit(&f->k);
+}
+
+// That release reads only the beginning of the status and of each move.
+static void finish_plan_as_release_0_3(struct flight *f)
+{
+    struct slice key = SLICE_LIT(FOLLOWER_REPLICAS);
+    assert_true(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len > 0);
+    keep_words(f, "plan", 10);
+    keep_words(f, PLAN_RUNNING, 5);
+    fly(f, 5 * MINUTE);
+    assert_false(controller_plan_active(f->k.img));
+    assert_int_equal(image_config_value(f->k.img, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), key).len, 0);
+    for (broker_id id = 1; id < NODES; id++)
+        assert_int_equal(throttle_rate_between(f->k.img, id, id), INT64_MAX);
+}
+
 // ---- absence ----
 
 static void absence_adds_up_under_changing_controllers(void **state)
@@ -373,6 +401,19 @@ static void an_operators_plan_leaves_healing_of_other_partitions_running(void **
     assert_int_equal(plan_read(f->k.img).moves_done, 2);
 }
 
+static void a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 2, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 1, ON(1, 4, 3), 0), KE_NONE);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_PAUSE), KE_NONE);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 15);
+    assert_int_equal(plan_read(f->k.img).throttle, 0);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_RESUME), KE_NONE);
+    finish_plan_as_release_0_3(f);
+}
+
 static void beside_an_older_node_healing_waits_for_the_plan_and_says_so(void **state)
 {
     struct flight *f = *state;
@@ -495,6 +536,16 @@ static void replicas_of_a_failed_disk_are_renewed_on_another_of_their_broker(voi
     assert_int_equal(plan_read(f->k.img).state, MOVE_PLAN_DONE);
 }
 
+static void a_rollback_during_a_renewal_leaves_no_throttle(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 4, 3);
+    cluster_gone(&f->k, 3);
+    register_at(f, 3, RELEASE_CURRENT, uuid_number(7000));
+    fly(f, TIMEOUT + 30);
+    finish_plan_as_release_0_3(f);
+}
+
 static void a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful(void **state)
 {
     struct flight *f = *state;
@@ -544,6 +595,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_pending_move_whose_lost_replica_was_replaced_needs_no_other_broker),
         flight_test(running_and_pending_moves_to_a_lost_broker_get_a_new_target),
         flight_test(an_operators_plan_leaves_healing_of_other_partitions_running),
+        flight_test(a_rollback_during_healing_in_an_unthrottled_plan_leaves_no_throttle),
         flight_test(beside_an_older_node_healing_waits_for_the_plan_and_says_so),
         flight_test(a_last_copy_overtakes_the_round),
         flight_test(a_long_copy_goes_on_under_the_next_controller),
@@ -552,6 +604,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(brokers_on_one_file_system_share_its_room),
         flight_test(a_new_broker_is_filled_on_a_shared_disk_above_the_low_mark),
         flight_test(replicas_of_a_failed_disk_are_renewed_on_another_of_their_broker),
+        flight_test(a_rollback_during_a_renewal_leaves_no_throttle),
         flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
     };
