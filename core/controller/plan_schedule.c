@@ -12,6 +12,7 @@
 #include "core/controller/autopilot_notes.h"
 #include "core/controller/plan_runner.h"
 #include "core/controller/reassignment.h"
+#include "core/metadata/release.h"
 
 #define RUNNING_MAX 256 // moves at a time in a lane and those before it; bounds the records of a step
 
@@ -130,12 +131,13 @@ static bool follow_healing(struct controller *c, struct plan_move *m, const stru
     return true;
 }
 
+// An older broker would never start the new log, and its replica would no longer count as lost.
 static bool needs_renewal(const struct controller *c, const struct plan_move *m,
                           const struct image_partition *p)
 {
     const struct image_broker *b = image_broker(c->image, m->renewed);
     return !partition_reassigning(p) && !partition_in_isr(p, m->renewed) &&
-           image_broker_dir_online(b, m->dir) &&
+           release_broker_can(b, CAPABILITY_AUTOPILOT_NOTES) && image_broker_dir_online(b, m->dir) &&
            !image_broker_dir_online(b, partition_directory_of(p, m->renewed));
 }
 

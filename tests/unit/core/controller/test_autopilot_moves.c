@@ -546,6 +546,19 @@ static void a_rollback_during_a_renewal_leaves_no_throttle(void **state)
     finish_plan_as_release_0_3(f);
 }
 
+static void no_renewal_starts_after_a_node_was_rolled_back(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 12, 3);
+    cluster_gone(&f->k, 3);
+    register_at(f, 3, RELEASE_CURRENT, uuid_number(7000));
+    fly(f, TIMEOUT + 25);
+    cluster_gone(&f->k, 3);
+    register_at(f, 3, RELEASE_HAND_OVER, uuid_number(7000));
+    fly(f, 10 * MINUTE);
+    assert_int_equal(image_set_count(f->k.img, IMAGE_SET_ISR, 3), MOVE_PLAN_CONCURRENCY);
+}
+
 static void a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful(void **state)
 {
     struct flight *f = *state;
@@ -605,6 +618,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_new_broker_is_filled_on_a_shared_disk_above_the_low_mark),
         flight_test(replicas_of_a_failed_disk_are_renewed_on_another_of_their_broker),
         flight_test(a_rollback_during_a_renewal_leaves_no_throttle),
+        flight_test(no_renewal_starts_after_a_node_was_rolled_back),
         flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
     };
