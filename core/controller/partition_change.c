@@ -418,6 +418,13 @@ static bool may_lack_records(const struct partition_change *b, broker_id leader)
             log_mark_of(b->c->image, b->topic, b->index, leader) != LOG_MARK_NONE);
 }
 
+// The cancellation of a move may put a replica there that was out of sync. Its election then looks clean.
+static bool replaces_isr(const struct partition_change *b)
+{
+    return b->isr_count == 1 && !partition_in_isr(b->p, b->isr[0]) &&
+           !broker_list_has(PARTITION_LIST(b->p, elr), b->isr[0]);
+}
+
 struct kp_partition_change_record *partition_change__add_record(struct controller *c,
                                                                 const struct image_topic *t,
                                                                 partition_id index,
@@ -455,8 +462,10 @@ bool partition_change__finish(struct partition_change *b, struct record_list *re
         leader = b->p->leader;
     partition_change__set_leader(b->c, r, leader);
     write_lists(b, r);
-    if (may_lack_records(b, r->leader) && autopilot_keeps_notes(b->c->image))
-        unclean_epoch_add(&r->unknown_tags, b->p->epoch + (r->leader != LEADER_NO_CHANGE), b->c->arena);
+    bool replaced = replaces_isr(b);
+    if ((replaced || may_lack_records(b, r->leader)) && autopilot_keeps_notes(b->c->image))
+        unclean_epoch_add(&r->unknown_tags, b->p->epoch + (replaced || r->leader != LEADER_NO_CHANGE),
+                          b->c->arena);
     bool changes = r->leader != LEADER_NO_CHANGE || r->isr || r->replicas || r->removing_replicas ||
                    r->adding_replicas || r->eligible_leader_replicas || r->last_known_elr || r->directories ||
                    r->leader_recovery_state != -1;

@@ -688,6 +688,28 @@ static void an_old_copy_outlives_an_unclean_election(void **state)
     assert_int_equal(fate(f, unclean), GOES);
 }
 
+static void an_old_copy_outlives_the_unclean_cancellation_of_a_move(void **state)
+{
+    struct flight *f = *state;
+    f->k.opts.unclean_election = true;
+    flight_begin(f, AUTOPILOT_HEAL, 2, 0, 1, 2);
+    flight_add_broker(f, 3, 0);
+    flight_add_broker(f, 4, 0);
+    flight_reassign(f, 0, ON(3, 4));
+    flight_join_isr(f, 0, 3);
+    cluster_gone(&f->k, 4);
+    cluster_gone(&f->k, 2);
+    cluster_gone(&f->k, 1);
+    leader_epoch alone = cluster_part(&f->k, "t", 0)->epoch; // only broker 3 has its records
+    cluster_gone(&f->k, 3);
+    flight_reassign(f, 0, CANCEL);
+    flight_revive(f, 1);
+    flight_revive(f, 2);
+    fly(f, MINUTE);
+    assert_int_equal(fate(f, alone), STAYS);
+    assert_int_equal(fate(f, cluster_part(&f->k, "t", 0)->epoch), GOES);
+}
+
 static void clean_elections_keep_no_old_copy(void **state)
 {
     struct flight *f = *state;
@@ -898,6 +920,7 @@ TEST_GROUP("autopilot")
         flight_test(small_new_topics_are_not_led_by_a_busy_broker),
         flight_test(an_old_copy_goes_only_when_its_partition_is_whole),
         flight_test(an_old_copy_outlives_an_unclean_election),
+        flight_test(an_old_copy_outlives_the_unclean_cancellation_of_a_move),
         flight_test(clean_elections_keep_no_old_copy),
         flight_test(an_old_copy_outlives_the_election_of_a_last_member_that_crashed),
         flight_test(an_old_copy_outlives_a_time_with_a_single_replica),
