@@ -37,19 +37,19 @@ static bool has_loss(const struct image *img, const stray_report *s, const char 
     return loss_find(img, s->topic_id, s->partition_index, slice_str(cause), &loss);
 }
 
-// Leader epochs do not show a gap in a log, or that a copy has taken its place.
+// Leader epochs do not show a gap in a log, that a copy has taken its place, or that a leader which counted
+// as whole has lacked committed records.
 static bool may_fill_a_gap(const struct image *img, const stray_report *s)
 {
     return has_loss(img, s, LOSS_GIVEN_UP) || has_loss(img, s, LOSS_LOG_LOST) ||
-           restores_hold_topic(img, s->topic_id);
+           has_loss(img, s, LOSS_TRUNCATED) || restores_hold_topic(img, s->topic_id);
 }
 
 // A leader takes all below its log start for held, so retention would soon give up what an operator is to
 // replay.
 static bool awaits_replay(const struct image *img, const stray_report *s)
 {
-    return has_loss(img, s, LOSS_UNCLEAN_ELECTION) || has_loss(img, s, LOSS_UNCLEAN_SHUTDOWN) ||
-           has_loss(img, s, LOSS_TRUNCATED);
+    return has_loss(img, s, LOSS_UNCLEAN_ELECTION) || has_loss(img, s, LOSS_UNCLEAN_SHUTDOWN);
 }
 
 static enum verdict judge(const struct controller *c, int64_t stale_ms, const stray_report *s)

@@ -772,6 +772,18 @@ static void an_old_copy_is_compared_after_an_election_by_another_release(void **
     assert_int_equal(fate(f, 1), GOES);
 }
 
+static void an_old_copy_outlives_a_truncation_that_no_election_explains(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    fly(f, 10);
+    struct record_loss loss = {
+        .topic_id = topic_id(flight_topic(f)), .cause = SLICE_LIT(LOSS_TRUNCATED), .to = 5};
+    loss_store(&f->k.records, cluster_op(&f->k)->image, loss);
+    cluster_commit(&f->k);
+    assert_int_equal(fate(f, 0), STAYS);
+}
+
 static void an_old_copy_outlives_a_gap_until_the_loss_is_confirmed(void **state)
 {
     struct flight *f = *state;
@@ -925,6 +937,7 @@ TEST_GROUP("autopilot")
         flight_test(an_old_copy_outlives_the_election_of_a_last_member_that_crashed),
         flight_test(an_old_copy_outlives_a_time_with_a_single_replica),
         flight_test(an_old_copy_is_compared_after_an_election_by_another_release),
+        flight_test(an_old_copy_outlives_a_truncation_that_no_election_explains),
         flight_test(an_old_copy_outlives_a_gap_until_the_loss_is_confirmed),
         flight_test(no_old_copy_goes_beside_an_older_node),
         flight_test(the_time_of_known_elections_restarts_with_an_upgrade),
