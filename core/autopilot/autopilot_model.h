@@ -60,7 +60,7 @@ enum skip {
     SKIP_PINNED,
     SKIP_DAMAGED,
     SKIP_UNMEASURED,
-    // A lost target of its reassignment is replaced.
+    // A lost broker in the target of its reassignment is replaced.
     SKIP_COPYING,
     // Its lost replicas are replaced. A reassignment that only removes replicas, as a withdrawn move may,
     // waits for all others to be in sync, so healing takes it over.
@@ -79,6 +79,7 @@ enum skip {
     // The rest is found by the goals.
     SKIP_CHOSEN,
     SKIP_LOST_TARGET,
+    SKIP_FULL_TARGET,
     SKIP_TOO_FEW_BROKERS,
     SKIP_TOO_FEW_RACKS,
     SKIP_NO_ROOM,

@@ -8,6 +8,7 @@
 #include "core/metadata/release.h"
 
 #define SETBACKS_TO_PAUSE 3 // before that, a broker that has not been tried may be at once
+#define FULL_PERCENT 99
 
 static struct broker_list lost_among(const struct model *m, const struct model_partition *p,
                                      struct broker_list brokers)
@@ -63,14 +64,13 @@ static bool offer_renewal(struct model *m, struct model_partition *p, struct bro
     return false;
 }
 
-// The target of an operator's move or reassignment, if that can never end because of a lost broker.
+// The target of an operator's move or reassignment, if it has a lost broker. Such a move would never end, or
+// would delay healing for as long as its copy takes.
 static struct broker_list doomed_target(const struct model *m, const struct model_partition *p)
 {
     struct broker_list none = {0};
-    if (p->skip == SKIP_COPYING) {
-        struct broker_list lost = lost_among(m, p, p->replicas);
-        return broker_list_missing(lost, PARTITION_LIST(p->state, adding)) < lost.count ? p->replicas : none;
-    }
+    if (p->skip == SKIP_COPYING)
+        return p->has_lost ? p->replicas : none;
     if (!p->asked || p->skip < SKIP_COPYING)
         return none;
     if (p->asked_runs)
@@ -78,6 +78,21 @@ static struct broker_list doomed_target(const struct model *m, const struct mode
     // A lost replica that a pending move would keep is healed, and the move then follows.
     struct broker_list receivers = plan_move_receivers(p->asked, m->context.arena);
     return !p->has_lost && lost_among(m, p, receivers).count > 0 ? p->asked->to : none;
+}
+
+// Whether a reassignment that is to remove a lost replica copies to a disk that takes no more.
+static bool is_stuck_on_full_disk(const struct model *m, const struct model_partition *p)
+{
+    if (p->skip != SKIP_COPYING || lost_among(m, p, PARTITION_LIST(p->state, removing)).count == 0)
+        return false;
+    for (int32_t i = 0; i < p->replicas.count; i++) {
+        const struct model_broker *b = model_broker(m, p->replicas.ids[i]);
+        const replica_load *copy = model_report(b, p);
+        const struct model_disk *disk = copy && b->disks ? b->disks[copy->dir] : b->landing;
+        if (disk && !partition_in_isr(p->state, b->watch->id) && model_disk_percent(disk) >= FULL_PERCENT)
+            return true;
+    }
+    return false;
 }
 
 // Sets what the planner is to do for the partition, unless it is skipped or has an offer at once.
@@ -91,6 +106,8 @@ static void examine(struct model *m, struct model_partition *p, struct skipped *
         plan->avoided = broker_list_minus(m->context.arena, PARTITION_LIST(p->state, replicas), doomed);
         return;
     }
+    if (is_stuck_on_full_disk(m, p))
+        autopilot__count_skip(skipped, SKIP_FULL_TARGET, p);
     if (!p->has_lost)
         return;
     if (p->skip < SKIP_SHRINKING || (p->backoff_ms > 0 && p->setback.count >= SETBACKS_TO_PAUSE)) {

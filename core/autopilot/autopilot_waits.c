@@ -19,6 +19,10 @@ static const struct {
     [SKIP_LOST_TARGET] = {"operator", true,
                           "a move needs a lost broker, and no other can take its place. Add a broker, or end "
                           "it with 'kraft-admin partitions move --cancel'"},
+    [SKIP_FULL_TARGET] =
+        {"operator", true,
+         "the lost replica stays listed until a move ends whose target disk is full. Make room "
+         "there; 'kraft-admin rebalance --status' and 'log-dirs' show where"},
     [SKIP_COPYING] = {"reassigning", false, "it waits until its running reassignment has ended"},
     [SKIP_PINNED] = {"pinned", false, "the topic is pinned, and stays until it is unpinned"},
     [SKIP_DAMAGED] = {"damaged", true,

@@ -426,6 +426,26 @@ static void beside_an_older_node_healing_waits_for_the_plan_and_says_so(void **s
     assert_int_equal(flight_waits(f, "operator", true), 1);
 }
 
+static void a_lost_replica_is_replaced_inside_a_move_that_cannot_advance(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 1, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, MOVE_GOAL_REBALANCE, 1, ON(1, 4, 3), 0), KE_NONE);
+    f->brokers[4].stalls = true;
+    f->brokers[4].foreign = f->brokers[4].capacity;
+    fly(f, 5);
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    assert_true(partition_in_isr(cluster_part(&f->k, "t", 0), 5));
+    assert_int_equal(flight_waits(f, "operator", true), 1);
+    assert_true(flight_says(f, "whose target disk is full"));
+    f->brokers[4].stalls = false;
+    f->brokers[4].foreign = 0;
+    fly(f, 5 * MINUTE);
+    assert_on(f, 0, ON(1, 4, 5));
+    assert_int_equal(flight_waits(f, NULL, true), 0);
+}
+
 // ---- risk and stalls ----
 
 static void a_last_copy_overtakes_the_round(void **state)
@@ -621,6 +641,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(no_renewal_starts_after_a_node_was_rolled_back),
         flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
+        flight_test(a_lost_replica_is_replaced_inside_a_move_that_cannot_advance),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
