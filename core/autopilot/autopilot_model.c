@@ -248,6 +248,8 @@ static void attach_notes(struct model *m, struct model_partition *p, const struc
         struct slice key = section->entries[i].key;
         if (slice_equal_str(key, AUTOPILOT_NOTE_HOME) && !can_go_home(m, p))
             forget_note(m, p, AUTOPILOT_NOTE_HOME);
+        else if (slice_equal_str(key, AUTOPILOT_NOTE_NEXT) && !can_go_home(m, p))
+            forget_note(m, p, AUTOPILOT_NOTE_NEXT);
         else if (slice_equal_str(key, AUTOPILOT_NOTE_SETBACK) && lapsed)
             forget_note(m, p, AUTOPILOT_NOTE_SETBACK);
     }

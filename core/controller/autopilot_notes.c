@@ -28,14 +28,31 @@ void autopilot_notes_clear(const struct image *img, struct uuid topic, partition
     private_state_clear(records, img, partition_section(AUTOPILOT_NOTES, topic, index, section));
 }
 
-struct home autopilot_home(const struct image *img, struct uuid topic, partition_id index,
-                           struct broker_list now, struct arena *arena)
+static struct home read_home(const struct image *img, struct uuid topic, partition_id index, const char *key,
+                             struct broker_list now, struct arena *arena)
 {
-    struct slice text = read_note(img, topic, index, AUTOPILOT_NOTE_HOME);
+    struct slice text = read_note(img, topic, index, key);
     struct home home = {.offset = private_state_take_number(&text)};
     home.replicas = plan_take_brokers(&text, arena);
     bool holds = home.replicas.count == now.count && broker_list_equal(plan_take_brokers(&text, arena), now);
     return holds ? home : (struct home){0};
+}
+
+static void write_home(const struct plan_move *m, const char *key, struct home home, struct broker_list now,
+                       struct record_list *records)
+{
+    struct strbuf text = {0};
+    strbuf_printf(&text, "%lld", (long long)home.offset);
+    plan_print_brokers(&text, home.replicas);
+    plan_print_brokers(&text, now);
+    write_note(m, key, &text, records);
+}
+
+struct home autopilot_home(const struct image *img, struct uuid topic, partition_id index,
+                           struct broker_list now, struct arena *arena)
+{
+    struct home next = read_home(img, topic, index, AUTOPILOT_NOTE_NEXT, now, arena);
+    return next.replicas.count > 0 ? next : read_home(img, topic, index, AUTOPILOT_NOTE_HOME, now, arena);
 }
 
 struct setback autopilot_setback(const struct image *img, struct uuid topic, partition_id index,
@@ -49,20 +66,45 @@ struct setback autopilot_setback(const struct image *img, struct uuid topic, par
     return s.count > 0 && s.count < INT32_MAX && s.until_ms >= 0 && s.trouble ? s : (struct setback){0};
 }
 
-void autopilot_note_arrival(struct controller *c, const struct plan_move *m, struct record_list *records)
+// The home that the partition has once the move has arrived.
+static struct home home_after(struct controller *c, const struct plan_move *m)
 {
+    if (!autopilot_goal_heals(m->goal) && m->goal != AUTOPILOT_RETURN)
+        return (struct home){0};
     struct home home = autopilot_home(c->image, m->topic, m->index, m->from, c->arena);
     if (home.replicas.count == 0 && autopilot_goal_heals(m->goal))
         home = (struct home){c->next_offset, m->from};
-    autopilot_notes_clear(c->image, m->topic, m->index, records);
-    bool keeps_home = autopilot_goal_heals(m->goal) || m->goal == AUTOPILOT_RETURN;
-    if (!keeps_home || broker_list_missing(home.replicas, m->to) == 0)
+    return broker_list_missing(home.replicas, m->to) > 0 ? home : (struct home){0};
+}
+
+void autopilot_note_stay(struct controller *c, const struct plan_move *m, struct record_list *records)
+{
+    if (slice_is_null(read_note(c->image, m->topic, m->index, AUTOPILOT_NOTE_NEXT)))
         return;
-    struct strbuf text = {0};
-    strbuf_printf(&text, "%lld", (long long)home.offset);
-    plan_print_brokers(&text, home.replicas);
-    plan_print_brokers(&text, m->to);
-    write_note(m, AUTOPILOT_NOTE_HOME, &text, records);
+    struct home reached = read_home(c->image, m->topic, m->index, AUTOPILOT_NOTE_NEXT, m->from, c->arena);
+    if (reached.replicas.count > 0)
+        write_home(m, AUTOPILOT_NOTE_HOME, reached, m->from, records);
+    char section[PARTITION_SECTION_BYTES];
+    private_state_set(records, partition_section(AUTOPILOT_NOTES, m->topic, m->index, section),
+                      SLICE_LIT(AUTOPILOT_NOTE_NEXT), SLICE_NULL);
+}
+
+void autopilot_note_departure(struct controller *c, const struct plan_move *m, struct record_list *records)
+{
+    if (!m->goal)
+        return;
+    autopilot_note_stay(c, m, records);
+    struct home home = home_after(c, m);
+    if (home.replicas.count > 0)
+        write_home(m, AUTOPILOT_NOTE_NEXT, home, m->to, records);
+}
+
+void autopilot_note_arrival(struct controller *c, const struct plan_move *m, struct record_list *records)
+{
+    struct home home = home_after(c, m);
+    autopilot_notes_clear(c->image, m->topic, m->index, records);
+    if (home.replicas.count > 0)
+        write_home(m, AUTOPILOT_NOTE_HOME, home, m->to, records);
 }
 
 void autopilot_note_setback(struct controller *c, const struct plan_move *m, int64_t pause_ms,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // What the autopilot remembers about one partition, in the section "pilot/TOPIC_ID/PARTITION":
 //
-//   home     = "OFFSET HOME NOW": the replicas before it first moved one for a passing cause, and the latest
-//   ones setback  = "COUNT UNTIL_MS TROUBLE TARGETS": its copies that were withdrawn because they could not
-//   finish
+//   home     "OFFSET HOME NOW": the replicas before it first moved one for a passing cause, and the latest
+//   next     the same for a move that is under way: NOW is its target, whichever controller finishes it
+//   setback  "COUNT UNTIL_MS TROUBLE TARGETS": its copies that were withdrawn because they could not finish
 //
 // A home counts only while the partition is on NOW. So it ends with any other move, even one under a
 // controller of a release that knows no notes.
@@ -14,6 +14,7 @@
 
 #define AUTOPILOT_NOTES "pilot/"
 #define AUTOPILOT_NOTE_HOME "home"
+#define AUTOPILOT_NOTE_NEXT "next"
 #define AUTOPILOT_NOTE_SETBACK "setback"
 
 struct home {
@@ -34,6 +35,10 @@ struct home autopilot_home(const struct image *img, struct uuid topic, partition
 struct setback autopilot_setback(const struct image *img, struct uuid topic, partition_id index,
                                  struct arena *arena);
 
+// A move of the plan starts.
+void autopilot_note_departure(struct controller *c, const struct plan_move *m, struct record_list *records);
+// The partition is on `m->from`. It keeps the home that it has there, and none for another target.
+void autopilot_note_stay(struct controller *c, const struct plan_move *m, struct record_list *records);
 // A move of the plan has reached its target.
 void autopilot_note_arrival(struct controller *c, const struct plan_move *m, struct record_list *records);
 // A copy was withdrawn for `m->trouble`. The first back-off lasts `pause_ms`, and later ones longer.

@@ -109,6 +109,8 @@ void plan_change_retire(struct plan_change *change, const struct plan_move *m)
         reassignment__start(c, t, m->index, broker_list_missing(m->from, original) == 0 ? m->from : original,
                             change->records);
     }
+    if (!done)
+        autopilot_note_stay(c, m, change->records);
     throttle_remove_move(&change->throttle, &change->plan, m);
     plan_write_running(m, false, change->records);
     plan_change_count(change, m, done);

@@ -176,6 +176,7 @@ static bool advance(struct step *s, const struct plan_move *planned)
         renew(c, &m, p, change->records);
     else
         reassignment__start(c, image_topic(c->image, m.topic), m.index, m.to, change->records);
+    autopilot_note_departure(c, &m, change->records);
     plan_write_running(&m, true, change->records);
     return true;
 }

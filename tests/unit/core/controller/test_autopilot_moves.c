@@ -254,6 +254,27 @@ static void the_notes_of_a_deleted_topic_go(void **state)
     }
 }
 
+static void a_replacement_that_an_older_controller_finishes_is_given_back(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 1, ON(1, 2, 3));
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 15);
+    assert_true(partition_reassigning(cluster_part(&f->k, "t", 0)));
+    flight_join_isr(f, 0, 4);
+    struct plan plan = plan_read(f->k.img); // that release ends the plan and writes no note
+    plan.state = MOVE_PLAN_DONE;
+    (void)cluster_op(&f->k);
+    private_state_clear(&f->k.records, f->k.img, PLAN_RUNNING);
+    plan_write(f->k.img, &plan, &f->k.records);
+    cluster_commit(&f->k);
+    fly(f, MINUTE);
+    assert_on(f, 0, ON(1, 2, 4));
+    flight_revive(f, 3);
+    fly(f, 2 * HOUR);
+    assert_on(f, 0, ON(1, 2, 3));
+}
+
 // ---- intent ----
 
 static void an_emptied_broker_gets_nothing_until_it_is_released(void **state)
@@ -642,6 +663,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_disk_that_other_files_fill_keeps_its_replicas_until_it_is_brimful),
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
         flight_test(a_lost_replica_is_replaced_inside_a_move_that_cannot_advance),
+        flight_test(a_replacement_that_an_older_controller_finishes_is_given_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
