@@ -146,7 +146,7 @@ static struct refusal add_moves(struct plan_change *change, const request *in, s
         plan_change_throttle(change, in->throttle > 0 ? in->throttle : 0, change->plan.own_throttle);
     }
     struct intent_change intent;
-    intent_begin(&intent, c, change->records);
+    intent_begin(&intent, c, true, change->records);
     for (int32_t i = 0; i < moves.count; i++)
         intent_note_move(&intent, &moves.items[i], names_replicas(in));
     intent_end(&intent);
@@ -247,10 +247,11 @@ static struct refusal undrain(struct plan_change *change, const request *in)
     }
     for (int32_t i = 0; i < marked.count; i++)
         drain__set_mark(c->image, marked.ids[i], false, change->records);
-    for (int32_t i = 0; i < in->brokers_count; i++)
-        intent_release_broker(c->image, in->brokers[i], change->records);
     if (plan_change_withdraw(change, leaves, &marked) > 0)
         plan_change_cancel_if_empty(change);
+    // Last, since a withdrawal may restore a mark.
+    for (int32_t i = 0; i < in->brokers_count; i++)
+        intent_release_broker(c->image, in->brokers[i], change->records);
     return NO_REFUSAL;
 }
 

@@ -94,7 +94,7 @@ void controller_alter_reassignments(struct controller *c,
     struct hmap seen;
     hmap_init_for_peers(&seen, HMAP_SLICE);
     struct intent_change intent;
-    intent_begin(&intent, c, records);
+    intent_begin(&intent, c, false, records);
     for (int32_t i = 0; i < in->topics_count; i++) {
         const asked_topic *asked = &in->topics[i];
         const struct image_topic *t = image_topic_named(c->image, asked->name);

@@ -8,6 +8,7 @@
 #include "core/metadata/release.h"
 
 #define CHOICES_KEY "partitions"
+#define PREVIOUS_KEY "previous" // sorts after CHOICES_KEY
 
 struct shedding intent_shedding(const struct image *img, broker_id id)
 {
@@ -25,12 +26,12 @@ struct slice intent_choices(const struct image_config *section)
 }
 
 // The partitions must lie in one section.
-static void set_choices(struct config_edit *e, struct uuid topic, partition_id first, int32_t count,
-                        enum choice choice)
+static void set_choices(struct config_edit *e, const char *key, struct uuid topic, partition_id first,
+                        int32_t count, enum choice choice)
 {
     char section[PARTITION_SECTION_BYTES], letters[INTENT_SPAN];
     (void)partition_section(INTENT_CHOSEN, topic, first / INTENT_SPAN, section);
-    struct config_setting s = {PRIVATE_STATE_RESOURCE, slice_str(section), SLICE_LIT(CHOICES_KEY)};
+    struct config_setting s = {PRIVATE_STATE_RESOURCE, slice_str(section), slice_str(key)};
     struct slice old = config_edit_get(e, s);
     memset(letters, CHOICE_NONE, sizeof letters);
     if (old.len > 0)
@@ -42,6 +43,22 @@ static void set_choices(struct config_edit *e, struct uuid topic, partition_id f
     config_edit_set(e, s, length > 0 ? slice_of(letters, length) : SLICE_NULL);
 }
 
+static enum choice get_choice(struct config_edit *e, const char *key, const struct plan_move *m)
+{
+    char section[PARTITION_SECTION_BYTES];
+    (void)partition_section(INTENT_CHOSEN, m->topic, m->index / INTENT_SPAN, section);
+    struct slice letters = config_edit_get(
+        e, (struct config_setting){PRIVATE_STATE_RESOURCE, slice_str(section), slice_str(key)});
+    size_t at = (size_t)(m->index % INTENT_SPAN);
+    return at < letters.len ? (enum choice)letters.data[at] : CHOICE_NONE;
+}
+
+static struct config_setting broker_setting(struct config_edit *e, const char *section, broker_id id)
+{
+    return (struct config_setting){PRIVATE_STATE_RESOURCE, slice_str(section),
+                                   slice_str(arena_printf(e->records->arena, "%d", id))};
+}
+
 void intent_note_created(struct controller *c, struct uuid topic, partition_id first, int32_t count,
                          struct record_list *records)
 {
@@ -51,16 +68,17 @@ void intent_note_created(struct controller *c, struct uuid topic, partition_id f
     config_edit_init(&edit, c->image, records);
     while (count > 0) {
         int32_t room = INTENT_SPAN - first % INTENT_SPAN, taken = count < room ? count : room;
-        set_choices(&edit, topic, first, taken, CHOICE_CREATED);
+        set_choices(&edit, CHOICES_KEY, topic, first, taken, CHOICE_CREATED);
         first += taken;
         count -= taken;
     }
     config_edit_fini(&edit);
 }
 
-void intent_begin(struct intent_change *change, struct controller *c, struct record_list *records)
+void intent_begin(struct intent_change *change, struct controller *c, bool in_plan,
+                  struct record_list *records)
 {
-    *change = (struct intent_change){.c = c};
+    *change = (struct intent_change){.c = c, .in_plan = in_plan};
     config_edit_init(&change->edit, c->image, records);
     hmap_init(&change->gains, HMAP_U64);
 }
@@ -82,8 +100,16 @@ void intent_note_move(struct intent_change *change, const struct plan_move *m, b
         --*gain_of(change, m->from.ids[i]);
     for (int32_t i = 0; i < m->to.count; i++)
         ++*gain_of(change, m->to.ids[i]);
-    set_choices(&change->edit, m->topic, m->index, 1, chosen ? CHOICE_MOVED : CHOICE_NONE);
-    autopilot_notes_clear(change->c->image, m->topic, m->index, change->edit.records);
+    struct config_edit *e = &change->edit;
+    enum choice choice = chosen ? CHOICE_MOVED : CHOICE_NONE;
+    // A plan's move that another API overtakes has nothing to restore.
+    set_choices(e, PREVIOUS_KEY, m->topic, m->index, 1,
+                change->in_plan ? get_choice(e, CHOICES_KEY, m) : choice);
+    set_choices(e, CHOICES_KEY, m->topic, m->index, 1, choice);
+    if (change->in_plan) // the other notes end when it arrives
+        autopilot_note_stay(change->c, m, e->records);
+    else
+        autopilot_notes_clear(change->c->image, m->topic, m->index, e->records);
 }
 
 void intent_note_cancellation(struct intent_change *change, const struct plan_move *m)
@@ -122,25 +148,102 @@ static void mark_shedding(struct intent_change *change, broker_id id, int64_t ta
                       slice_str(value));
 }
 
+// What the active plan has done to a broker.
+struct undo {
+    bool known;
+    int64_t gained, lost; // replicas, by the operators' moves that were not reverted
+    struct slice mark;    // its entry in INTENT_SHED before the plan; empty: it had none
+};
+
+static struct undo read_undo(struct config_edit *e, broker_id id)
+{
+    struct slice text = config_edit_get(e, broker_setting(e, INTENT_UNDO, id));
+    struct undo undo = {.gained = private_state_take_number(&text)};
+    undo.lost = private_state_take_number(&text);
+    undo.mark = text;
+    undo.known = undo.gained >= 0 && undo.lost >= 0 && controller_plan_active(e->image);
+    return undo;
+}
+
+static void add_to_undo(struct config_edit *e, broker_id id, struct undo *undo, int64_t gain)
+{
+    undo->gained += gain > 0 ? gain : 0;
+    undo->lost += gain < 0 ? -gain : 0;
+    const char *value = arena_printf(e->records->arena, "%lld %lld " SLICE_FMT, (long long)undo->gained,
+                                     (long long)undo->lost, SLICE_ARG(undo->mark));
+    config_edit_set(e, broker_setting(e, INTENT_UNDO, id), slice_str(value));
+}
+
+static void note_gain(struct intent_change *change, broker_id id, int64_t gain)
+{
+    struct config_edit *e = &change->edit;
+    struct config_setting mark = broker_setting(e, INTENT_SHED, id);
+    if (change->in_plan) {
+        struct undo undo = read_undo(e, id);
+        struct slice before = config_edit_get(e, mark);
+        if (!undo.known)
+            undo = (struct undo){.mark = before.len > 0 ? before : SLICE_LIT("")};
+        add_to_undo(e, id, &undo, gain);
+    } else if (change->chosen) {
+        config_edit_set(e, broker_setting(e, INTENT_UNDO, id), SLICE_NULL);
+    }
+    if (gain > 0)
+        config_edit_set(e, mark, SLICE_NULL);
+    else if (change->chosen)
+        mark_shedding(change, id, -gain);
+}
+
 void intent_end(struct intent_change *change)
 {
-    const struct image *img = change->c->image;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(img, b)) != NULL;) {
+    for (const struct image_broker *b = NULL; (b = image_broker_next(change->c->image, b)) != NULL;) {
         const int64_t *gain = hmap_get_u64(&change->gains, (uint32_t)b->id);
-        if (gain && *gain > 0)
-            intent_release_broker(img, b->id, change->edit.records);
-        else if (gain && *gain < 0 && change->chosen)
-            mark_shedding(change, b->id, -*gain);
+        if (gain && *gain != 0)
+            note_gain(change, b->id, *gain);
     }
     hmap_fini(&change->gains);
     config_edit_fini(&change->edit);
 }
 
+// A broker that ends with as many replicas as before the plan gets its old mark. One that keeps a replica is
+// not emptied.
+static void revert_gain(struct config_edit *e, broker_id id, int64_t gain)
+{
+    struct undo undo = read_undo(e, id);
+    if (!undo.known)
+        return;
+    add_to_undo(e, id, &undo, -gain);
+    struct config_setting mark = broker_setting(e, INTENT_SHED, id);
+    struct slice text = config_edit_get(e, mark);
+    long long offset = private_state_take_number(&text);
+    long long left = private_state_take_number(&text);
+    if (undo.gained == undo.lost)
+        config_edit_set(e, mark, undo.mark.len > 0 ? undo.mark : SLICE_NULL);
+    else if (gain < 0 && left == 0)
+        config_edit_set(e, mark, slice_str(arena_printf(e->records->arena, "%lld 1", offset)));
+}
+
+void intent_revert_move(struct config_edit *e, const struct plan_move *m)
+{
+    if (m->goal)
+        return;
+    if (image_partition(e->image, m->topic, m->index))
+        set_choices(e, CHOICES_KEY, m->topic, m->index, 1, get_choice(e, PREVIOUS_KEY, m));
+    for (int32_t i = 0; i < m->from.count; i++)
+        if (!broker_list_has(m->to, m->from.ids[i]))
+            revert_gain(e, m->from.ids[i], -1);
+    for (int32_t i = 0; i < m->to.count; i++)
+        if (!broker_list_has(m->from, m->to.ids[i]))
+            revert_gain(e, m->to.ids[i], 1);
+}
+
 void intent_release_broker(const struct image *img, broker_id id, struct record_list *records)
 {
-    if (intent_shedding(img, id).offset >= 0)
-        private_state_set(records, INTENT_SHED, slice_str(arena_printf(records->arena, "%d", id)),
-                          SLICE_NULL);
+    struct slice key = slice_str(arena_printf(records->arena, "%d", id));
+    bool in_plan = !slice_is_null(private_state_get(img, INTENT_UNDO, key));
+    if (in_plan)
+        private_state_set(records, INTENT_UNDO, key, SLICE_NULL);
+    if (in_plan || intent_shedding(img, id).offset >= 0)
+        private_state_set(records, INTENT_SHED, key, SLICE_NULL);
 }
 
 void intent_release_topic(const struct image *img, const struct image_topic *t, struct record_list *records)

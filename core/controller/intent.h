@@ -2,8 +2,9 @@
 // What operators have asked for by naming replicas, through any API. Only the autopilot is bound by it.
 //
 //   chosen/TOPIC_ID/N  partitions = an enum choice for each partition from N * INTENT_SPAN on
-//   intent.shed        BROKER_ID = "OFFSET LEFT": the operation at OFFSET took replicas from it and left so
-//   many
+//                      previous = the same, before each one's last move in a plan
+//   intent.shed        BROKER_ID = "OFFSET LEFT": the operation at OFFSET took replicas and left so many
+//   intent.undo        BROKER_ID = "GAINED LOST MARK": by the active plan, and its intent.shed before that
 //
 // A plan that kraft-admin has computed names no replicas in this sense: it ends the choices that it
 // overrides.
@@ -15,6 +16,7 @@
 
 #define INTENT_CHOSEN "chosen/"
 #define INTENT_SHED "intent.shed"
+#define INTENT_UNDO "intent.undo"
 #define INTENT_SPAN 256 // partitions of one section; few records for a large request, and small ones
 
 enum choice {
@@ -39,13 +41,17 @@ struct intent_change {
     struct config_edit edit;
     struct hmap gains; // broker id -> replicas gained, less those lost
     bool chosen;       // any of the moves names its replicas
+    bool in_plan;      // the moves are added to the plan, and may be reverted
 };
 
-void intent_begin(struct intent_change *change, struct controller *c, struct record_list *records);
+void intent_begin(struct intent_change *change, struct controller *c, bool in_plan,
+                  struct record_list *records);
 void intent_note_move(struct intent_change *change, const struct plan_move *m, bool chosen);
 // The reassignment of a partition from `m->to` to `m->from` is called off.
 void intent_note_cancellation(struct intent_change *change, const struct plan_move *m);
 void intent_end(struct intent_change *change);
+// A move leaves the plan without having been made. What intent_note_move has stored for it is taken back.
+void intent_revert_move(struct config_edit *e, const struct plan_move *m);
 
 void intent_note_created(struct controller *c, struct uuid topic, partition_id first, int32_t count,
                          struct record_list *records);

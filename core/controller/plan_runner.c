@@ -20,8 +20,10 @@ void plan_change_end(struct plan_change *change)
     struct plan *plan = &change->plan;
     if (plan_active(plan) && plan->moves_done + plan->moves_skipped >= plan->moves_total)
         plan->state = MOVE_PLAN_DONE;
-    if (!plan_active(plan))
+    if (!plan_active(plan)) {
         throttle_restore_rates(&change->throttle, plan);
+        private_state_clear(change->records, change->c->image, INTENT_UNDO);
+    }
     plan_write(change->c->image, plan, change->records);
     config_edit_fini(&change->throttle);
 }
@@ -111,6 +113,8 @@ void plan_change_retire(struct plan_change *change, const struct plan_move *m)
     }
     if (!done)
         autopilot_note_stay(c, m, change->records);
+    if (!done && p && (ours || broker_list_missing(reassignment__target(c->arena, p), m->from) == 0))
+        intent_revert_move(&change->throttle, m);
     throttle_remove_move(&change->throttle, &change->plan, m);
     plan_write_running(m, false, change->records);
     plan_change_count(change, m, done);
@@ -131,10 +135,12 @@ int64_t plan_change_withdraw(struct plan_change *change,
     for (int64_t chunk = 0; chunk < plan->chunks; chunk++) {
         struct plan_moves pending = plan_read_chunk(c->image, chunk, c->arena), left = {pending.items, 0};
         for (int32_t i = 0; i < pending.count; i++) {
-            if (chosen(data, &pending.items[i], false))
+            if (chosen(data, &pending.items[i], false)) {
+                intent_revert_move(&change->throttle, &pending.items[i]);
                 plan_change_count(change, &pending.items[i], false);
-            else
+            } else {
                 left.items[left.count++] = pending.items[i];
+            }
         }
         if (left.count < pending.count)
             plan_write_chunk(chunk, left, change->records);

@@ -11,7 +11,7 @@ struct plan_change {
     struct controller *c;        // context
     struct record_list *records; // of the operation
     struct plan plan;            // as it will be stored
-    struct config_edit throttle; // config changes
+    struct config_edit throttle; // config changes, and those of intent
 };
 
 void plan_change_begin(struct plan_change *change, struct controller *c, struct record_list *records);

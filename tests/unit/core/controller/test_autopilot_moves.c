@@ -353,6 +353,52 @@ static void a_lower_throttle_of_an_operator_wins_and_stays(void **state)
         "0:2"));
 }
 
+static void a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 3, ON(1, 2, 4));
+    for (partition_id i = 0; i < 3; i++)
+        flight_reassign(f, i, ON(1, 2, 3));
+    fly(f, 5 * MINUTE);
+    assert_int_equal(start_plan(f, "mine", 3, ON(1, 2, 4), 1000), KE_NONE);
+    fly(f, 5);
+    assert_true(intent_shedding(f->k.img, 3).emptied && !intent_shedding(f->k.img, 4).emptied);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_CANCEL), KE_NONE);
+    assert_int_equal(intent_shedding(f->k.img, 3).offset, -1);
+    assert_true(intent_shedding(f->k.img, 4).emptied);
+    assert_int_equal(private_state_section(f->k.img, INTENT_UNDO)->entries_count, 0);
+}
+
+static void a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 3, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 3, ON(1, 2, 4), 20000000), KE_NONE);
+    fly(f, 70);
+    assert_int_equal(plan_read(f->k.img).moves_done, 1);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_CANCEL), KE_NONE);
+    assert_true(intent_shedding(f->k.img, 3).offset >= 0 && !intent_shedding(f->k.img, 3).emptied);
+}
+
+static void a_cancelled_plan_leaves_choices_and_homes_as_they_were(void **state)
+{
+    struct flight *f = *state;
+    char choices[PARTITION_SECTION_BYTES];
+    begin_on(f, AUTOPILOT_HEAL, 4, 0, 2, ON(1, 2, 3));
+    cluster_gone(&f->k, 3);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    flight_add_broker(f, 5, 0);
+    assert_int_equal(start_plan(f, "mine", 2, ON(5, 2, 4), 1000), KE_NONE);
+    fly(f, 30);
+    assert_int_equal(flight_steer(f, MOVE_PLAN_CANCEL), KE_NONE);
+    assert_int_equal(flight_alter(f, AUTOPILOT_RESUME, 0), KE_NONE);
+    (void)partition_section(INTENT_CHOSEN, topic_id(flight_topic(f)), 0, choices);
+    assert_true(slice_equal_str(intent_choices(private_state_section(f->k.img, choices)), "cc"));
+    flight_revive(f, 3);
+    fly(f, 2 * HOUR);
+    assert_int_equal(replicas_on(f, 3), 2);
+}
+
 // ---- beside plans ----
 
 static void healing_runs_beside_a_paused_plan_which_then_reaches_its_goal(void **state)
@@ -664,6 +710,9 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk),
         flight_test(a_lost_replica_is_replaced_inside_a_move_that_cannot_advance),
         flight_test(a_replacement_that_an_older_controller_finishes_is_given_back),
+        flight_test(a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were),
+        flight_test(a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied),
+        flight_test(a_cancelled_plan_leaves_choices_and_homes_as_they_were),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
