@@ -69,6 +69,8 @@ struct setback autopilot_setback(const struct image *img, struct uuid topic, par
 // The home that the partition has once the move has arrived.
 static struct home home_after(struct controller *c, const struct plan_move *m)
 {
+    if (!m->goal)
+        return read_home(c->image, m->topic, m->index, AUTOPILOT_NOTE_NEXT, m->to, c->arena);
     if (!autopilot_goal_heals(m->goal) && m->goal != AUTOPILOT_RETURN)
         return (struct home){0};
     struct home home = autopilot_home(c->image, m->topic, m->index, m->from, c->arena);
@@ -97,6 +99,14 @@ void autopilot_note_departure(struct controller *c, const struct plan_move *m, s
     struct home home = home_after(c, m);
     if (home.replicas.count > 0)
         write_home(m, AUTOPILOT_NOTE_NEXT, home, m->to, records);
+}
+
+void autopilot_note_diversion(struct controller *c, const struct plan_move *m, struct record_list *records)
+{
+    struct home home = read_home(c->image, m->topic, m->index, AUTOPILOT_NOTE_NEXT, m->from, c->arena);
+    if (home.replicas.count == 0)
+        home = (struct home){c->next_offset, m->from};
+    write_home(m, AUTOPILOT_NOTE_NEXT, home, m->to, records);
 }
 
 void autopilot_note_arrival(struct controller *c, const struct plan_move *m, struct record_list *records)

@@ -39,6 +39,8 @@ struct setback autopilot_setback(const struct image *img, struct uuid topic, par
 void autopilot_note_departure(struct controller *c, const struct plan_move *m, struct record_list *records);
 // The partition is on `m->from`. It keeps the home that it has there, and none for another target.
 void autopilot_note_stay(struct controller *c, const struct plan_move *m, struct record_list *records);
+// An operator's move heads for `m->to` instead of `m->from`, which becomes the partition's home.
+void autopilot_note_diversion(struct controller *c, const struct plan_move *m, struct record_list *records);
 // A move of the plan has reached its target.
 void autopilot_note_arrival(struct controller *c, const struct plan_move *m, struct record_list *records);
 // A copy was withdrawn for `m->trouble`. The first back-off lasts `pause_ms`, and later ones longer.

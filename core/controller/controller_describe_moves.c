@@ -12,6 +12,8 @@
 #include "core/protocol/gen/describe_replicas_request.h"
 #include "core/protocol/gen/describe_replicas_response.h"
 
+#define DIVERSIONS_MAX 100 // in a response
+
 static struct kp_describe_replicas_response_broker describe_broker(struct controller *c,
                                                                    const struct image_broker *b)
 {
@@ -154,6 +156,23 @@ static void describe_moves(struct controller *c, struct plan_moves moves, bool r
     }
 }
 
+// A controller of release 0.3.0 leaves those of an earlier plan in place.
+static void describe_diversions(struct controller *c, struct kp_describe_move_plan_response *out)
+{
+    const struct image_config *stored = private_state_section(c->image, PLAN_DIVERTED);
+    out->diversions = arena_zalloc(c->arena, DIVERSIONS_MAX * sizeof *out->diversions);
+    for (int32_t i = 0; i < stored->entries_count && out->diversions_count < DIVERSIONS_MAX; i++) {
+        struct slice text = stored->entries[i].value;
+        if (private_state_take_number(&text) != out->started_ms)
+            continue;
+        struct kp_describe_move_plan_response_diversion *diversion =
+            &out->diversions[out->diversions_count++];
+        struct broker_list to = plan_take_brokers(&text, c->arena);
+        diversion->partition = arena_dup_slice(c->arena, stored->entries[i].key);
+        BROKER_LIST_STORE(diversion, to, to);
+    }
+}
+
 void controller_describe_plan(struct controller *c, const struct kp_describe_move_plan_request *in,
                               struct kp_describe_move_plan_response *out, struct record_list *records)
 {
@@ -171,6 +190,8 @@ void controller_describe_plan(struct controller *c, const struct kp_describe_mov
     out->goals = arena_alloc(c->arena, (size_t)goals->entries_count * sizeof *out->goals + 1);
     for (int32_t i = 0; i < goals->entries_count; i++)
         out->goals[out->goals_count++] = arena_dup_slice(c->arena, goals->entries[i].key);
+    if (plan.state != MOVE_PLAN_CANCELLED)
+        describe_diversions(c, out);
     struct plan_moves running = plan_read_running(c->image, c->arena);
     int32_t limit =
         running.count +

@@ -53,6 +53,11 @@ static enum choice get_choice(struct config_edit *e, const char *key, const stru
     return at < letters.len ? (enum choice)letters.data[at] : CHOICE_NONE;
 }
 
+bool intent_names_target(struct config_edit *e, const struct plan_move *m)
+{
+    return get_choice(e, CHOICES_KEY, m) == CHOICE_MOVED;
+}
+
 static struct config_setting broker_setting(struct config_edit *e, const char *section, broker_id id)
 {
     return (struct config_setting){PRIVATE_STATE_RESOURCE, slice_str(section),

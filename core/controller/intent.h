@@ -33,6 +33,8 @@ struct shedding {
 struct shedding intent_shedding(const struct image *img, broker_id id);
 // The letters of a section whose name begins with INTENT_CHOSEN.
 struct slice intent_choices(const struct image_config *section);
+// Whether an operator has named the target of this move of theirs.
+bool intent_names_target(struct config_edit *e, const struct plan_move *m);
 
 // The assignments of one request. A broker that loses more named replicas than it gains is marked, and one
 // that gains more is released.

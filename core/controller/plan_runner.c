@@ -38,6 +38,7 @@ bool plan_change_add(struct plan_change *change, struct slice goal, struct slice
         plan = (struct plan){
             .state = MOVE_PLAN_RUNNING, .started_ms = c->wall, .concurrency = MOVE_PLAN_CONCURRENCY};
         private_state_clear(change->records, c->image, PLAN_GOALS);
+        private_state_clear(change->records, c->image, PLAN_DIVERTED);
     }
     while (plan.chunks > 0 && plan_read_chunk(c->image, plan.chunks - 1, c->arena).count == 0)
         plan.chunks--;
@@ -155,6 +156,20 @@ void plan_change_cancel_if_empty(struct plan_change *change)
         plan->state = MOVE_PLAN_CANCELLED;
 }
 
+void plan_change_report_diversion(struct plan_change *change, const struct plan_move *m)
+{
+    struct controller *c = change->c;
+    const struct image_topic *t = image_topic(c->image, m->topic);
+    if (!t || !intent_names_target(&change->throttle, m))
+        return;
+    struct strbuf text = {0};
+    strbuf_printf(&text, "%lld", (long long)change->plan.started_ms);
+    plan_print_brokers(&text, m->to);
+    const char *name = arena_printf(c->arena, SLICE_FMT "-%d", SLICE_ARG(topic_name(t)), m->index);
+    private_state_set(change->records, PLAN_DIVERTED, slice_str(name), strbuf_slice(&text));
+    strbuf_fini(&text);
+}
+
 // Returns whether `m` has a new target now.
 static bool retarget(struct plan_change *change, const struct hmap *targets, struct plan_move *m)
 {
@@ -164,6 +179,7 @@ static bool retarget(struct plan_change *change, const struct hmap *targets, str
         return false;
     change->plan.bytes_total -= m->size * plan_move_copies(m);
     m->to = wanted->to;
+    plan_change_report_diversion(change, m);
     change->plan.bytes_total += m->size * plan_move_copies(m);
     return true;
 }
@@ -200,6 +216,7 @@ void plan_change_retarget(struct plan_change *change, struct plan_moves targets)
         struct plan_move *m = &targets.items[i];
         const struct image_partition *p = image_partition(c->image, m->topic, m->index);
         (void)hmap_put(&by_partition, reassignment__key(c->arena, m->topic, m->index), m);
+        autopilot_note_diversion(c, m, change->records);
         if (plan_heads_for(c, p, m->from) && partition_reassigning(p))
             reassignment__start(c, image_topic(c->image, m->topic), m->index, m->to, change->records);
     }

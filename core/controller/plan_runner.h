@@ -33,6 +33,8 @@ int64_t plan_change_withdraw(struct plan_change *change,
 void plan_change_cancel_if_empty(struct plan_change *change);
 // Gives operators' moves and reassignments that head for `from` of one of these the target `to`.
 void plan_change_retarget(struct plan_change *change, struct plan_moves targets);
+// An operator's move has a new target. The status says so if they had named the old one.
+void plan_change_report_diversion(struct plan_change *change, const struct plan_move *m);
 
 // Whether the partition, which may be NULL, has these replicas or is being reassigned to them.
 bool plan_heads_for(struct controller *c, const struct image_partition *p, struct broker_list replicas);

@@ -176,6 +176,11 @@ static bool advance(struct step *s, const struct plan_move *planned)
         renew(c, &m, p, change->records);
     else
         reassignment__start(c, image_topic(c->image, m.topic), m.index, m.to, change->records);
+    if (!broker_list_equal(m.to, planned->to)) {
+        struct plan_move diverted = {.topic = m.topic, .index = m.index, .from = planned->to, .to = m.to};
+        autopilot_note_diversion(c, &diverted, change->records);
+        plan_change_report_diversion(change, &m);
+    }
     autopilot_note_departure(c, &m, change->records);
     plan_write_running(&m, true, change->records);
     return true;

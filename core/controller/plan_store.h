@@ -7,6 +7,7 @@
 //                   autopilot's lines go on with "GOAL TROUBLE", and those of a renewal with "BROKER
 //                   DIRECTORY_ID"
 //   plan.running    TOPIC_ID:PARTITION = one such line
+//   plan.diverted   TOPIC-PARTITION = "STARTED_MS TO": in that plan, it does not go to the named brokers
 //   plan.rates, plan.replicas  see plan_throttle.h
 //
 // Pending moves are kept in small chunks: a large plan fits in one batch, and starting a move rewrites
@@ -26,6 +27,7 @@
 #include "core/controller/private_state.h"
 
 #define PLAN_GOALS "plan.goals"
+#define PLAN_DIVERTED "plan.diverted"
 #define PLAN_RUNNING "plan.running"
 
 struct plan {

@@ -197,6 +197,11 @@ static int show_status(struct admin *a)
         (void)admin_print_json(json_incref(progress));
     else if (progress)
         moves_print_status(progress);
+    if (status == ADMIN_OK && args_flag(&a->args, "wait") &&
+        json_array_size(json_object_get(progress, "diverted")) > 0)
+        status =
+            admin_refused(a, "not every partition is on the brokers that were named. The autopilot moves it "
+                             "there once they can take it; see 'kraft-admin autopilot'");
     json_decref(progress);
     return status;
 }

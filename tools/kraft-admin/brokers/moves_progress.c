@@ -90,6 +90,17 @@ static struct copy *measure(struct admin *a, const plan_status *plan)
     return copies;
 }
 
+static json_t *diversions_json(const plan_status *plan)
+{
+    json_t *all = json_array();
+    for (int32_t i = 0; i < plan->diversions_count; i++) {
+        const struct kp_describe_move_plan_response_diversion *d = &plan->diversions[i];
+        json_array_append_new(all, json_pack("{s:o, s:o}", "partition", admin_text(d->partition), "to",
+                                             admin_numbers_json(d->to, d->to_count)));
+    }
+    return all;
+}
+
 static json_t *status_json(struct admin *a, const plan_status *plan)
 {
     static const char *const states[] = {"none", "running", "paused", "done", "cancelled"};
@@ -115,13 +126,13 @@ static json_t *status_json(struct admin *a, const plan_status *plan)
                                         admin_text(slice_is_null(m->blocked_by) ? slice_str(copies[i].problem)
                                                                                 : m->blocked_by)));
     }
-    return json_pack("{s:s, s:o, s:I, s:I, s:i, s:I, s:I, s:I, s:I, s:I, s:o}", "state",
+    return json_pack("{s:s, s:o, s:I, s:I, s:i, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "state",
                      (uint8_t)plan->state <= MOVE_PLAN_CANCELLED ? states[plan->state] : "unknown", "goals",
                      goals, "started_timestamp", (json_int_t)plan->started_ms, "throttle",
                      (json_int_t)plan->throttle, "concurrency", plan->concurrency, "partitions",
                      (json_int_t)plan->moves_total, "partitions_done", (json_int_t)plan->moves_done,
                      "partitions_skipped", (json_int_t)plan->moves_skipped, "bytes", total, "bytes_done",
-                     done, "moves", moves);
+                     done, "moves", moves, "diverted", diversions_json(plan));
 }
 
 void moves_print_status(json_t *status)
@@ -130,6 +141,8 @@ void moves_print_status(json_t *status)
                                                 "partition{partitions#}, {bytes_done/size} of {bytes/size}"};
     static const struct view skipped = {
         .line = "{partitions_skipped} left out: cancelled, deleted or reassigned by other means"};
+    static const struct view diverted = {
+        .line = "{partition} was diverted to brokers {to}, because the autopilot had to replace a named one"};
     static const struct view throttle = {.line = "throttled to {throttle/size}/s per broker"};
     static const struct view moves = {.columns = {{"TOPIC", "{topic}"},
                                                   {"PARTITION", "{partition}"},
@@ -144,6 +157,9 @@ void moves_print_status(json_t *status)
     view_print(&summary, status, stdout);
     if (number(status, "partitions_skipped") > 0)
         view_print(&skipped, status, stdout);
+    json_t *diversions = json_object_get(status, "diverted");
+    for (size_t i = 0; i < json_array_size(diversions); i++)
+        view_print(&diverted, json_array_get(diversions, i), stdout);
     if (json_array_size(json_object_get(status, "moves")) == 0)
         return;
     if (number(status, "throttle") > 0)

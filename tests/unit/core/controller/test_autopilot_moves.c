@@ -513,6 +513,28 @@ static void a_lost_replica_is_replaced_inside_a_move_that_cannot_advance(void **
     assert_int_equal(flight_waits(f, NULL, true), 0);
 }
 
+static void a_named_move_that_ends_elsewhere_says_so_and_is_made_up_for(void **state)
+{
+    struct flight *f = *state;
+    begin_on(f, AUTOPILOT_HEAL, 5, 0, 2, ON(1, 2, 3));
+    assert_int_equal(start_plan(f, "mine", 2, ON(1, 2, 4), 20000000), KE_NONE);
+    fly(f, 5);
+    cluster_gone(&f->k, 4);
+    fly(f, TIMEOUT + 5 * MINUTE);
+    struct kp_describe_move_plan_response plan;
+    controller_describe_plan(cluster_op(&f->k), &(struct kp_describe_move_plan_request){0}, &plan,
+                             &f->k.records);
+    assert_int_equal(plan.state, MOVE_PLAN_DONE);
+    assert_int_equal(plan.diversions_count, 2);
+    assert_true(slice_equal_str(plan.diversions->partition, "t-0"));
+    assert_true(broker_list_equal(BROKER_LIST(plan.diversions, to), ON(1, 2, 5)));
+    flight_revive(f, 4);
+    fly(f, 2 * HOUR);
+    for (partition_id i = 0; i < 2; i++)
+        assert_on(f, i, ON(1, 2, 4));
+    assert_int_equal(private_state_section(f->k.img, PLAN_DIVERTED)->entries_count, 0);
+}
+
 // ---- risk and stalls ----
 
 static void a_last_copy_overtakes_the_round(void **state)
@@ -713,6 +735,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_cancelled_plan_leaves_the_marks_of_brokers_as_they_were),
         flight_test(a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied),
         flight_test(a_cancelled_plan_leaves_choices_and_homes_as_they_were),
+        flight_test(a_named_move_that_ends_elsewhere_says_so_and_is_made_up_for),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
