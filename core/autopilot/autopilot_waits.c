@@ -111,12 +111,36 @@ static const struct model_broker *find_left_out(const struct model *m, const str
     return found;
 }
 
+// A broker with a cordoned directory that has room for the replica; NULL if there is none.
+static const struct model_broker *find_cordon(const struct model *m, enum autopilot_goal goal, enum skip why,
+                                              const struct model_partition *p)
+{
+    if (!autopilot_goal_heals(goal) || why == SKIP_LOST_TARGET)
+        return NULL;
+    int32_t mark = goal == AUTOPILOT_REPLACE ? AUTOPILOT_DISK_URGENT : AUTOPILOT_DISK_LOW;
+    for (const struct model_broker *b = m->brokers; b < m->brokers + m->brokers_count; b++) {
+        bool could_take = broker_list_has(model_plan_of(m, p)->leaving, b->watch->id) ||
+                          (why == SKIP_NO_ROOM && !partition_has_replica(p->state, b->watch->id));
+        for (int32_t i = 0; could_take && b->disks && i < b->load->dirs_count; i++)
+            if (b->load->dirs[i].cordoned && model_disk_room(m, b->disks[i], mark) >= p->size)
+                return b;
+    }
+    return NULL;
+}
+
 static const char *explain_obstacle(const struct model *m, enum autopilot_goal goal, enum skip why,
                                     const struct model_partition *p, bool *lasts)
 {
     struct arena *arena = m->context.arena;
     const struct model_broker *b = find_left_out(m, p, why);
     const char *spared = b ? autopilot__why_spared(m, b) : NULL, *text = skips[why].text;
+    const struct model_broker *cordoned = find_cordon(m, goal, why, p);
+    if (cordoned && !(b && b->closed_briefly))
+        return arena_printf(
+            arena,
+            "a log directory of broker %d has room, but is cordoned; 'kraft-admin log-dirs undrain "
+            "%d PATH' releases it",
+            cordoned->watch->id, cordoned->watch->id);
     if (why == SKIP_NO_ROOM && goal == AUTOPILOT_REPLACE) {
         int32_t mark = m->d->settings.high_percent + AUTOPILOT_DISK_URGENT;
         text = arena_printf(arena, "no disk has room below %d %%. Add a disk or a broker",

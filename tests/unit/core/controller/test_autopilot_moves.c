@@ -696,6 +696,22 @@ static void a_replica_that_an_operator_has_moved_leaves_only_an_urgent_disk(void
     assert_int_equal(replicas_on(f, 3), 10);
 }
 
+static void a_cordoned_directory_with_room_is_named_as_the_obstacle(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 4, 3);
+    f->brokers[2] = (struct flight_broker){.capacity = 10 * GB, .foreign = 9 * GB / 2};
+    fly(f, 10 * MINUTE);
+    assert_true(flight_says(f, "Add a broker"));
+    struct kp_report_load_request in = flight_report(f, 2);
+    in.dirs[in.dirs_count++] = (dir_load){
+        .id = uuid_number(7000), .disk = 1, .capacity = 10 * GB, .free = 10 * GB, .cordoned = true};
+    assert_int_equal(flight_send(f, in).error_code, KE_NONE);
+    flight_decide(f);
+    assert_true(flight_says(f, "is cordoned; 'kraft-admin log-dirs undrain 2 PATH'"));
+    assert_false(flight_says(f, "Add a broker"));
+}
+
 TEST_GROUP("autopilot_moves")
 {
     const struct CMUnitTest tests[] = {
@@ -736,6 +752,7 @@ TEST_GROUP("autopilot_moves")
         flight_test(a_broker_that_a_cancelled_plan_leaves_replicas_on_is_not_emptied),
         flight_test(a_cancelled_plan_leaves_choices_and_homes_as_they_were),
         flight_test(a_named_move_that_ends_elsewhere_says_so_and_is_made_up_for),
+        flight_test(a_cordoned_directory_with_room_is_named_as_the_obstacle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
