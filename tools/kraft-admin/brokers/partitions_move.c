@@ -2,6 +2,8 @@
 // kraft-admin partitions move: puts one partition on other brokers, or one of its replicas on another disk.
 #include "core/protocol/gen/alter_partition_reassignments_request.h"
 #include "core/protocol/gen/alter_partition_reassignments_response.h"
+#include "core/protocol/gen/describe_autopilot_request.h"
+#include "core/protocol/gen/describe_autopilot_response.h"
 #include "tools/kraft-admin/brokers/brokers.h"
 #include "tools/kraft-admin/storage/disk_moves.h"
 #include "tools/kraft-admin/brokers/moves.h"
@@ -93,6 +95,13 @@ static int move_to_directory(struct admin *a, const char *topic, partition_id in
     return status ? status : disks_run(a, &d);
 }
 
+static bool autopilot_is_moving(struct admin *a)
+{
+    struct kp_describe_autopilot_response r;
+    return admin_call(a, KP_API_DESCRIBE_AUTOPILOT, &(struct kp_describe_autopilot_request){0}, &r) == 0 &&
+           !r.paused && r.doing.len > 0;
+}
+
 // Uses Kafka's API, so that it also ends a reassignment that another tool has started.
 static int cancel(struct admin *a, const char *topic, partition_id index)
 {
@@ -109,6 +118,7 @@ static int cancel(struct admin *a, const char *topic, partition_id index)
     struct kp_alter_partition_reassignments_response r;
     if (args_flag(&a->args, "dry-run"))
         return admin_usage(a, "--cancel has no dry run");
+    bool may_be_redone = autopilot_is_moving(a);
     int rc = admin_call(a, KP_API_ALTER_PARTITION_REASSIGNMENTS, &q, &r);
     if (rc)
         return admin_failed(a, rc);
@@ -118,6 +128,13 @@ static int cancel(struct admin *a, const char *topic, partition_id index)
     int error = r.responses[0].partitions[0].error_code;
     if (error && error != KE_NO_REASSIGNMENT_IN_PROGRESS)
         return admin_refusal(a, t.name, error, r.responses[0].partitions[0].error_message);
+    if (error == KE_NONE && may_be_redone)
+        (void)admin_refused(
+            a,
+            "warning: if this move was the autopilot's, it will start it again. To prevent that, "
+            "run 'kraft-admin autopilot pin %s', or 'kraft-admin rebalance --cancel' to stop all "
+            "its moves",
+            topic);
     return admin_print(
         a, json_pack("{s:s, s:i, s:b}", "topic", topic, "partition", index, "changed", error == KE_NONE),
         &view);
