@@ -2,6 +2,7 @@
 // The status of the move plan, and the progress display of --wait (on standard error).
 //
 // The controller counts finished moves. Bytes of running moves come from the brokers that receive them.
+#include "core/base/strbuf.h"
 #include "core/protocol/gen/describe_log_dirs_request.h"
 #include "core/protocol/gen/describe_move_plan_request.h"
 #include "tools/kraft-admin/brokers/moves.h"
@@ -135,10 +136,30 @@ static json_t *status_json(struct admin *a, const plan_status *plan)
                      done, "moves", moves, "diverted", diversions_json(plan));
 }
 
+static void print_summary(json_t *status)
+{
+    static const struct view counts = {
+        .line = "{goals}: {state}, {partitions_done} of {partitions} partition{partitions#}"};
+    static const struct view with_bytes = {.line =
+                                               "{goals}: {state}, {partitions_done} of {partitions} "
+                                               "partition{partitions#}, {bytes_done/size} of {bytes/size}"};
+    const json_t *goals = json_object_get(status, "goals");
+    struct strbuf title = {0};
+    for (size_t i = 0; i < json_array_size(goals); i++) {
+        const char *goal = json_string_value(json_array_get(goals, i));
+        strbuf_printf(&title, "%s%s", i > 0 ? "; " : "", goal ? goal : "");
+    }
+    json_t *shown = json_copy(status);
+    json_object_set_new(shown, "goals", admin_text(strbuf_slice(&title)));
+    // Moves that were left out do not count towards the bytes.
+    bool has_bytes = number(status, "bytes") > 0 || number(status, "partitions_skipped") == 0;
+    view_print(has_bytes ? &with_bytes : &counts, shown, stdout);
+    json_decref(shown);
+    strbuf_fini(&title);
+}
+
 void moves_print_status(json_t *status)
 {
-    static const struct view summary = {.line = "{goals}: {state}, {partitions_done} of {partitions} "
-                                                "partition{partitions#}, {bytes_done/size} of {bytes/size}"};
     static const struct view skipped = {
         .line = "{partitions_skipped} left out: cancelled, deleted or reassigned by other means"};
     static const struct view diverted = {
@@ -154,7 +175,7 @@ void moves_print_status(json_t *status)
         puts("There is no plan.");
         return;
     }
-    view_print(&summary, status, stdout);
+    print_summary(status);
     if (number(status, "partitions_skipped") > 0)
         view_print(&skipped, status, stdout);
     json_t *diversions = json_object_get(status, "diverted");
