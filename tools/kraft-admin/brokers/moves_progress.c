@@ -151,6 +151,9 @@ static void print_summary(json_t *status)
     }
     json_t *shown = json_copy(status);
     json_object_set_new(shown, "goals", admin_text(strbuf_slice(&title)));
+    if (json_array_size(json_object_get(status, "diverted")) > 0 &&
+        slice_equal_str(SLICE_LIT("done"), json_string_value(json_object_get(status, "state"))))
+        json_object_set_new(shown, "state", json_string("ended on other brokers"));
     // Moves that were left out do not count towards the bytes.
     bool has_bytes = number(status, "bytes") > 0 || number(status, "partitions_skipped") == 0;
     view_print(has_bytes ? &with_bytes : &counts, shown, stdout);
