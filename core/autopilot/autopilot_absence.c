@@ -59,28 +59,40 @@ static int64_t state_of(const struct broker_watch *b)
     return b->up ? (int64_t)((b->dirs + (uint64_t)b->epoch) >> 2 | 1) : 0;
 }
 
-// Zero times unless the note is about the broker's present state.
-static struct absence read_absence(const struct image *img, const struct broker_watch *b)
+// Zero times unless the note is about that state.
+static struct absence read_absence(const struct image *img, broker_id id, int64_t state)
 {
     char key[12];
-    (void)snprintf(key, sizeof key, "%d", b->id);
+    (void)snprintf(key, sizeof key, "%d", id);
     struct slice text = private_state_get(img, AUTOPILOT_ABSENT, slice_str(key));
     struct absence a = {.state = private_state_take_number(&text)};
     a.missed_ms = private_state_take_number(&text);
     a.excused_ms = private_state_take_number(&text);
-    bool valid = a.state == state_of(b) && a.excused_ms >= 0 && a.excused_ms <= a.missed_ms &&
-                 a.missed_ms < INT64_MAX / 4;
+    bool valid =
+        a.state == state && a.excused_ms >= 0 && a.excused_ms <= a.missed_ms && a.missed_ms < INT64_MAX / 4;
     return valid ? a : (struct absence){0};
 }
 
-void autopilot__resume_absence(struct broker_watch *b, const struct image *img)
+static void resume_absence(struct broker_watch *b, const struct image *img)
 {
-    struct absence a = read_absence(img, b);
+    struct absence a = read_absence(img, b->id, state_of(b));
     if (a.missed_ms == 0 || !release_cluster_can(img, CAPABILITY_AUTOPILOT_NOTES, NULL))
         return;
     b->missed_ms = a.missed_ms;
     b->excused_ms = a.excused_ms;
     b->has_failed = b->up;
+}
+
+void autopilot__resume_absences(struct autopilot_watch *w, const struct image *img, int64_t dead_after_ms)
+{
+    for (struct broker_watch *b = w->brokers; b < w->brokers + w->brokers_count; b++)
+        resume_absence(b, img);
+    // A broker may have returned while the controller changed.
+    for (const struct broker_watch *b = w->brokers; b < w->brokers + w->brokers_count; b++) {
+        struct absence before = read_absence(img, b->id, AUTOPILOT_RETURNED);
+        if (before.missed_ms > 0)
+            autopilot__excuse_companions(w, before.missed_ms, dead_after_ms);
+    }
 }
 
 // Time beyond the dead timer makes no difference.
@@ -122,7 +134,7 @@ void autopilot__note_absences(struct controller *c, const struct autopilot_decis
         const struct broker_watch *b = &d->watch.brokers[i];
         if ((b->up && !b->has_failed) || image_broker(c->image, b->id) != image_broker(d->image, b->id))
             continue;
-        if (is_news(read_absence(c->image, b), b, d->settings.dead_after_ms))
+        if (is_news(read_absence(c->image, b->id, state_of(b)), b, d->settings.dead_after_ms))
             private_state_set(records, AUTOPILOT_ABSENT, slice_str(arena_printf(c->arena, "%d", b->id)),
                               slice_str(arena_printf(c->arena, "%lld %lld %lld", (long long)state_of(b),
                                                      (long long)b->missed_ms, (long long)b->excused_ms)));

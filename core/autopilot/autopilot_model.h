@@ -21,7 +21,7 @@ struct hold autopilot__hold(const struct image *img);
 // A broker has returned after `missed_ms`. Those that left with it get the whole dead timer again.
 void autopilot__excuse_companions(struct autopilot_watch *w, int64_t missed_ms, int64_t dead_after_ms);
 // Goes on from the times that an earlier controller has noted.
-void autopilot__resume_absence(struct broker_watch *b, const struct image *img);
+void autopilot__resume_absences(struct autopilot_watch *w, const struct image *img, int64_t dead_after_ms);
 void autopilot__note_absences(struct controller *c, const struct autopilot_decision *d,
                               struct record_list *records);
 

@@ -102,10 +102,10 @@ void autopilot_observe(struct autopilot_watch *w, const struct image *img,
         (void)watch_of(w, b->id);
     for (int32_t i = 0; i < w->brokers_count; i++)
         observe_broker(w, &w->brokers[i], img, settings->dead_after_ms);
+    if (first)
+        autopilot__resume_absences(w, img, settings->dead_after_ms);
     int32_t kept = 0;
     for (int32_t i = 0; i < w->brokers_count; i++) {
-        if (first)
-            autopilot__resume_absence(&w->brokers[i], img);
         if (w->brokers[i].epoch >= 0 || image_set_count(img, IMAGE_SET_REPLICA, w->brokers[i].id) > 0)
             w->brokers[kept++] = w->brokers[i];
     }

@@ -175,6 +175,18 @@ void autopilot_set_for_node(const struct image *img, const char *section, node_i
                   on ? SLICE_LIT("true") : SLICE_NULL, records);
 }
 
+void autopilot_note_return(struct controller *c, broker_id id, struct record_list *records)
+{
+    struct slice key = slice_str(arena_printf(c->arena, "%d", id));
+    struct slice note = private_state_get(c->image, AUTOPILOT_ABSENT, key);
+    if (slice_is_null(note))
+        return;
+    bool was_away = private_state_take_number(&note) == 0;
+    long long missed_ms = private_state_take_number(&note);
+    const char *returned = arena_printf(c->arena, "%d %lld 0", AUTOPILOT_RETURNED, missed_ms);
+    private_state_set(records, AUTOPILOT_ABSENT, key, was_away ? slice_str(returned) : SLICE_NULL);
+}
+
 void autopilot_set_replacement(const struct image *img, node_id id, int32_t voters,
                                struct record_list *records)
 {

@@ -21,6 +21,7 @@
 
 #define AUTOPILOT_SECTION "autopilot"
 #define AUTOPILOT_ABSENT "autopilot.absent"
+#define AUTOPILOT_RETURNED 2 // the state in an absence that has ended; those of brokers that are up are odd
 #define AUTOPILOT_PINNED "autopilot.pinned"
 #define AUTOPILOT_CONFIRMED "autopilot.confirmed"
 #define AUTOPILOT_VOTERS "autopilot.voters"
@@ -99,6 +100,9 @@ void autopilot_set_number(const struct image *img, const char *key, int64_t valu
                           struct record_list *records);
 void autopilot_set_for_node(const struct image *img, const char *section, node_id id, bool on,
                             struct record_list *records);
+// Ends the broker's noted absence. Its length stays until the next decision, which another controller may
+// take.
+void autopilot_note_return(struct controller *c, broker_id id, struct record_list *records);
 // Notes a voter's replacement with the intended number of voters; 0 drops the note.
 void autopilot_set_replacement(const struct image *img, node_id id, int32_t voters,
                                struct record_list *records);

@@ -106,7 +106,7 @@ static void unfence(struct controller *c, const struct image_broker *b, struct r
     controller__stage_begin(c, &stage, records);
     controller_follow_min_isr(c, records);
     controller__staged(c, &stage, records);
-    autopilot_set_for_node(c->image, AUTOPILOT_ABSENT, b->id, false, records);
+    autopilot_note_return(c, b->id, records);
     change_record(c, b, records)->fenced = -1;
     controller__elect_leaderless(c, b->id, records);
     controller__stage_end(c, &stage);

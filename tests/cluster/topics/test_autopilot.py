@@ -193,10 +193,10 @@ def test_a_new_broker_is_advised_first_and_filled_in_the_mode_balance(cluster):
         status = wait_status(brokers, 'decision', lambda s: s['decided'])
         assert status['pinned'] == ['events'] and not status['proposal'] and not status['doing']
         run(brokers, 'autopilot unpin events')
-        status = wait_status(brokers, 'balance', lambda s: not s['doing'] and set(column(s, 'leaders').values()) == {3})
+        wait_status(brokers, 'balance', lambda s: not s['doing'] and set(column(s, 'leaders').values()) == {3}
+                    and set(column(s, 'replicas').values()) == {9})
         load.wait_for_more()
     load.assert_nothing_lost()
-    assert set(column(status, 'replicas').values()) == {9}
     assert sum(len(folders(n, 'events-*-delete')) for n in brokers.nodes) <= 9
 
 

@@ -138,6 +138,21 @@ static void a_return_ends_the_absence_for_the_next_controller_too(void **state)
     assert_int_equal(f->rounds, 0);
 }
 
+static void a_return_gives_its_companion_time_under_the_next_controller_too(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 6, 0, 12, 3);
+    cluster_gone(&f->k, 3);
+    cluster_gone(&f->k, 6);
+    fly(f, TIMEOUT - MINUTE);
+    flight_revive(f, 3);
+    flight_fail_over(f);
+    fly(f, TIMEOUT - MINUTE);
+    assert_int_equal(f->rounds, 0);
+    fly(f, 5 * MINUTE);
+    assert_int_equal(replicas_on(f, 6), 0);
+}
+
 static void no_absence_is_stored_beside_an_older_node(void **state)
 {
     struct flight *f = *state;
@@ -717,6 +732,7 @@ TEST_GROUP("autopilot_moves")
     const struct CMUnitTest tests[] = {
         flight_test(absence_adds_up_under_changing_controllers),
         flight_test(a_return_ends_the_absence_for_the_next_controller_too),
+        flight_test(a_return_gives_its_companion_time_under_the_next_controller_too),
         flight_test(no_absence_is_stored_beside_an_older_node),
         flight_test(time_under_a_hold_does_not_count),
         flight_test(brokers_that_left_together_get_time_to_return_together),
