@@ -90,7 +90,8 @@ def test_a_single_node_refuses_a_damaged_log_and_a_restore_names_what_it_drops(c
 
     assert 'kraft-format restore' in disaster.refusal('recover', node)
     plan = disaster.succeed('restore', node, '--backup', log)
-    assert 'Intact changes behind the damage' in plan and '1 ConfigRecord' in plan and 'for the topics intact.' in plan, plan
+    # One has the topic's retention, and one says that its replicas were chosen.
+    assert 'Intact changes behind the damage' in plan and '2 ConfigRecord' in plan and 'for the topics intact.' in plan, plan
     node.start()
     assert brokers.produce('intact', wire.batch()) == 1
 
