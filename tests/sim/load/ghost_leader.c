@@ -15,8 +15,8 @@
 #include "core/server/replicas/replica_manager.h"
 #include "tests/sim/load/ghost.h"
 
-#define NEVER_WAS 1000000 // no leader epoch comes so far
-#define WRONG_TURN 77     // of a fetch session that has just begun
+#define NEVER_WAS INT32_MAX // a flipped bit in a log can raise the leader epoch to half of this
+#define WRONG_TURN 77       // of a fetch session that has just begun
 
 int haunt_knowing_leader(struct client *c, struct uuid id, int32_t partition, leader_epoch epoch)
 {
