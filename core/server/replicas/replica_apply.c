@@ -26,6 +26,7 @@
 #include "storage/log/log_aside.h"
 #include "core/server/scheduler/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
+#include "storage/log/log_witness.h"
 #include "storage/log/log_tiered.h"
 
 #define NEEDS_NAMED_MAX 10 // warnings for one image
@@ -240,6 +241,13 @@ static struct partition_log *claim_stored(struct replica_manager *m, const struc
     return log;
 }
 
+// A power failure takes the topic id of a log that was never flushed. The controller learns of that stop when
+// the broker registers, and knows from the promises whether it can have cost an acknowledged record.
+static bool is_left_by_power_failure(const struct stored_log *s)
+{
+    return plog_high_watermark(s->log) <= 0 && log_witness_intact_epoch(plog_dir(s->log)) < 0;
+}
+
 // At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. A
 // replaced directory does not count here. *cut_end becomes that of the stored log.
 static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
@@ -256,7 +264,7 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
     for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
         bool anonymous = uuid_is_zero(plog_topic_id(s->log));
         if (anonymous && plog_adoption(s->log).kind != PLOG_COPIED_IN) { // about to be set aside
-            unidentified = unidentified || plog_end_offset(s->log) > 0;
+            unidentified = unidentified || (plog_end_offset(s->log) > 0 && !is_left_by_power_failure(s));
         } else if (!anonymous && !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
             recreated = true; // the checkpoints describe an older topic of this name
         } else if (own == NULL || s->dir == dir) {
