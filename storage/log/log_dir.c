@@ -289,6 +289,28 @@ static int make_dirs(struct vfs *fs, const char *path, struct errmsg *msg)
     return 0;
 }
 
+static bool has_journal_file(struct log_dir *d)
+{
+    char path[LAYOUT_PATH_BYTES];
+    struct vfs_stat st;
+    log_dir__path(d, JOURNAL_NAME, path);
+    return d->fs->ops->stat(d->fs, path, &st) != ERR_NOTFOUND;
+}
+
+// Whether the last process was a Kraft that did not stop cleanly. Apache Kafka leaves the tripwire in place.
+static bool has_own_tripwire(struct log_dir *d)
+{
+    char path[LAYOUT_PATH_BYTES];
+    char *text = NULL;
+    size_t len = 0;
+    log_dir__path(d, MANIFEST_NAME, path);
+    if (d->used_by_others || !has_journal_file(d) || small_file_read(d->fs, path, &text, &len, NULL) != 0)
+        return false;
+    bool found = slice_equal_str(slice_of(text, len), JOURNAL_TRIPWIRE);
+    mem_free(text);
+    return found;
+}
+
 // Reads and deletes the clean-stop mark: whatever happens from now on is no clean stop until it is written
 // again.
 static int take_mark(struct log_dir *d, struct errmsg *msg)
@@ -301,7 +323,11 @@ static int take_mark(struct log_dir *d, struct errmsg *msg)
     int rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc && rc != ERR_NOTFOUND)
         return err_set(msg, rc, "%s", why.text);
-    if (rc == 0) {
+    if (rc == 0 && has_own_tripwire(d)) {
+        mem_free(text);
+        (void)err_set(&d->warning, ERR_STATE, "%s is left from an earlier stop, and is ignored", path);
+        rc = d->fs->ops->unlink(d->fs, path);
+    } else if (rc == 0) {
         struct clean_mark mark;
         rc = clean_mark_parse(slice_of(text, len), &mark, &why);
         mem_free(text);
@@ -340,14 +366,6 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     s->stamp = e->stamp;
     s->first = e->first;
     return 0;
-}
-
-static bool has_journal_file(struct log_dir *d)
-{
-    char path[LAYOUT_PATH_BYTES];
-    struct vfs_stat st;
-    log_dir__path(d, JOURNAL_NAME, path);
-    return d->fs->ops->stat(d->fs, path, &st) != ERR_NOTFOUND;
 }
 
 // *armed: the tripwire of a journal is in its place, and stays.

@@ -84,7 +84,8 @@ static int list_one(void *data, const char *name, bool is_dir)
         e.metadata_missing = rc != 0;
         struct log_dir_saved saved;
         log_dir__saved(d, e.topic, e.partition, &saved);
-        e.clean = d->was_clean && !d->checkpoint_bad;
+        // Kraft leaves no clean mark without a manifest, so such a mark may be that of an earlier stop.
+        e.clean = d->was_clean && !d->checkpoint_bad && (d->has_manifest || d->used_by_others);
         e.high_watermark = saved.watermark > 0 ? saved.watermark : 0;
     }
     return l->each(l->data, &e);

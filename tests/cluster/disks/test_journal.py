@@ -65,6 +65,8 @@ def values(brokers, topic, partition=0):
     def read():
         try:
             with wire.Client(brokers.wait_leader(topic, partition).port) as client:
+                if client.list_offset(topic, -1, partition)[0]:  # a new leader's high watermark has yet to reach its log's end
+                    return None
                 return [[value for _, value in committed.read(client, topic, partition)]]
         except committed.Unreadable:
             return None
@@ -306,3 +308,25 @@ def test_a_file_of_the_journal_that_is_deleted_under_the_broker_is_made_anew(clu
     cut_power(disk, node)
     node.start()
     assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
+
+
+@pytest.mark.parametrize('settings', [{}, {'log.flush.interval.messages': 1}], ids=['unsynced', 'synced'])
+def test_the_mark_of_an_earlier_clean_stop_does_not_keep_a_crashed_log_from_being_recovered(cluster, settings):
+    node = cluster.single(extra={**SMALL, 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1, **settings})
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1]] * PARTITIONS)
+    transact(brokers, range(1))
+    node.stop()
+    mark = Path(node.data, '.kafka_cleanshutdown')
+    earlier = mark.read_bytes()
+    node.start()
+    size = len(replicated.log_bytes(node.data, 't'))
+    transact(brokers, range(1, 4))
+    assert values(brokers, 't') == [b'0', b'2']
+    node.kill()
+    mark.write_bytes(earlier)
+    if settings:  # only the journal has the records
+        node.reboot()
+        os.truncate(Path(node.data, 't-0', f'{0:020}.log'), size)
+    node.start()
+    assert values(brokers, 't') == [b'0', b'2']
