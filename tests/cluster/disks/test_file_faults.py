@@ -28,7 +28,8 @@ SEGMENT_MS = 300000
 BLOCK = 4096
 SETTINGS = {**replicated.SETTINGS, 'log.cleaner.backoff.ms': 100, 'log.flush.offset.checkpoint.interval.ms': 100,
             'replica.high.watermark.checkpoint.interval.ms': 100, 'broker.session.timeout.ms': 2000, 'transaction.state.log.num.partitions': 1,
-            'log.flush.scheduler.interval.ms': 50, 'log.roll.ms': SEGMENT_MS, 'log.index.interval.bytes': 50, 'min.insync.replicas': 2}
+            'log.flush.scheduler.interval.ms': 50, 'log.roll.ms': SEGMENT_MS, 'log.index.interval.bytes': 50, 'min.insync.replicas': 2,
+            'kraft.log.journal.bytes': 1 << 20}  # the scheduler's interval is also flush.ms, so every log directory has a journal
 TOPICS = {'plain': {'retention.ms': 86400000}, 'compacted': {'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0}}
 
 FIRST, MIDDLE, LAST = 0, 1, -1
@@ -356,7 +357,6 @@ def sizes_of_active_segments(node):
 def test_no_fault_in_the_files_of_a_journal_loses_a_committed_record_or_exposes_an_aborted_one(cluster, monkeypatch, role):
     """The victim loses its power, and with it the two transactions that only its journals have."""
     monkeypatch.setitem(SETTINGS, 'log.flush.interval.messages', 1)
-    monkeypatch.setitem(SETTINGS, 'kraft.log.journal.bytes', 1 << 20)
     cells = [(kind, fault) for kind in JOURNAL_FILES for fault in (*FAULTS, zeroed)] + [('.kraft-journal', first_block_of_the_ring)]
     brokers, load = loaded_cluster(cluster, len(cells), len(cells), role)
     victim = brokers[VICTIM]
@@ -386,8 +386,10 @@ def test_no_copy_in_place_of_one_replica_loses_a_committed_record_or_exposes_an_
 @pytest.mark.parametrize('target, end', [
     pytest.param('same', 'stop', marks=pytest.mark.extended), pytest.param('same', 'kill', marks=pytest.mark.slow),
     pytest.param('new', 'stop', marks=pytest.mark.slow), pytest.param('new', 'kill', marks=pytest.mark.extended)])
-def test_what_a_copy_in_place_of_all_replicas_holds_is_served(cluster, target, end):
+def test_what_a_copy_in_place_of_all_replicas_holds_is_served(cluster, monkeypatch, target, end):
     """The topic has been trimmed since the copies were taken, or deleted and created again."""
+    if end == 'kill':  # a replica's own recent copy looks like a log that a crash has shortened, and a journal would mend it
+        monkeypatch.setitem(SETTINGS, 'log.flush.interval.ms', 2**63 - 1)
     brokers, load = loaded_cluster(cluster, len(COPIES))
     address, partitions = brokers[VICTIM].address, range(len(COPIES))
     copies = {(t, p): COPIES[p](*sources(brokers, t, p)) for t in TOPICS for p in partitions}

@@ -308,6 +308,7 @@ def test_a_copy_is_held_although_its_broker_stopped_before_the_controller_knew(c
     site.hand_out(site.fill_and_back_up())
     site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
     kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
+    kraft.wait_for('the deletion', lambda: not Path(node.data, 'orders-0', f'{0:020}.log').exists(), step=0.05)
     node.kill()
     controller.stop()
     site.run(PUT_BACK)
