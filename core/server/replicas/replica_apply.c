@@ -253,7 +253,10 @@ static bool is_left_by_power_failure(const struct stored_log *s)
 static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
                                 struct uuid wanted, log_offset *cut_end)
 {
-    if (m->seen_image) {
+    // A new broker may be given replicas before it has seen any metadata, and its directories are blank.
+    bool was_never_in_sync =
+        d->after->partition_epoch == 0 && !partition_in_isr(d->after, m->env->settings->id);
+    if (m->seen_image || was_never_in_sync) {
         return 0;
     }
     char key[300];
