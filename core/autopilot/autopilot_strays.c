@@ -7,6 +7,7 @@
 #include "core/controller/deleted_topics.h"
 #include "core/controller/losses.h"
 #include "core/controller/restores.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/report_load_response.h"
 
 #define EPOCH_OF_EMPTY_LOG INT32_MAX
@@ -74,6 +75,9 @@ void autopilot_judge_strays(struct controller *c, int64_t stale_ms, const struct
                             struct kp_report_load_response *out)
 {
     if (in->strays_count <= 0 || !autopilot_engaged(c->image) || !autopilot_knows_elections(c->image))
+        return;
+    // Release 0.3.0 also reports the strays that are marked to stay.
+    if (!release_broker_can(image_broker(c->image, in->broker_id), CAPABILITY_AUTOPILOT_NOTES))
         return;
     out->deletions = arena_alloc(c->arena, (size_t)in->strays_count * sizeof *out->deletions);
     out->comparisons = arena_alloc(c->arena, (size_t)in->strays_count * sizeof *out->comparisons);

@@ -812,6 +812,21 @@ static void no_old_copy_goes_beside_an_older_node(void **state)
     assert_int_equal(fate(f, 0), GOES);
 }
 
+// It does not know the mark of a stray that must stay.
+static void no_old_copy_goes_from_a_broker_of_release_0_3(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 3, 0, 1, 3);
+    cluster_gone(&f->k, 1);
+    struct kp_broker_registration_request *old = cluster_registration(&f->k, 1, 900, NULL);
+    old->features[old->features_count - 1].max_supported_version = RELEASE_HAND_OVER;
+    assert_int_equal(cluster_register(&f->k, old), KE_NONE);
+    flight_revive(f, 1);
+    fly(f, MINUTE);
+    assert_whole(f, 3);
+    assert_int_equal(fate(f, topic_partition(flight_topic(f), 0)->epoch), STAYS);
+}
+
 // A controller of 0.3.0 goes by it after a rollback.
 static void the_time_of_known_elections_restarts_with_an_upgrade(void **state)
 {
@@ -940,6 +955,7 @@ TEST_GROUP("autopilot")
         flight_test(an_old_copy_outlives_a_truncation_that_no_election_explains),
         flight_test(an_old_copy_outlives_a_gap_until_the_loss_is_confirmed),
         flight_test(no_old_copy_goes_beside_an_older_node),
+        flight_test(no_old_copy_goes_from_a_broker_of_release_0_3),
         flight_test(the_time_of_known_elections_restarts_with_an_upgrade),
         flight_test(no_old_copy_goes_while_the_cleanup_is_paused),
         flight_test(only_old_copies_of_the_last_deleted_topics_go),
