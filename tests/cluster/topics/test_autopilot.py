@@ -212,8 +212,23 @@ def test_an_operators_plan_takes_over_and_a_cancel_pauses_the_autopilot(cluster)
     wait_status(brokers, 'pause', lambda s: s['paused'] and not s['doing'])
     run(brokers, 'autopilot resume')
     wait_status(brokers, 'moves', lambda s: s['doing'])
+    move = kraft.wait_for('a move', lambda: ask(brokers, 'rebalance --status')['moves'])[0]
+    assert 'it will start it again' in run(brokers, f'partitions move events {move["partition"]} --cancel').stderr
     run(brokers, 'brokers drain 11 --wait')
     assert all(11 not in replicas for replicas in placement(brokers))
+
+
+@pytest.mark.extended
+def test_a_move_whose_named_broker_dies_ends_on_another_and_says_so(cluster):
+    brokers = replicated.start(cluster, 4, extra=QUICK)
+    create_events(brokers, 1, 2, FILLED_BYTES)
+    run(brokers, 'partitions move events 0 --to 11,13 --throttle 10000')
+    kraft.wait_for('the move', lambda: 13 in placement(brokers)[0])
+    brokers[13].kill()
+    kraft.wait_for('the diversion', lambda: ask(brokers, 'rebalance --status')['diverted'], 90, 0.1)
+    run(brokers, 'rebalance --resume --throttle 0')
+    kraft.wait_for('the end', lambda: 'ended on other brokers' in run(brokers, 'rebalance --status').stdout, 90, 0.1)
+    assert 'events-0 was diverted' in run(brokers, 'rebalance --status').stdout
 
 
 @pytest.mark.parametrize('restarts', [pytest.param(False, marks=pytest.mark.slow), pytest.param(True, marks=pytest.mark.extended)])
