@@ -4,8 +4,8 @@ subdir('lint')
 
 cli_lib = static_library('cli',
   files('cli/args.c', 'cli/client_keys.c', 'cli/client_properties.c', 'cli/completion.c', 'cli/config_providers.c', 'cli/help.c',
-        'cli/load_config.c', 'cli/man_page.c', 'cli/named_file.c', 'cli/operands.c', 'cli/suggestion.c',
-        'cli/terminal.c'),
+        'cli/load_config.c', 'cli/man_page.c', 'cli/named_file.c', 'cli/operands.c', 'cli/reference_pages.c',
+        'cli/suggestion.c', 'cli/terminal.c'),
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [security_dep, config_dep, base_dep])

@@ -333,6 +333,10 @@ static int parse(struct args *a, int argc, char **argv)
         help_print_man_page(stdout, program);
         return 0;
     }
+    if (argc == 2 && strcmp(form, "markdown") == 0) {
+        help_print_reference(stdout, program);
+        return 0;
+    }
     if (argc == 2 && completion_print_script(program, form))
         return 0;
     bool scanned = scan(a, 0, false, argc, argv), has_commands = program->commands[0] != NULL;

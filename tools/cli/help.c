@@ -71,7 +71,7 @@ struct place {
 
 static struct place place_of(const struct args_program *p, const char *name)
 {
-    struct place found = {SIZE_MAX, 0};
+    struct place found = {HELP_OTHER_COMMANDS, 0};
     for (size_t i = 0; p->sections && p->sections[i].title; i++) {
         const char *list = p->sections[i].commands;
         for (size_t at = 0, len = 0; list[at]; at += len + (list[at + len] == ',')) {
@@ -85,21 +85,39 @@ static struct place place_of(const struct args_program *p, const char *name)
     return found;
 }
 
-static void print_section(FILE *out, const struct args_program *p, const char *prefix, size_t section)
+const char *help_section_title(const struct args_program *p, size_t section)
 {
-    bool other = section == SIZE_MAX;
-    const char *title = !other ? p->sections[section].title : p->sections ? "Other commands" : "Commands";
-    for (size_t at = 0, last = other ? 0 : strlen(p->sections[section].commands); at <= last; at++) {
+    if (section != HELP_OTHER_COMMANDS)
+        return p->sections[section].title;
+    return p->sections ? "Other commands" : "Commands";
+}
+
+const struct args_command *help_section_command(const struct args_program *p, size_t section, size_t index)
+{
+    size_t last = section == HELP_OTHER_COMMANDS ? 0 : strlen(p->sections[section].commands);
+    for (size_t at = 0; at <= last; at++) {
+        if (at > 0 && p->sections[section].commands[at - 1] != ',')
+            continue;
         for (const struct args_command *const *c = p->commands; *c; c++) {
             struct place place = place_of(p, (*c)->name);
-            if (place.section != section || place.position != at ||
-                strncmp((*c)->name, prefix, strlen(prefix)) != 0)
-                continue;
-            if (title)
-                fprintf(out, "\n%s:\n", title);
-            title = NULL;
-            print_description(out, fprintf(out, "  %s", (*c)->name), (*c)->purpose);
+            if (place.section == section && place.position == at && index-- == 0)
+                return *c;
         }
+    }
+    return NULL;
+}
+
+static void print_section(FILE *out, const struct args_program *p, const char *prefix, size_t section)
+{
+    const char *title = help_section_title(p, section);
+    const struct args_command *c;
+    for (size_t i = 0; (c = help_section_command(p, section, i)) != NULL; i++) {
+        if (strncmp(c->name, prefix, strlen(prefix)) != 0)
+            continue;
+        if (title)
+            fprintf(out, "\n%s:\n", title);
+        title = NULL;
+        print_description(out, fprintf(out, "  %s", c->name), c->purpose);
     }
 }
 
@@ -112,7 +130,7 @@ bool help_print_commands(FILE *out, const struct args_program *p, const char *pr
         fprintf(out, "%s: %s\n\nUsage: %s COMMAND [OPTION]...\n", p->name, p->purpose, p->name);
     for (size_t i = 0; p->sections && p->sections[i].title; i++)
         print_section(out, p, prefix, i);
-    print_section(out, p, prefix, SIZE_MAX);
+    print_section(out, p, prefix, HELP_OTHER_COMMANDS);
     if (found)
         fprintf(out, "\nRun '%s COMMAND --help' for a command's options.\n", p->name);
     if (*prefix)

@@ -1,0 +1,44 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: Apache-2.0
+"""Writes docs/commands/ from the option tables of the built programs, so that the manual and --help never disagree."""
+import argparse
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+TOP = Path(__file__).resolve().parents[2]
+PROGRAMS = ('kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server')
+NOTE = '<!-- Generated from the option tables: tools/generate/commands_manual.py -->'
+
+
+def pages(build: Path) -> dict[str, str]:
+    """The text of each page, by its file name."""
+    found = {}
+    for program in PROGRAMS:
+        text = subprocess.run([build / 'tools' / program, '--help=markdown'], stdout=subprocess.PIPE, text=True, check=True).stdout
+        _, *parts = re.split(r'^<!-- (\S+\.md) -->\n', text, flags=re.M)
+        for name, page in zip(parts[::2], parts[1::2], strict=True):
+            found[name] = page.replace('\n', f'\n\n{NOTE}\n', 1)
+    return found
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('--build', type=Path, default=TOP / 'build', help='the build directory (default: build)')
+    parser.add_argument('--to', type=Path, default=TOP / 'docs/commands', help='the folder to write (default: docs/commands)')
+    options = parser.parse_args()
+    try:
+        written = pages(options.build)
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f'{error}\nBuild the programs first: ninja -C {options.build}')
+    options.to.mkdir(exist_ok=True)
+    for old in options.to.glob('*.md'):
+        if NOTE in old.read_text():
+            old.unlink()
+    for name, page in written.items():
+        (options.to / name).write_text(page)
+
+
+if __name__ == '__main__':
+    main()
