@@ -24,7 +24,7 @@ mkdir -p "$out"
 if [ "${1:-}" = --docker ]; then
     docker build --target build -t kraft-build -f deploy/Dockerfile . >&2
     # shellcheck disable=SC2016
-    name=$(tar -c --exclude=secrets README.md docs deploy | docker run --rm -i kraft-build \
+    name=$(tar -c --exclude=secrets README.md SECURITY.md docs deploy | docker run --rm -i kraft-build \
         sh -ec 'tar -x; file=$(deploy/tarball.sh --from build); tar -C build-tarball -c "${file##*/}"' | tar -xv --no-same-owner -C "$out")
     echo "$out/$name"
     exit
@@ -70,7 +70,7 @@ for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader
 } >"$top/share/licenses/README"
 for package in $packages; do cp "/usr/share/doc/$package/copyright" "$top/share/licenses/$package"; done
 cp -r /usr/share/common-licenses "$top/share/licenses/common" # the texts that those files refer to
-cp -r LICENSE README.md docs "$top/"
+cp -r LICENSE README.md SECURITY.md docs "$top/"
 cp -r deploy/config/* deploy/monitoring deploy/make-secrets.sh "$top/share/examples/"
 sed 's|@bindir@|/opt/kraft/bin|g; s|@name@|server|g' deploy/systemd/kraft.service.in >"$top/share/examples/kraft.service"
 cp deploy/systemd/{sysusers,tmpfiles}.conf "$top/share/examples/"
