@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A cluster goes through its life by the commands of docs/operations.md, under a producer and a consumer.
+"""A cluster goes through its life by the commands of the manual, under a producer and a consumer.
 
 KRAFT_SEED chooses which other node is down at each restart, and whether it was stopped or killed. No file is ever told of a later controller."""
 import contextlib

@@ -1,22 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """The manual stays true and short: its commands exist and run, its links lead somewhere, and the guide keeps to tasks.
 
-The programs that it prints run in tests/clients, and the steps of the security page in test_docker.py.
+Its worked examples run in tests/cluster/manual, the programs that it prints in tests/clients, and the steps of the security page in test_docker.py.
 """
 import functools
-import os
 import re
 import subprocess
 import sys
 from pathlib import Path
 
+import examples
 import kraft
 import pytest
 
 TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
 INDEX = DOCS / 'README.md'
-MANUAL = [TOP / 'README.md', *sorted(DOCS.glob('**/*.md'))]
+MANUAL = [TOP / 'README.md', TOP / 'SECURITY.md', *sorted(DOCS.glob('**/*.md'))]
 PAGE_WORDS_MAX = 1500
 LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
 
@@ -46,12 +46,14 @@ def test_no_link_is_dead():
 
 
 def test_the_index_lists_every_page():
-    listed = {(DOCS / path).resolve() for path, _ in re.findall(LINK, INDEX.read_text())}
+    """The reference of kraft-admin lists its own pages."""
+    listed = {(index.parent / path).resolve() for index in (INDEX, DOCS / 'commands/kraft-admin.md') for path, _ in re.findall(LINK, index.read_text())}
     assert [page.name for page in MANUAL if page != INDEX and page.resolve() not in listed] == []
 
 
 def test_the_pages_and_headings_that_released_programs_name_exist():
-    named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'alerts'}, 'docker': {'files-that-name-zookeeper'},
+    named = {'operations': {'set-up', 'replace-a-controller', 'replace-a-disk', 'make-a-static-quorum-dynamic', 'alerts'},
+             'docker': {'files-that-name-zookeeper'},
              'recovery': set(), 'migrating': set(), 'upgrading': set(), 'configuration': set(), 'security': set(), 'kubernetes': set()}
     assert {page: headings & anchors(DOCS / f'{page}.md') for page, headings in named.items()} == named
 
@@ -97,6 +99,37 @@ def help_of(program, *words):
     return done.stdout if done.returncode == 0 else ''
 
 
+def test_the_command_reference_follows_the_option_tables(tmp_path):
+    """If this fails, run tools/generate/commands_manual.py."""
+    def pages(folder):
+        return {page.name: page.read_text() for page in folder.iterdir()}
+    subprocess.run([sys.executable, TOP / 'tools/generate/commands_manual.py', '--build', kraft.BUILD, '--to', tmp_path], check=True)
+    assert pages(DOCS / 'commands') == pages(tmp_path)
+
+
+@pytest.mark.parametrize('program', ['kraft-admin', 'kraft-dump', 'kraft-format', 'kraft-server'])
+def test_the_reference_has_each_command_with_the_options_defaults_and_examples_of_its_help(program):
+    def plain(text):
+        return re.sub(r'[\s`\\|]', '', text)
+    sections = [section for page in DOCS.glob('commands/*.md') for section in page.read_text().split('\n## ')]
+    common = (DOCS / f'commands/{program}.md').read_text().split('\n## Common options')[1]
+    commands = re.findall(r'^  ([a-z][a-z-]*(?: [a-z-]+)?)  ', help_of(program), re.M) or ['']
+    assert commands != [''] or program == 'kraft-server'
+    for command in commands:
+        own, shared = help_of(program, *command.split()).split('\nCommon options:')
+        usage = re.search(r'^Usage: (.*)', own, re.M)[1]
+        (section,) = [section for section in sections if f'```text\n{usage}\n' in section]
+        for usage_text, page_text in (own, section), (shared, common):
+            entries = re.findall(r'^  (?:-|kraft-).*(?:\n {8,}.*)*', usage_text, re.M)
+            assert [entry for entry in entries if plain(entry) not in plain(page_text)] == [], command
+
+
+def test_the_readme_and_the_release_notes_have_this_version():
+    version = re.search(r"version: '(.*)'", (TOP / 'meson.build').read_text())[1]
+    assert f'version {version}' in (TOP / 'README.md').read_text()
+    assert f'\n## {version}\n' in (DOCS / 'releases.md').read_text()
+
+
 def test_every_command_and_option_exists():
     """Covers the commands in blocks and in running text."""
     wrong, seen = [], 0
@@ -118,11 +151,19 @@ def test_every_command_and_option_exists():
 
 def test_the_commands_of_the_concepts_page_do_what_it_says(cluster):
     node = cluster.single(extra={'group.initial.rebalance.delay.ms': 0, 'offsets.topic.num.partitions': 1})
-    script = ''.join(re.findall(r'```sh\n(.*?)```', (DOCS / 'concepts.md').read_text(), re.S))
-    path = f'{Path(kraft.tool("kraft-admin")).parent}:{os.environ["PATH"]}'
-    out = subprocess.run(['bash', '-eo', 'pipefail', '-c', script], env={'PATH': path, 'KRAFT_BOOTSTRAP_SERVER': node.address},
-                         stdout=subprocess.PIPE, text=True, timeout=120, check=True).stdout
-    values = re.findall(r'^(?:tea|milk|bread|jam)$', out, re.M)
-    assert values[3:] == ['jam']
-    assert [value for value in values[:3] if value != 'milk'] == ['tea', 'bread']
-    assert ', lag 1 ' in out
+    with examples.Page('concepts', cluster, node.address) as page:
+        page.run('topics create', 'produce')
+        page.run('consume', figures=['(?s)tea.*bread'])
+        page.run('produce')
+        page.until('groups describe', figures=[', lag 1 '])
+        page.run('consume', figures=[r'\Ajam\n\Z'])
+
+
+def test_an_example_may_differ_in_figures_but_not_in_words():
+    example = examples.Example('', 'TOPIC   ID                      SIZE\norders  hTacZaZBRrqNnqbdDqkqcw  7.9 kB\n...\n1 broker is down: 4\n')
+    real = 'TOPIC ID SIZE\n3 brokers are down: 1, 2, 13\norders 4L6g3nShT-eMCtK--X86sw 0 B\n'
+    assert example.differences(real) == []
+    assert example.differences(real.replace('SIZE', 'BYTES')) == [example.output.splitlines()[0]]
+    assert example.differences(real.replace('down', 'up')) == ['1 broker is down: 4']
+    assert example.differences(real, figures=['1 broker']) == ['1 broker']
+    assert examples.Example('', '').differences(real) != []

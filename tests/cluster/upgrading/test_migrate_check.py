@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+import examples
+import foreign
 import kafka
 import kraft
 import legacy
@@ -173,6 +175,17 @@ def test_what_cannot_be_read_is_a_blocker(imitate):
     cluster = imitate([1], [1])
     cluster.config_error = 31
     assert found(cluster.report(), 'blocker') == {'incomplete': ['node 1', 't']}
+
+
+def test_the_examples_of_the_manual(imitate, cluster):
+    imitation, node = imitate([1, 2, 3], [1, 2, 3]), cluster.single()
+    imitation.report()  # its servers have their answers now
+    kraft.admin(node.address, 'produce', 'orders', '--auto-create', input='tea\n')
+    node.stop()
+    foreign.as_left_by_kafka(node.data)
+    address = imitation.servers[1].address
+    with examples.Page('migrating', cluster, address, {'kafka-1:9092': address, 'server.properties': node.config}) as page:
+        page.run('migrate check', 'adopt')
 
 
 def test_a_kraft_cluster_has_no_steps_left(cluster):

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The examples of the pages on topics, groups and access print what the manual shows."""
+import time
+
+import pytest
+import share_wire
+import txn_wire
+import wire
+from example_cluster import until
+
+pytestmark = pytest.mark.slow
+AUTHORIZER = {'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer', 'super.users': 'User:ANONYMOUS'}
+
+
+def test_topics_and_their_writers(site):
+    site.start()
+    with site.page('topics') as page:
+        page.run('topics create', 'topics alter')
+        page.until('topics describe', figures=['retention.bytes=50000000000'])
+        page.run('topics create', 'produce')
+        page.until('consume', figures=['0 tea 3\n1 tea 4\n2 milk null'])
+    site.write('orders', 100, '--client-id shop')
+    with site.page('monitoring') as page:
+        page.until('clients list')
+    with site.page('previews') as page:
+        page.until('topics alter', figures=['100 records'])
+    with site.page('syncing') as page:
+        page.run('configs alter')
+        page.until('configs describe', figures=[r'flush.messages +1 '])
+
+
+def test_filters(site):
+    site.start(1)
+    site.admin('topics create orders')
+    site.admin('produce orders', input='{"status": "paid", "customer": "ada"}\n' * 20)
+    with site.page('filters') as page:
+        page.until('consume', figures=['20 records'])
+
+
+def test_managing_groups(site):
+    site.start(1)
+    site.create_topic('orders', [[1], [1]])
+    for partition in 0, 1:
+        for hours in 4, 1:
+            site.produce('orders', wire.batch([b'order'] * 5, time=int(time.time() - 3600 * hours) * 1000), partition)
+    site.admin('groups reset-offsets billing --topic orders --to-latest')
+    site.admin('groups reset-offsets billing --topic orders:0 --to-offset 6')
+    with site.page('managing-groups') as page:
+        page.until('groups list')
+        page.until('groups describe', figures=[', lag 4 '])
+        page.run('--export')
+        page.run('--by-duration', figures=[r'orders +1 +10 +5\b'])
+        page.run('--from-file', figures=[r'orders +0 +5 +6\b'])
+
+
+def test_share_groups(site):
+    site.start(1, {'share.coordinator.state.topic.num.partitions': 1, 'group.share.record.lock.duration.ms': 60000})
+    with site.page('share-groups') as page:
+        page.script('topics create mail')
+        partitions = share_wire.join(site.nodes, 'mailers', 'worker-1', ['mail'])
+        with share_wire.ShareSession(site[1].port, 'mailers', partitions, 'worker-1') as session:
+            session.acquire()
+            page.until('groups describe', figures=[', lag 3 '])
+
+
+def test_transactions(site):
+    site.start(1)
+    site.fill('orders', 10)
+    assert txn_wire.Producer(site.nodes, 'payments-1').send('orders', 'debit') == wire.NONE
+    with site.page('transactions') as page:
+        page.until('txn blockers')
+        page.until('txn describe')
+        page.run('txn abort')
+        page.until('txn blockers')
+
+
+def test_apply(site):
+    site.start(3, AUTHORIZER)
+    with site.page('apply') as page:
+        (page.folder / 'cluster.yaml').write_text(page.blocks('yaml')[0])
+        (page.folder / 'alice.txt').write_text('alice-secret\n')
+        page.run('apply')
+        until('no difference', lambda: page.shell('kraft-admin apply cluster.yaml --check')[0] == 0)
+        site.admin('topics alter orders -c retention.ms=90d')
+        page.until('--check', status=4)
+
+
+def test_users_acls_and_quotas(site):
+    site.start(1, AUTHORIZER)
+    with site.page('authentication') as page:
+        (page.folder / 'alice.txt').write_text('alice-secret\n')
+        page.run('users set')
+        page.until('users list')
+        page.take('users delete node')  # the security tests have clusters whose nodes log in
+    with site.page('authorization') as page:
+        page.run('User:shop', 'User:billing', 'User:etl', 'User:etl')
+        page.until('acls explain')
+    with site.page('quotas') as page:
+        page.run('quotas set', 'quotas set')
+        page.until('quotas list')

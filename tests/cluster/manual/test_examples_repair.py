@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The examples of the pages on faults print what the manual shows."""
+from pathlib import Path
+
+import disaster
+import examples
+import kraft
+import pytest
+import replicated
+import test_repair
+from example_cluster import SETTINGS, until
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(300)]
+
+
+def test_troubleshooting(site):
+    site.start()
+    site.create_topic('orders', [[1, 2, 3], [2, 3, 1]])
+    site.create_topic('audit', [[1, 3]])
+    site.make_active(1)
+    site[3].kill()
+    with site.page('troubleshooting') as page:
+        page.until('health', status=1, figures=['2 of 3 brokers', '3 partitions are under-replicated'])
+        page.until('--unhealthy')
+        page.until('explain')
+
+
+def test_damage(site):
+    site.start(3, {'kraft.log.scrub.bytes.per.second': 0})
+    site.fill('orders', 100, '-c index.interval.bytes=0')
+    batch = list(test_repair.batches(site.wait_equal('orders', [1, 2, 3])))[3][1]
+    until('a commit on every replica', lambda: 'offsets 0-99: equal' in site.admin('partitions verify orders').stdout)
+    test_repair.flip(site[2], 'orders', batch)
+    with site.page('damage') as page:
+        page.run('partitions verify')
+        for node in site.nodes:
+            test_repair.flip(node, 'orders', batch)
+        page.until('--dry-run')
+        page.run('give-up')
+
+
+def test_records_that_were_set_aside(site):
+    site.start()
+    site.add_broker(4)
+    site.create_topic('orders', [[1, 4]], {'min.insync.replicas': 1})
+    site.write('orders', 1200)
+    site[4].stop()
+    site.write('orders', 40)
+    site[1].stop()
+    site.start_nodes(site[4])
+    until('an unclean election', lambda: site.admin('topics elect orders --unclean', check=False).returncode == 0)
+    site.wait_leader('orders')
+    site.start_nodes(site[1])
+    site.wait_isr('orders', [1, 4])
+    with site.page('data-loss') as losses, site.page('set-aside', {'/var/lib/kraft': site[1].data}) as page:
+        losses.until('losses', figures=['1200 to 1239'])
+        page.until('log-dirs')
+        page.run('replay', figures=['40 records'])
+        losses.run('losses confirm')
+        page.run('log-dirs remove')
+    site.wait_healthy()
+
+
+def test_a_backup_after_a_wrong_retention(site):
+    site.start(3, {'log.retention.check.interval.ms': 100, 'kraft.log.retention.clock.wait.ms': 0, 'log.segment.delete.delay.ms': 3600000})
+    site.fill('orders', 300)
+    backup = Path(site.cluster.root, 'backup')
+    backup.mkdir()
+    with site.page('backup', {'/backup': backup, '/var/lib/kraft': site[3].data}) as page:
+        site[3].stop()
+        page.script('cp -a /var/lib/kraft/orders-0 /backup/')
+        site.start_nodes(site[3])
+        site.wait_healthy()
+        site.write('orders', 20)
+        site.admin('groups reset-offsets billing --topic orders --to-latest')
+        site.admin('topics alter orders -c retention.ms=30')
+        until('expiry on every replica', lambda: not any(replicated.log_bytes(node.data, 'orders') for node in site.nodes))
+        page.until('topics offsets', figures=['320 +320 +0 '])
+        page.until('configs describe', figures=[r'retention.ms +30\b'])
+        page.run('topics alter')
+        deleted = ' '.join(map(str, Path(site.wait_leader('orders').data, 'orders-0').glob('*.log.deleted')))
+        assert 'Would produce 20 records' in site.admin(f'replay --topic orders --from 300 --dry-run {deleted}').stdout
+        page.script('.topic_id')
+        for node in site.nodes:
+            node.stop()
+        for node in site.nodes:
+            page.names['/var/lib/kraft'] = node.data
+            page.script('/backup/replaced/; fi')
+        site.start_nodes(*site.nodes)
+        page.script('consume orders --from-beginning --exit-eof')
+        page.until('restores orders', figures=['held .* 0 to 299 +-'])
+        page.until('--dry-run', figures=[r'\Awould confirm: 1\n\Z'])
+        page.script('restores confirm')
+        site.wait_isr('orders', [1, 2, 3])
+        page.until('losses orders', figures=['300 to 319'])
+        page.run('losses confirm')
+        page.until('groups describe', figures=['320 +300 +0 '])
+        page.run('reset-offsets', figures=['320 +300 '])
+        page.until('health', figures=[r'\Ahealthy.*\n\Z'])
+        site.admin('topics create orders-restored')
+        page.run('consume')
+        page.run('produce', figures=['300 records'])
+
+
+def test_recovery(cluster):
+    brokers = disaster.start(cluster, extra=SETTINGS)
+    first, second, third = brokers.controllers
+    kraft.admin(brokers.bootstrap, 'topics', 'create', 'orders', '-p', '3')
+    brokers.wait_topic('orders')
+    until('equal copies', lambda: len({replicated.log_bytes(node.data, '__cluster_metadata') for node in brokers.nodes}) == 1)
+    disaster.destroy(first, second, third)
+    names = {'controller1.properties': first.config, 'controller2.properties': second.config, 'host11:9092': brokers[11].address}
+    with examples.Page('recovery', cluster, brokers[11].address, names) as page:
+        disaster.wait_ready('recover', first, '--bootstrap-server', brokers[11].address, '--without', '2,3')
+        page.until('--dry-run', status=1)
+        page.run('--without')
+        first.start()
+        disaster.wait_ready('rejoin', second)
+        page.run('rejoin')
+        second.start(wait=False)
+        page.run('quorum add')
+        disaster.rejoin(third, brokers[11])
+        page.until('quorum describe')
+        page.until('health')
+        page.run('quorum backup')
