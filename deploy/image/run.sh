@@ -240,7 +240,8 @@ write_bitnami_client_properties
 data_directories | while read -r dir; do check_directory "$dir"; done
 save_for_tools
 
-options=() adopt='' quorum='' id=$(cluster_id)
+# Kafka's images log to standard output, and Testcontainers for Rust reads only that.
+options=(--log-file=-) adopt='' quorum='' id=$(cluster_id)
 [[ ${KAFKA_LOG4J_ROOT_LOGLEVEL:-} != @(DEBUG|TRACE|debug|trace) ]] || options+=(--debug)
 ! is_on KRAFT_DISK_REPLACED || options+=(--disk-replaced)
 ! is_on KRAFT_ADOPT || adopt=yes

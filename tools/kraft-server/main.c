@@ -164,9 +164,9 @@ static void on_running(void *data)
 {
     struct program *p = data;
     log_info(&p->loggers.sink, "server", "serving", "node=%d", p->config->id);
-    if (p->config->is_broker) // Testcontainers and many scripts wait for one of these two messages of Kafka
+    if (p->config->is_broker) // Testcontainers and many scripts wait for one of these three messages of Kafka
         log_info(&p->loggers.sink, "server", "Transitioning from RECOVERY to RUNNING: Kafka Server started",
-                 "%s", "");
+                 "alias=\"[KafkaServer id=%d] started\"", p->config->id);
     atomic_store(&p->announced, true);
     systemd_notify("READY=1\nSTATUS=Serving");
 }

@@ -30,7 +30,8 @@ def test_systemd_is_notified_when_the_node_serves_and_stops(cluster, abstract):
         assert message.startswith(b'READY=1\n') and kraft.call(node.port, 18, 0, b'', timeout=30)
         node.stop()
         assert systemd.recv(200).startswith(b'STOPPING=1\n')
-    assert 'Transitioning from RECOVERY to RUNNING' in node.log_tail(200)
+    log = node.log_tail(200)
+    assert all(text in log for text in ('Transitioning from RECOVERY to RUNNING', 'Kafka Server started', '[KafkaServer id=1] started'))
 
 
 @pytest.mark.parametrize('is_journal', [True, False])
