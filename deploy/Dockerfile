@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 # The Kraft image. From the top of the tree: docker build -t kraft -f deploy/Dockerfile .
 ARG SUITE=trixie
+# For arm64, deploy/release.sh names a base with a cross compiler, which sets DEB_HOST_ARCH and MESON_OPTIONS.
+ARG BASE=debian:${SUITE}-slim
 
-FROM debian:${SUITE}-slim AS build
+FROM ${BASE} AS build
 WORKDIR /src
 COPY deploy/setup.sh deploy/packages.txt deploy/
-RUN deploy/setup.sh build && apt-get install -y --no-install-recommends busybox
+RUN deploy/setup.sh build
 COPY meson.build meson_options.txt LICENSE ./
 COPY core core
 COPY net net
@@ -15,12 +17,13 @@ COPY tools tools
 COPY deploy/meson.build deploy/
 COPY deploy/config deploy/config
 COPY deploy/systemd deploy/systemd
-RUN meson setup build -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && meson install -C build --tags runtime --destdir /image
-# Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
-RUN apt-get install -y --no-install-recommends netcat-openbsd jq
+# With Debian's hardening, because a release makes its package from this build too.
+RUN eval "$(DEB_BUILD_MAINT_OPTIONS=hardening=+all DEB_CFLAGS_MAINT_STRIP=-g dpkg-buildflags --export=sh)" && \
+    meson setup build $MESON_OPTIONS -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && \
+    meson install -C build --tags runtime --destdir /image
 COPY deploy/libraries.sh deploy/
 COPY deploy/image deploy/image
-RUN install -s build/tools/kraft-peers /image/usr/bin/ && deploy/image/assemble.sh /image
+RUN deploy/image/assemble.sh /image
 
 FROM scratch
 COPY --from=build /image /
@@ -34,5 +37,5 @@ VOLUME /var/lib/kafka/data
 EXPOSE 9092 9404
 # A container that runs only tools has no node to ask.
 HEALTHCHECK --interval=2s --timeout=3s --retries=5 --start-period=30s \
-    CMD if [ -e "$KRAFT_HEALTH_PROPERTIES" ]; then exec kraft-server --health; else ! grep -qE 'docker/run|kraft-server' /proc/1/cmdline; fi
+    CMD if [ -e "$KRAFT_HEALTH_PROPERTIES" ]; then exec kraft-server --health; else ! grep -qE 'docker/run|kraft-server|testcontainers' /proc/1/cmdline; fi
 CMD ["/etc/kafka/docker/run"]

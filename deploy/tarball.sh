@@ -44,19 +44,19 @@ rm -rf "$top"
 mkdir -p "$top"/{bin,lib/ossl-modules,libexec/loader,share/{licenses,man/man1,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d,examples}}
 
 for program in kraft-{server,format,admin,dump}; do
-    install -s "$build/tools/$program" "$top/libexec/"
+    install_stripped "$build/tools/$program" "$top/libexec/"
     install deploy/launcher.sh "$top/bin/$program"
-    "$build/tools/$program" --help=man >"$top/share/man/man1/$program.1"
-    "$build/tools/$program" --help=bash >"$top/share/bash-completion/completions/$program"
-    "$build/tools/$program" --help=zsh >"$top/share/zsh/site-functions/_$program"
-    "$build/tools/$program" --help=fish >"$top/share/fish/vendor_completions.d/$program.fish"
+    command=("${emulator[@]}" "$build/tools/$program")
+    "${command[@]}" --help=man >"$top/share/man/man1/$program.1"
+    "${command[@]}" --help=bash >"$top/share/bash-completion/completions/$program"
+    "${command[@]}" --help=zsh >"$top/share/zsh/site-functions/_$program"
+    "${command[@]}" --help=fish >"$top/share/fish/vendor_completions.d/$program.fish"
 done
 
 legacy=/usr/lib/$multiarch/ossl-modules/legacy.so # the ciphers of older PKCS12 files
 libraries=$(needed_libraries "$top"/libexec/kraft-*) || die "a library is missing (see above)"
-static=("/usr/lib/$multiarch/libsnappy.a" "$(gcc -print-file-name=libstdc++.a)")
 # shellcheck disable=SC2086
-packages=$(packages_of $libraries "$legacy" "${static[@]}") || die "use deploy/tarball.sh --docker"
+packages=$(packages_of $libraries "$legacy" "${static_libraries[@]}") || die "use deploy/tarball.sh --docker"
 for file in $libraries; do install "$file" "$top/lib/"; done
 install "$legacy" "$top/lib/ossl-modules/"
 for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader/${program##*/}"; done
@@ -66,9 +66,9 @@ for program in "$top"/bin/*; do ln "$top"/lib/ld-linux*.so* "$top/libexec/loader
     echo "The libraries are unmodified files of $(. /etc/os-release && echo "$PRETTY_NAME"), which publishes their source packages."
     printf 'To use another build of a library, replace its file in lib/.\n\npackage\tversion\tsource package\n'
     # shellcheck disable=SC2086
-    dpkg-query -W -f '${Package}\t${Version}\t${source:Package}=${source:Version}\n' $packages | sort -u
+    package_rows $packages
 } >"$top/share/licenses/README"
-for package in $packages; do cp "/usr/share/doc/$package/copyright" "$top/share/licenses/$package"; done
+for package in $packages; do cp "/usr/share/doc/${package%:*}/copyright" "$top/share/licenses/${package%:*}"; done
 cp -r /usr/share/common-licenses "$top/share/licenses/common" # the texts that those files refer to
 cp -r LICENSE README.md SECURITY.md docs "$top/"
 cp -r deploy/config/* deploy/monitoring deploy/make-secrets.sh "$top/share/examples/"

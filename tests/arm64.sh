@@ -24,7 +24,7 @@ make_sysroot() {
 }
 
 [ -e "$out/sysroot.ini" ] || make_sysroot
-[ -e "$out/meson/build.ninja" ] || meson setup "$out/meson" --cross-file "$out/sysroot.ini" --cross-file tests/arm64.ini "$@"
+[ -e "$out/meson/build.ninja" ] || meson setup "$out/meson" --cross-file "$out/sysroot.ini" --cross-file deploy/arm64/cross.ini "$@"
 ninja -C "$out/meson"
 meson test -C "$out/meson" --suite quick --no-rebuild --print-errorlogs --timeout-multiplier 30
 

@@ -20,6 +20,7 @@ apt-get install -y -qq --no-install-recommends "$package"
 [ "$(property kraft ActiveState) $(property kraft UnitFileState)" = "inactive disabled" ]
 [ "$(stat -c '%a %U:%G' /etc/kraft /var/lib/kraft | xargs)" = "750 root:kraft 750 kraft:kraft" ]
 dpkg -L kraft-server | grep -c 'man1/kraft-\|completions/kraft-' | grep -x 8
+dpkg -L kraft-server | grep -c '/alerts.yml$\|/dashboard.json$\|/make-secrets.sh$\|/SECURITY.md$' | grep -x 4
 
 format server --standalone
 systemctl enable --now kraft

@@ -8,24 +8,40 @@ mkdir -p "$root"/{usr/lib,usr/lib64,etc/kafka/secrets,mnt/shared/config,opt/kafk
 for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 
 . "$here/../libraries.sh"
+install_stripped build/tools/kraft-peers "$root/usr/bin/"
 
 # Each file comes with its package's licence and version, which vulnerability scanners read.
-describe() {
-    dpkg -s "$1" >"$root/var/lib/dpkg/status.d/$1"
-    install -D -m 644 "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
+describe() { # describe PACKAGE [ROOT], with its control fields on standard input
+    cat >"$root/var/lib/dpkg/status.d/$1"
+    install -D -m 644 "${2:-}/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
 }
-describe libsnappy-dev # linked statically
-shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent /usr/bin/jq)
-libraries=$(needed_libraries "${shell[@]}" "$root"/usr/bin/kraft-*)
+
+# The programs are unpacked, because those of another architecture cannot be installed. Their libraries can.
+# Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
+work=$(mktemp -d) dependencies=()
+for entry in bash:bash busybox:busybox netcat-openbsd:nc.openbsd libc-bin:getent jq:jq; do
+    package=${entry%:*} program=${entry#*:}
+    (cd "$work" && apt-get download -qq -o APT::Sandbox::User=root "$package:$arch")
+    deb=$(echo "$work/$package"_*.deb)
+    dpkg-deb -x "$deb" "$work"
+    install "$(find "$work" -type f -path "*/bin/$program")" "$root/usr/bin/${program%.*}"
+    dpkg-deb -f "$deb" | sed '1a Status: install ok installed' | describe "$package" "$work"
+    for library in $(dpkg-deb -f "$deb" Pre-Depends Depends | grep -oE ' lib[^ ,]+'); do dependencies+=("$library:$arch"); done
+done
+apt-get install -y -qq --no-install-recommends "${dependencies[@]}"
+rm -r "$work"
+
+libraries=$(needed_libraries "$root"/usr/bin/*)
 # shellcheck disable=SC2086
-packages=$(packages_of "${shell[@]}" $libraries)
-for file in "${shell[@]}" $libraries; do install -D "$file" "$root$file"; done
-for package in $packages; do describe "$package"; done
-for applet in $(busybox --list); do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
+packages=$(packages_of $libraries "${static_libraries[@]}")
+for file in $libraries; do install -D "$file" "$root$file"; done
+for package in $packages; do dpkg -s "$package" | describe "${package%:*}"; done
+applets=$("${emulator[@]}" "$root/usr/bin/busybox" --list)
+for applet in $applets; do [ -e "$root/usr/bin/$applet" ] || ln -s busybox "$root/usr/bin/$applet"; done
 cp -r /usr/share/common-licenses "$root/usr/share/"
 install -D -m 644 /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/ca-certificates.crt"
 mkdir -p "$root/usr/lib/ssl" && cp -d /usr/lib/ssl/{cert.pem,certs} "$root/usr/lib/ssl/"
-cp -r --parents /usr/lib/*/ossl-modules "$root" # the ciphers of older PKCS12 files
+cp -r --parents "/usr/lib/$multiarch/ossl-modules" "$root" # the ciphers of older PKCS12 files
 cp -L /etc/os-release "$root/etc/"
 install -D -m 644 LICENSE "$root/usr/share/doc/kraft/copyright"
 
@@ -60,4 +76,4 @@ echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
 
 # A new named volume takes the mode of the directory it is mounted on, so these work for any uid.
 install -d -m 1777 "$root/tmp"
-install -d -m 777 "$root"/{kafka,opt/kafka/config,var/lib/kafka{,/data},bitnami{,/kafka{,/data}},tmp/kafka-logs,tmp/kraft-{combined,broker,controller}-logs}
+install -d -m 777 "$root"/{kafka,opt/kafka{,/config},var/lib/kafka{,/data},bitnami{,/kafka{,/data}},tmp/kafka-logs,tmp/kraft-{combined,broker,controller}-logs}

@@ -1,14 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The image's start script and its stand-ins for Kafka's scripts, run without Docker."""
+"""The image's start script and its stand-ins for Kafka's scripts, run without Docker; and its build, for tests with Docker."""
 import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
 
+import pytest
+
 import kraft
 
 IMAGE = os.path.join(kraft.TOP, 'deploy', 'image')
+
+
+def need_docker():
+    if not shutil.which('docker') or subprocess.run(['docker', 'info'], capture_output=True).returncode != 0:
+        pytest.skip('needs a running Docker engine')
+
+
+def build_with_docker():
+    """Makes the image `kraft`."""
+    need_docker()
+    if not os.environ.get('KRAFT_REUSE_IMAGE'):
+        subprocess.run(['docker', 'build', '-q', '-t', 'kraft', '-f', os.path.join(kraft.TOP, 'deploy', 'Dockerfile'), kraft.TOP], check=True)
 
 
 def busybox_applets():
