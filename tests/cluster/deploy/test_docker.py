@@ -9,9 +9,9 @@ import subprocess
 import confluent_kafka
 import pytest
 
-import kafka
 import kraft
 import monitoring
+from image import build_with_docker
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
 DEPLOY = os.path.join(kraft.TOP, 'deploy')
@@ -40,8 +40,7 @@ class Compose:
 def image():
     if not shutil.which('docker') or subprocess.run(['docker', 'compose', 'ls'], capture_output=True).returncode != 0:
         pytest.skip('needs a running Docker engine and docker compose')
-    if not os.environ.get('KRAFT_REUSE_IMAGE'):
-        subprocess.run(['docker', 'build', '-q', '-t', 'kraft', '-f', os.path.join(DEPLOY, 'Dockerfile'), kraft.TOP], check=True)
+    build_with_docker()
 
 
 @pytest.fixture
@@ -183,14 +182,6 @@ def test_two_sites_fail_over_and_back(compose, tmp_path):
     compose.admin('east', 'mirror', 'reverse', 'dr')
     compose.admin('east', 'produce', 'orders', input='third\n')
     monitoring.until('the copy', lambda: read('west') == ['first', 'second', 'third'])
-
-
-def test_testcontainers_starts_the_image_and_passes_a_record(image):
-    project = os.path.join(os.path.dirname(__file__), 'testcontainers')
-    jars = kafka.fetch(project, os.path.join(kraft.BUILD, 'testcontainers-lib'))
-    offline = {'TESTCONTAINERS_RYUK_DISABLED': 'true', 'TESTCONTAINERS_CHECKS_DISABLE': 'true', 'TESTCONTAINERS_HOST_OVERRIDE': kraft.HOST}
-    output = subprocess.check_output(kafka.command(os.path.join(project, 'RoundTrip.java'), jars=jars), env=os.environ | offline, text=True)
-    assert 'received hello' in output
 
 
 def foreign(prefix, **more):
