@@ -6,7 +6,9 @@
 // together, or none.
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/controller_producer_ids.h"
 #include "core/controller/private_state.h"
+#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/update_features_request.h"
 #include "core/protocol/gen/update_features_response.h"
 
@@ -245,6 +247,8 @@ void controller_activate(struct controller *c, const struct metadata_record *boo
         autopilot_set_number(visible, "since", -1, records);
     if (!release_cluster_can(visible, CAPABILITY_AUTOPILOT_NOTES, NULL)) // and it has not kept these current
         private_state_clear(records, visible, AUTOPILOT_ABSENT);
+    if (mirror_in_use(visible)) // an older predecessor gave out the shared ids
+        controller__take_producer_range(c, SLICE_NULL, records);
     if (image_metadata_version(visible) != 0)
         return;
     int16_t level = METADATA_VERSION_DEFAULT;

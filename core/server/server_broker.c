@@ -354,6 +354,7 @@ static void on_applied(void *data, struct image *image, const struct image_delta
     tier_follow(s->broker.tier, delta);
     if (holds_a_new_restore(image, delta))
         producer_ids_discard(s->producer_ids);
+    producer_ids_follow(s->producer_ids, image_next_producer_id(image));
     react_to_image(s, image);
 }
 

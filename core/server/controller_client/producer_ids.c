@@ -4,6 +4,7 @@
 
 #include "core/base/list.h"
 #include "core/base/mem.h"
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
 #include "core/protocol/gen/apis.h"
@@ -19,6 +20,7 @@ struct producer_ids {
     struct controller_channel *ch;  // to the active controller
     int64_t next, end;              // rest of the block; next == end: used up
     int64_t spare, spare_end;       // the block after it; equal: none
+    int64_t range;                  // where the cluster's present range of ids begins
     struct channel_request request; // for a block
     bool in_flight;                 // it is under way
     bool outdated;                  // its block is not to be used
@@ -123,6 +125,13 @@ void producer_ids_prefetch(struct producer_ids *p)
 {
     if (p->end - p->next < IDS_LEFT_MIN && p->spare == p->spare_end)
         ask(p);
+}
+
+void producer_ids_follow(struct producer_ids *p, int64_t next)
+{
+    if (producer_range_start(next) != p->range)
+        producer_ids_discard(p);
+    p->range = producer_range_start(next);
 }
 
 void producer_ids_discard(struct producer_ids *p)

@@ -17,6 +17,9 @@ void producer_ids_free(struct producer_ids *p); // what waits is dropped: the no
 void producer_ids_prefetch(struct producer_ids *p);
 // Gives out no more ids of the blocks that it has or has asked for.
 void producer_ids_discard(struct producer_ids *p);
+// The same if the cluster's next id is in another range than at the last call
+// (core/metadata/producer_range.h).
+void producer_ids_follow(struct producer_ids *p, int64_t next);
 // broker_ops.next_producer_id. Any thread; `done` on `loop`, in a later turn.
 void producer_ids_next(struct producer_ids *p, struct node_loop *loop, void *data,
                        void (*done)(void *data, int16_t error, int64_t producer_id));

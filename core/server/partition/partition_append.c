@@ -17,6 +17,7 @@
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
+#include "core/metadata/producer_range.h"
 #include "core/record/builder.h"
 #include "storage/log/log_prepare.h"
 
@@ -98,6 +99,16 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
     return NULL;
 }
 
+// Whether a producer of another cluster may have stored `dup` under the same id: one of the cluster that a
+// restored copy came from, or one that has gone on after a switch between the sites of a mirror.
+static bool may_be_namesake(const struct partition *p, const uint8_t *batch,
+                            const struct producer_duplicate *dup)
+{
+    return dup->last_offset < p->adoption.copy_end ||
+           (p->mirror != NULL && batch_producer_id(batch) < PRODUCER_SHARED_END &&
+            !batch_is_append_time(batch));
+}
+
 // True: append it. False: the entry has its outcome.
 static bool check_producer(struct stretch *s, struct append_entry *e)
 {
@@ -136,8 +147,7 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     if (verdict == PRODUCER_OK) {
         return true;
     }
-    // A producer of the cluster that a copy came from may have had the same id.
-    if (verdict == PRODUCER_DUPLICATE && dup.last_offset < s->p->adoption.copy_end &&
+    if (verdict == PRODUCER_DUPLICATE && may_be_namesake(s->p, e->batch, &dup) &&
         dup.timestamp != b.max_timestamp) {
         verdict = PRODUCER_OUT_OF_ORDER;
     }
