@@ -85,6 +85,7 @@ admin_sources = files(
   'kraft-admin/storage/tier_check.c', 'kraft-admin/storage/tier_restore.c', 'kraft-admin/storage/tier_status.c',
   'kraft-admin/mirror/mirror.c', 'kraft-admin/mirror/mirror_promote.c', 'kraft-admin/mirror/mirror_reverse.c',
   'kraft-admin/mirror/mirror_status.c', 'kraft-admin/mirror/mirror_survey.c',
+  'kraft-admin/mirror/mirror_recopy.c',
   'kraft-admin/controllers/features.c', 'kraft-admin/controllers/migrate.c', 'kraft-admin/controllers/migrate_steps.c',
   'kraft-admin/controllers/migrate_survey.c', 'kraft-admin/controllers/quorum.c',
   'kraft-admin/controllers/quorum_backup.c', 'kraft-admin/controllers/quorum_describe.c',

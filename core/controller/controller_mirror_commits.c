@@ -2,7 +2,9 @@
 // CommitMirror: the topics that the sync broker has found at a source, and the reports of leaders.
 #include "core/controller/controller_mirrors.h"
 
+#include "core/controller/controller_copies.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/controller_producer_ids.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"
@@ -54,7 +56,7 @@ static struct refusal create(struct controller *c, const struct mirror *m, const
     struct kp_create_topics_request_creatable_topic topic = {
         .name = in->name,
         .num_partitions = in->partitions,
-        .replication_factor = m->replication_factor,
+        .replication_factor = copies__replication_factor(c, m->replication_factor, in->replicas),
         .configs = arena_zalloc(c->arena, ((size_t)count + 1) * sizeof *topic.configs)};
     for (int32_t i = 0; i < count; i++) {
         if (!slice_is_null(configs[i].value)) {
@@ -186,6 +188,7 @@ static struct refusal commit(struct controller *c, const request *in, struct kp_
     if (in->source_cluster_id.len > 0 && m.source_cluster.len == 0) {
         m.source_cluster = in->source_cluster_id;
         mirror_write(records, &m);
+        controller__take_producer_range(c, m.source_cluster, records);
     }
     if (in->source_cluster_id.len > 0 && !slice_equal(m.source_cluster, in->source_cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
@@ -207,6 +210,7 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
     struct mirrored_topic origin;
     if (!led || led->epoch != r->leader_epoch || !mirrored_topic_of(c->image, r->topic_id, &origin))
         return;
+    copies__count_skip(c, r, records);
     struct mirror m;
     struct mirrored_partition p = mirrored_partition_of(c->image, r->topic_id, &origin, r->partition_index);
     bool forks = p.mode == MIRROR_MODE_PROMOTED && r->fork_offset >= 0 &&

@@ -6,12 +6,13 @@
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/streams.h"
+#include "core/metadata/mirrors.h"
 #include "core/security/authorize.h"
 
 #define MEMBER_EPOCH_FROM 9      // version of OffsetCommit that knows the consumer protocol
 #define TXN_MEMBER_EPOCH_FROM 6  // version of TxnOffsetCommit that knows its errors
 #define TOPIC_IDS_FROM 10        // version of OffsetCommit and OffsetFetch
-#define RECORD_OVERHEAD_BYTES 80 // upper bound for an offset record without its strings
+#define RECORD_OVERHEAD_BYTES 96 // upper bound for an offset record without its strings
 #define COMMIT_BYTES_MAX (JOURNAL_BATCH_BYTES_MAX / 4) // of the records of one commit
 #define OPEN_TRANSACTIONS_FREE 16
 
@@ -61,6 +62,35 @@ struct commit {
     size_t bytes; // that their records take at most
 };
 
+static const struct committed_offset *stored_offset(const struct group *g, const struct image_topic *t,
+                                                    partition_id index)
+{
+    return g ? offsets_find(hmap_get(&g->offsets, topic_name(t)), index) : NULL;
+}
+
+// A mirror has decided on the offset that it read, and a client may have committed another one since.
+static bool is_overtaken(struct shard *s, struct slice group, const struct image_topic *t,
+                         const commit_partition *p)
+{
+    log_offset replaced;
+    if (!p->unknown_tags.first || !kp_tag_get_replaced_offset(&p->unknown_tags, &replaced))
+        return false;
+    const struct committed_offset *o = stored_offset(group_find(s, group), t, p->partition_index);
+    return replaced != (o ? o->offset : -1);
+}
+
+// A mirror says where its offsets come from. A client's commit on a copy keeps what was last copied.
+static struct offset_origin origin_of(const struct group *g, const struct accepted_offset *a)
+{
+    struct mirrored_topic copy;
+    if (kp_tag_has(&a->partition->unknown_tags, KP_TAG_REPLACED_OFFSET))
+        return kp_tag_get_offset_origin(&a->partition->unknown_tags);
+    if (!mirrored_topic_of(g->shard->image, topic_id(a->topic), &copy) || copy.promoted)
+        return OFFSET_ORIGIN_NONE;
+    const struct committed_offset *o = stored_offset(g, a->topic, a->partition->partition_index);
+    return (struct offset_origin){.copied = o ? o->origin.copied : -1, .on_copy = true};
+}
+
 static void screen_partitions(struct shard *s, const struct shard_call *call, struct commit *c,
                               struct kp_offset_commit_response *out)
 {
@@ -80,6 +110,8 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
             if (error == KE_NONE &&
                 (int64_t)p->committed_metadata.len > group_shard_of(s)->settings.metadata_bytes_max)
                 error = KE_OFFSET_METADATA_TOO_LARGE;
+            if (error == KE_NONE && is_overtaken(s, c->in->group_id, t, p))
+                error = KE_UNSTABLE_OFFSET_COMMIT;
             out->topics[i].partitions[j].error_code = error;
             if (error != KE_NONE)
                 continue;
@@ -190,6 +222,7 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         expires_at = INT64_MAX;
     if (c.transactional)
         journal_begin_transactional(&s->journal, c.producer_id, c.producer_epoch);
+    bool has_mirrors = mirror_count(s->image) > 0;
     for (size_t i = 0; i < c.count; i++) {
         const commit_partition *p = c.accepted[i].partition;
         struct kp_offset_commit_value value = {
@@ -200,6 +233,8 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
             .expire_timestamp = expires_at,
             .topic_id = topic_id(c.accepted[i].topic),
         };
+        if (has_mirrors)
+            kp_tag_add_offset_origin(&value.unknown_tags, origin_of(g, &c.accepted[i]), call->arena);
         if (c.transactional)
             offsets_write_pending(g, c.producer_id, topic_name(c.accepted[i].topic), p->partition_index,
                                   &value);
@@ -247,7 +282,15 @@ static fetched_partition show_offset(struct shard_call *call, partition_id index
     };
 }
 
-static void fetch_all(struct group *g, struct shard_call *call, offset_result *out)
+static void tell_origin(const struct shard *s, struct shard_call *call, const struct committed_offset *o,
+                        fetched_partition *out)
+{
+    if (o->origin.on_copy)
+        kp_tag_add_commit_age(&out->unknown_tags, s->wall - o->committed_at, call->arena);
+    kp_tag_add_offset_origin(&out->unknown_tags, o->origin, call->arena);
+}
+
+static void fetch_all(struct group *g, struct shard_call *call, bool for_mirror, offset_result *out)
 {
     out->topics = ARENA_ARRAY(call->arena, out->topics, hmap_count(&g->offsets));
     size_t at = 0;
@@ -263,6 +306,8 @@ static void fetch_all(struct group *g, struct shard_call *call, offset_result *o
         for (int32_t i = 0; i < stored->count; i++)
             to->partitions[to->partitions_count++] =
                 show_offset(call, stored->items[i].partition, &stored->items[i]);
+        for (int32_t i = 0; for_mirror && i < stored->count; i++)
+            tell_origin(g->shard, call, &stored->items[i], &to->partitions[i]);
     }
 }
 
@@ -303,7 +348,7 @@ int16_t group_fetch_offsets(struct shard *s, struct shard_call *call, const offs
     }
     if (in->topics_count < 0) {
         if (g)
-            fetch_all(g, call, out);
+            fetch_all(g, call, kp_tag_has(&in->unknown_tags, KP_TAG_MIRROR), out);
         return KE_NONE;
     }
     out->topics = ARENA_ARRAY(call->arena, out->topics, in->topics_count);

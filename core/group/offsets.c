@@ -109,6 +109,7 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
     o->committed_at = value->commit_timestamp;
     o->expires_at = value->expire_timestamp;
     o->topic_id = value->topic_id;
+    o->origin = kp_tag_get_offset_origin(&value->unknown_tags);
     group_charge(g, (int64_t)value->metadata.len - (int64_t)o->metadata.len);
     text_set(&o->metadata, value->metadata);
 }

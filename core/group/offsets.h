@@ -4,6 +4,7 @@
 #define KRAFT_GROUP_OFFSETS_H
 
 #include "core/group/state.h"
+#include "core/protocol/copied_offset.h"
 #include "core/protocol/gen/offset_commit_value.h"
 
 struct committed_offset {
@@ -15,6 +16,7 @@ struct committed_offset {
     struct uuid topic_id;  // zero in old records
     struct slice metadata; // owned; the client's note
     uint64_t order;        // of its record in the log
+    struct offset_origin origin;
 };
 
 struct topic_offsets {

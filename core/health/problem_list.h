@@ -163,7 +163,8 @@ PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
     "remove the cause that 'kraft-admin tier status {topic}' names; the broker keeps trying")
 PROBLEM(MIRROR_STOPPED, "mirror_stopped", FAILING, "mirrors",
     "the mirror of 1 partition has stopped", "the mirrors of {count} partitions have stopped",
-    "save the records that the source no longer has, then delete the topic here, and it is copied anew")
+    "run 'kraft-admin mirror recopy {mirror} {topic} -p {partition}', which sets its records aside; if that "
+    "is refused, save them and delete the topic here")
 PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
     "retention and compaction are paused on broker {node}",
     "retention and compaction are paused on {count} brokers",

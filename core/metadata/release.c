@@ -33,6 +33,7 @@ static const struct {
     [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
     [CAPABILITY_STREAMS_GROUPS] = {RELEASE_HAND_OVER, true, "serve streams groups", "streams.version", NULL},
     [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
+    [CAPABILITY_COPIED_STATE] = {RELEASE_0_4, false, "store what a mirror has copied", NULL, NULL},
     [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},
     [CAPABILITY_LOGIN_REPORTS] = {RELEASE_0_4, false, "report its logins", NULL, NULL},
     [CAPABILITY_GIVE_UP] = {RELEASE_0_4, false, "give up damaged records", NULL, NULL},

@@ -49,6 +49,7 @@ enum capability {
     CAPABILITY_AUTOPILOT,    // load reports, and moves that nobody has asked for; stock nodes lack it too
     CAPABILITY_STREAMS_GROUPS, // streams.version, which earlier releases advertise without serving it
     CAPABILITY_MIRRORING,      // read-only copies of another cluster's topics; stock nodes lack it too
+    CAPABILITY_COPIED_STATE,   // what mirrors have seen and skipped is stored; stock nodes lack it too
     CAPABILITY_STEADY_MIN_ISR, // a leader keeps its minimum ISR during a move; stock nodes lack it too
     CAPABILITY_LOGIN_REPORTS,  // a node tells the controller how it logs in; stock nodes lack it too
     CAPABILITY_GIVE_UP,        // a damaged range becomes a gap on every replica; stock nodes lack it too

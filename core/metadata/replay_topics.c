@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Replay of the records of topics and partitions, with their epochs.
 #include "core/metadata/image_priv.h"
+#include "core/metadata/copied.h"
 #include "core/metadata/mirrors.h"
 
 #include "core/base/mem.h"
@@ -49,6 +50,8 @@ int replay__remove_topic(struct image *img, const struct kp_remove_topic_record 
     bool mirrored = image_config(img, MIRROR_RESOURCE, mirrored_section(info->id, -1, section)) != NULL;
     for (partition_id i = -1; mirrored && i < topic_partition_count(t); i++)
         config__remove_all(img, MIRROR_RESOURCE, mirrored_section(info->id, i, section));
+    char copied[COPIED_TOPIC_SECTION_BYTES];
+    config__remove_all(img, MIRROR_RESOURCE, copied_topic_section(info->name, copied));
     config__remove_all(img, CONFIG_RESOURCE_TOPIC, info->name);
     (void)pmap_remove(&img->topic_ids, &info->id);
     (void)pmap_remove(&img->topic_names, &info->name);

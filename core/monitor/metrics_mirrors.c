@@ -3,7 +3,7 @@
 // leader, or the broker that follows the sources' topics and groups.
 #include "core/monitor/exposition.h"
 
-enum figure { LAG_RECORDS, LAG_SECONDS, STOPPED, COPIED_BYTES, FIGURES };
+enum figure { LAG_RECORDS, LAG_SECONDS, STOPPED, COPIED_BYTES, SKIPPED, FIGURES };
 
 static const struct {
     const char *name, *help;
@@ -13,6 +13,7 @@ static const struct {
     [STOPPED] = {"kraft_mirror_stopped_partitions", "Partitions that copy nothing until an operator acts."},
     [COPIED_BYTES] = {"kraft_mirror_copied_bytes_total",
                       "Bytes copied into the partitions that the broker leads."},
+    [SKIPPED] = {"kraft_mirror_skipped_records", "Offsets that the source deleted before they were copied."},
 };
 
 static void write_topic(struct exposition *e, enum figure f, const mirror_report *m,
@@ -22,7 +23,8 @@ static void write_topic(struct exposition *e, enum figure f, const mirror_report
     for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
         if (p->leader_id == e->monitor->config->id)
             mirror_sum_add(&sum, p);
-    const int64_t figures[FIGURES] = {sum.lag_records, sum.lag_ms / 1000, sum.stopped, sum.copied_bytes};
+    const int64_t figures[FIGURES] = {sum.lag_records, sum.lag_ms / 1000, sum.stopped, sum.copied_bytes,
+                                      sum.skipped_records};
     if (sum.partitions > sum.promoted)
         exposition_sample(
             e, exposition_label(e, exposition_label(e, NO_LABELS, "mirror", m->name), "topic", t->name),

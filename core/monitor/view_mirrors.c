@@ -45,7 +45,8 @@ static void add_partitions(struct table *table, const mirror_report *m, const mi
                                cell_number(one.promoted ? UNKNOWN : p->lag_records),
                                cell_number(one.promoted ? UNKNOWN : p->lag_ms),
                                cell_number(p->fork_offset),
-                               cell_slice(p->reason)};
+                               cell_slice(p->reason),
+                               cell_number(p->skipped_records)};
         TABLE_ADD(table, 2 * one.stopped + (one.retrying || one.late), cells);
     }
 }
@@ -62,5 +63,18 @@ static void fill_mirrored(struct table *table)
 const struct table_type table_mirrored = {fill_mirrored,
                                           {"topic", "partition", "mirror", "state", "leader", "end_offset",
                                            "source_end_offset", "lag_records", "lag_ms", "fork_offset",
-                                           "reason"},
+                                           "reason", "skipped_records"},
                                           SOURCE_DISKS};
+
+static void fill_uncopied(struct table *table)
+{
+    const mirrors_report *all = &table->view->round->mirrors;
+    for (const mirror_report *m = all->mirrors; m < all->mirrors + all->mirrors_count; m++) {
+        for (int32_t i = 0; i < m->not_copied_count; i++) {
+            struct cell cells[] = {cell_slice(m->name), cell_slice(m->not_copied[i])};
+            TABLE_ADD(table, 0, cells);
+        }
+    }
+}
+
+const struct table_type table_uncopied = {fill_uncopied, {"mirror", "what"}, SOURCE_DISKS};

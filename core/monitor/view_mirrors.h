@@ -5,6 +5,6 @@
 
 #include "core/monitor/table.h"
 
-extern const struct table_type table_mirrors, table_mirrored;
+extern const struct table_type table_mirrors, table_mirrored, table_uncopied;
 
 #endif

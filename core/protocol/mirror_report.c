@@ -34,6 +34,9 @@ static void merge_mirror(mirror_report *into, int32_t broker, const mirror_repor
 {
     if (from->sync_broker == broker) {
         into->sync_age_ms = from->sync_age_ms;
+        into->offsets_age_ms = from->offsets_age_ms;
+        into->not_copied = from->not_copied;
+        into->not_copied_count = from->not_copied_count;
         into->problems = from->problems;
         into->problems_count = from->problems_count;
         into->missing_users = from->missing_users;
@@ -67,6 +70,7 @@ void mirror_sum_add(struct mirror_sum *sum, const mirror_partition_report *p)
 {
     bool copying = slice_equal_str(p->state, "copying"), retrying = slice_equal_str(p->state, "retrying");
     sum->partitions++;
+    sum->skipped_records = add_saturating(sum->skipped_records, p->skipped_records);
     sum->copied_bytes = add_saturating(sum->copied_bytes, p->copied_bytes);
     if (slice_equal_str(p->state, "promoted")) {
         sum->promoted++;

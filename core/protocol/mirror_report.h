@@ -6,6 +6,8 @@
 #include "core/protocol/gen/describe_mirrors_response.h"
 
 #define MIRROR_LATE_MS 60000 // a longer lag is a warning, as in the alert KraftMirrorLagging
+// Begins the reason of a partition whose topic cannot be copied any further.
+#define MIRROR_RECREATED "the source's topic was created again"
 
 typedef struct kp_describe_mirrors_response mirrors_report;
 typedef struct kp_describe_mirrors_response_mirror mirror_report;
@@ -24,7 +26,7 @@ struct mirror_sum {
     int64_t late;                                          // retrying or copying, beyond MIRROR_LATE_MS
     int64_t unmeasured;                                    // not promoted, and of unknown lag in records
     int64_t lag_records, lag_ms; // the sum and the largest, where they are known and not promoted
-    int64_t copied_bytes;
+    int64_t copied_bytes, skipped_records;
 };
 
 void mirror_sum_add(struct mirror_sum *sum, const mirror_partition_report *p);

@@ -2,11 +2,16 @@
 // A mirror's decisions: append, ask, retry or stop.
 #include "core/replica/mirror_rules.h"
 
-#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/record/legacy_message.h"
 
 #define OFFSET_MAX (INT64_MAX - 2 * (int64_t)INT32_MAX) // a batch that starts here cannot overflow
+#define DIVERGED "has diverged from the copy"
+#define SHORTER "is shorter than the copy"
+#define ADVICE "; 'kraft-admin mirror recopy' sets the copy's records aside and starts again"
+#define FREE_SHARE 10              // a tenth of a disk is left to others,
+#define FREE_BYTES_MAX (4LL << 30) // but no more than this
+#define FREE_BYTES_MIN (12 << 20)  // more than a directory needs in order not to count as full
 
 static time_ms later(time_ms a, time_ms b)
 {
@@ -19,10 +24,28 @@ static enum mirror_step retry(struct errmsg *why, const char *reason)
     return MIRROR_STEP_RETRY;
 }
 
+static enum mirror_step stop_with(struct errmsg *why, const char *what, log_offset offset, const char *advice)
+{
+    (void)err_set(why, ERR_STATE, "the source %s offset %lld%s", what, (long long)offset, advice);
+    return MIRROR_STEP_STOP;
+}
+
 static enum mirror_step stop(struct errmsg *why, const char *what, log_offset offset)
 {
-    (void)err_set(why, ERR_STATE, "the source %s offset %lld" MIRROR_ADVICE_ANEW, what, (long long)offset);
-    return MIRROR_STEP_STOP;
+    return stop_with(why, what, offset, ADVICE);
+}
+
+bool mirror_has_diverged(const char *reason)
+{
+    return strstr(reason, DIVERGED) || strstr(reason, SHORTER);
+}
+
+int64_t mirror_bytes_left_free(uint64_t disk_bytes, bool follower)
+{
+    int64_t bytes =
+        disk_bytes / FREE_SHARE > FREE_BYTES_MAX ? FREE_BYTES_MAX : (int64_t)(disk_bytes / FREE_SHARE);
+    bytes = bytes < FREE_BYTES_MIN ? FREE_BYTES_MIN : bytes;
+    return follower ? bytes - bytes / 6 : bytes;
 }
 
 // What follows the last batch was written after it.
@@ -41,6 +64,8 @@ void mirror_on_leader(struct mirror_position *at, leader_epoch epoch)
     at->purge_known = at->purge_known && epoch == at->source_epoch;
     at->source_epoch = epoch;
     at->checked = false;
+    at->fresh = at->fresh && !at->skips; // this leader may start lower
+    at->skips = false;
 }
 
 log_offset mirror_fetch_offset(const struct mirror_position *at)
@@ -79,7 +104,7 @@ static enum mirror_step check_last(struct mirror_position *at, struct slice *rec
     if (at->checked || batch_next_offset(it.batch) < at->log_end)
         return retry(why, "the source has sent a batch at another offset than was asked for");
     if (!at->has_last || !is_same_batch(at->last, it.batch))
-        return stop(why, "has diverged from the copy at or before", at->log_end - 1);
+        return stop(why, DIVERGED " at or before", at->log_end - 1);
     at->last_epoch = batch_leader_epoch(it.batch);
     *records = it.rest;
     return MIRROR_STEP_APPEND;
@@ -88,9 +113,8 @@ static enum mirror_step check_last(struct mirror_position *at, struct slice *rec
 // ---- new batches
 
 // No checksum covers a base offset. A batch behind a gap is therefore taken only if the next one fits it, if
-// it ends at the high watermark, or if it is the only one. *compacted: offsets are missing from what is
-// taken.
-static enum mirror_step take_batches(const struct mirror_position *at, const struct mirror_response *r,
+// it ends at the high watermark, or if it has come twice. *compacted: offsets are missing from what is taken.
+static enum mirror_step take_batches(struct mirror_position *at, const struct mirror_response *r,
                                      struct mirror_move *move, bool *compacted, struct errmsg *why)
 {
     struct batch_iter it = batch_iter_of(move->records);
@@ -107,7 +131,11 @@ static enum mirror_step take_batches(const struct mirror_position *at, const str
             return retry(why, "the offsets of the source's batches are out of order");
         if (base < next) // the source's log starts inside this batch
             move->restart = base;
-        bool doubtful = seen > 0 && base > next && batch_next_offset(it.batch) != r->high_watermark;
+        if (base > next && base >= r->high_watermark)
+            return retry(why, "a batch of the source lies beyond its high watermark");
+        bool doubtful =
+            base > next && base != at->doubted && batch_next_offset(it.batch) != r->high_watermark;
+        at->doubted = doubtful ? base : at->doubted;
         move->records.len = doubtful ? seen : seen + it.size;
         missing = missing || base > next || is_thinned(it.batch);
         seen += it.size;
@@ -115,7 +143,8 @@ static enum mirror_step take_batches(const struct mirror_position *at, const str
     }
     *compacted = missing;
     if (seen == 0 && legacy_message_is_valid(it.rest.data, it.rest.len))
-        return stop(why, "has messages in the format v0 or v1, which cannot be copied, at", next);
+        return stop_with(why, "has messages in the format v0 or v1, which cannot be copied, at", next,
+                         "; delete them there, and run 'kraft-admin mirror recopy'");
     if (seen == 0 && it.err != 0 && it.err != ERR_AGAIN)
         return retry(why, "a batch of the source has an invalid header");
     return MIRROR_STEP_APPEND;
@@ -128,7 +157,7 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
                                   time_ms now)
 {
     bool told = r->purged_below >= 0;
-    if (at->empty) {
+    if (at->empty || at->skips) {
         at->began = now;
         at->purge_known = true;
         at->purge_count = r->purge_count;
@@ -150,7 +179,10 @@ static enum mirror_step on_records(struct mirror_position *at, const struct mirr
     if (step != MIRROR_STEP_APPEND)
         return step;
     if (move->records.len > 0 && may_have_missed_purge(at, r, compacted, now))
-        return stop(why, "may have purged tombstones or transaction markers after", at->log_end - 1);
+        return stop_with(
+            why, "may have purged tombstones or transaction markers after", at->log_end - 1,
+            "; run 'kraft-admin mirror recopy'. If a copy takes longer than delete.retention.ms, "
+            "first raise that at the source");
     bool compared = move->records.len > 0 || move->records.data != r->records.data;
     if (!compared && !at->checked && r->high_watermark < at->log_end)
         return MIRROR_STEP_ASK_END;
@@ -172,7 +204,7 @@ struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirr
     else if (r->error != KE_NONE)
         move.step = retry(why, kafka_error_name(r->error));
     else if (r->diverging)
-        move.step = stop(why, "has diverged from the copy, or is shorter, at or before", at->log_end - 1);
+        move.step = stop(why, DIVERGED ", or is shorter, at or before", at->log_end - 1);
     else if (r->high_watermark < 0 || r->high_watermark > OFFSET_MAX)
         move.step = retry(why, "the source's high watermark is not valid");
     else
@@ -203,6 +235,9 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
     if (at->source_end < at->log_end && last) // Kafka reads its high watermark before the records
         at->source_end = at->log_end;
     at->fresh = at->fresh && !last && at->log_end != at->source_end;
+    if (move->restart >= 0 && !last)
+        at->has_last = false;
+    at->skips = at->skips && at->fresh && move->restart < 0;
     if (at->checked && at->log_end >= at->mark) {
         at->whole_at = later(at->whole_at, at->marked_at);
         at->marked_at = 0;
@@ -217,10 +252,14 @@ static enum mirror_step on_start(struct mirror_position *at, log_offset start, s
 {
     if (start <= mirror_fetch_offset(at))
         return MIRROR_STEP_ASK_END;
-    if (!at->fresh && start > at->log_end)
-        return stop(why, "has deleted records that were not copied, from", at->log_end);
+    if (!at->fresh && start > at->log_end) {
+        if (at->keeps)
+            return stop(why, "has deleted records that were not copied, from", at->log_end);
+        at->fresh = at->skips = true;
+        at->last_epoch = -1;
+    }
     at->from = start;
-    at->has_last = false; // there is nothing left to compare it with
+    at->has_last = at->has_last && at->skips; // else there is nothing left to compare it with
     return MIRROR_STEP_FETCH;
 }
 
@@ -242,5 +281,5 @@ enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step a
     at->shorter_since = at->shorter_since ? at->shorter_since : now;
     if (now - at->shorter_since < MIRROR_SHORTER_MS)
         return retry(why, "the source's leader ends below the copy");
-    return stop(why, "is shorter than the copy: it ends at", offset);
+    return stop(why, SHORTER ": it ends at", offset);
 }

@@ -2,7 +2,8 @@
 // What the leader of a mirrored partition does with each answer of the source, as pure functions.
 //
 // It never truncates. Whenever either leader changes, it fetches its last batch again and compares it. If the
-// source differs, or no longer has what the copy needs, the partition stops.
+// source differs, or no longer has what the copy needs, the partition stops. Records that the source has
+// deleted are needed only by a mirror that keeps them; any other one skips them.
 #ifndef KRAFT_REPLICA_MIRROR_RULES_H
 #define KRAFT_REPLICA_MIRROR_RULES_H
 
@@ -14,12 +15,15 @@
 struct mirror_position {
     log_offset log_end; // of the copy
     bool empty;         // it has no record
-    bool fresh;         // it never had one, so it may begin anywhere
+    bool fresh;         // it never had one, or gives up those that it has, so it may begin anywhere
+    bool skips;         // it gives them up, because the source starts beyond them
+    bool keeps;         // what the source deletes
     log_offset from;    // where a fresh copy asks
     bool checked;       // this leader of the source continues the copy
     bool has_last;
     uint8_t last[BATCH_HEADER_BYTES]; // of the copy's last batch
     leader_epoch last_epoch;          // that the source gave that batch; -1 unknown
+    log_offset doubted;               // base offset of a batch behind a gap that was not taken; 0 none
 
     leader_epoch source_epoch; // of the leader that is asked
     log_offset source_end;     // its high watermark; -1 unknown
@@ -57,7 +61,7 @@ enum mirror_step {
 struct mirror_move {
     enum mirror_step step;
     struct slice records; // whole, verified batches inside the response
-    log_offset restart;   // first let the empty log begin here; -1 no
+    log_offset restart;   // first empty the log and let it begin here; -1 no
 };
 
 // The log is as `at` says so far, and `last` (may be NULL) is the header of its last batch.
@@ -72,6 +76,12 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
 // The ListOffsets response to `asked`.
 enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step asked, int16_t error,
                                   log_offset offset, time_ms now, struct errmsg *why);
+
+// Whether a partition has stopped for a reason after which equal offsets need not hold equal records.
+bool mirror_has_diverged(const char *reason);
+// How much of a disk copies leave to other topics. A follower's limit is lower, so that its leader stops
+// first if their disks are alike.
+int64_t mirror_bytes_left_free(uint64_t disk_bytes, bool follower);
 
 static inline bool mirror_is_caught_up(const struct mirror_position *at)
 {

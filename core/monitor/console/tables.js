@@ -201,7 +201,11 @@ const TABLES = {
   mirrored: {
     title: 'Mirrored partitions', empty: 'No partition is mirrored.', searchable: true, partial: 'Only its leader knows how far a partition is.',
     columns: [TOPIC, PARTITION, ['Mirror', 'mirror', text], STATE, ['Leader', 'leader', brokerLink], ['End offset', 'end_offset', count],
-      ['Source end', 'source_end_offset', count], ...MIRROR_LAG, ['Reason', 'reason', text]],
+      ['Source end', 'source_end_offset', count], ...MIRROR_LAG, ['Skipped', 'skipped_records', count], ['Reason', 'reason', text]],
+  },
+  uncopied: {
+    title: 'Not copied', empty: 'Nothing is listed.', searchable: true, partial: 'Only one broker knows this list.',
+    columns: [['Mirror', 'mirror', text], ['What', 'what', text]],
   },
   disks: {
     title: 'Disks', empty: 'No broker has reported its disks.', partial: 'The disks of brokers that do not answer are missing.',

@@ -9,6 +9,7 @@
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_move_plan_request.h"
+#include "core/protocol/gen/recopy_mirror_request.h"
 #include "core/security/audit.h"
 #include "core/server/active/controller_node_priv.h"
 
@@ -171,6 +172,10 @@ static struct audit_line request_line(struct controller_op *op)
     if (mirror) // one with an unknown action has no records
         return LINE(op, "mirror changed", "mirror=%s action=%s", AUDIT_TEXT(mirror->name),
                     steps[mirror->action]);
+    const struct kp_recopy_mirror_request *anew = op->rq->api_key == KP_API_RECOPY_MIRROR ? op->in : NULL;
+    if (anew)
+        return LINE(op, "mirror changed", "mirror=%s action=recopy partitions=%d", AUDIT_TEXT(anew->name),
+                    anew->partitions_count);
     return LINE(op, "metadata changed", "request=%s", kp_api_find(op->rq->api_key)->name);
 }
 

@@ -176,10 +176,9 @@ void cluster_client_forward(struct cluster_client *c, int16_t api, int16_t versi
                             void *data, void (*done)(void *data, const void *response, const char *failure))
 {
     struct forwarded_call *f = mem_alloc(sizeof *f);
+    bool is_commit = api == KP_API_COMMIT_MIRROR || api == KP_API_COMMIT_COPIED;
     *f = (struct forwarded_call){
-        .type = {api, version, api == KP_API_COMMIT_MIRROR ? commit_not_controller : never},
-        .data = data,
-        .done = done};
+        .type = {api, version, is_commit ? commit_not_controller : never}, .data = data, .done = done};
     list_add_tail(&c->forwarded, &f->link);
     const struct kp_message_type *type = kp_message_of_api(api, KP_REQUEST);
     size_t size = kp_message_size(type, request, version);

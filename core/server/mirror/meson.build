@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 server_sources += files(
   'cluster_client.c',
+  'mirror_bounds.c',
   'mirror_copy.c',
   'mirror_describe.c',
   'mirror_fetcher.c',
@@ -8,7 +9,13 @@ server_sources += files(
   'mirror_source.c',
   'mirror_sync.c',
   'mirror_sync_access.c',
+  'mirror_sync_configs.c',
+  'mirror_sync_copied.c',
+  'mirror_sync_group_configs.c',
   'mirror_sync_groups.c',
+  'mirror_sync_offsets.c',
+  'mirror_sync_owners.c',
+  'mirror_sync_snapshot.c',
   'mirror_sync_rules.c',
   'mirror_sync_switch.c',
   'mirror_sync_topics.c',

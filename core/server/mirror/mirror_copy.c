@@ -17,9 +17,6 @@
 #define HELD_BRIEFLY_MS 2
 #define UNCONFIRMED_BYTES_MAX (32U << 20) // the copy runs at most twice this far ahead of its followers
 #define ROOM_US 100000                    // between two looks at the free space
-#define FREE_SHARE 10                     // a tenth of a disk is left to others,
-#define FREE_BYTES_MAX (4LL << 30)        // but no more than this
-#define FREE_BYTES_MIN (12 << 20)         // more than a directory needs in order not to count as full
 #define LOG_PERIOD_US 30000000
 #define LOG_LINES 5
 
@@ -141,13 +138,6 @@ static void fail_locally(struct copy *c, const char *reason)
 
 // ---- what holds a copy
 
-static int64_t bytes_left_free(uint64_t disk_bytes)
-{
-    if (disk_bytes / FREE_SHARE > FREE_BYTES_MAX)
-        return FREE_BYTES_MAX;
-    return disk_bytes / FREE_SHARE < FREE_BYTES_MIN ? FREE_BYTES_MIN : (int64_t)(disk_bytes / FREE_SHARE);
-}
-
 // NULL if the replica has no working directory.
 static struct disk_room *room_of(struct copy *c)
 {
@@ -161,8 +151,8 @@ static struct disk_room *room_of(struct copy *c)
         room->measured = node_now(s->loop);
         room->bytes = INT64_MAX;
         if (log_dir_space(dir, &free_bytes, &total) == 0)
-            room->bytes =
-                (int64_t)(free_bytes & INT64_MAX) - (int64_t)s->waiting_bytes - bytes_left_free(total);
+            room->bytes = (int64_t)(free_bytes & INT64_MAX) - (int64_t)s->waiting_bytes -
+                          mirror_bytes_left_free(total, false);
     }
     return room;
 }
@@ -228,8 +218,33 @@ static void fork_work(struct node_job *j)
 static void append_work(struct node_job *j)
 {
     struct copy_task *t = LIST_ENTRY(j, struct copy_task, job);
-    t->err =
-        partition_mirror_append(t->partition, t->epoch, t->log_end, &t->move, node_wall(t->node), &t->why);
+    if (t->move.restart >= 0 && !partition_mirror_follow_start(t->partition, t->epoch, t->log_end))
+        t->err =
+            err_set(&t->why, ERR_AGAIN, "the replicas here must catch up before deleted records are skipped");
+    else
+        t->err = partition_mirror_append(t->partition, t->epoch, t->log_end, &t->move, node_wall(t->node),
+                                         &t->why);
+}
+
+// The copy has gone on at `end`. A skip that is not stored yet is added to this one.
+static void count_skip(struct copy *c, log_offset end)
+{
+    log_warn(c->service->broker->log, "mirror", "skipped records that the source has deleted",
+             "mirror=%s log=%s-%d from=%lld to=%lld", c->source->name, c->topic, c->key.index,
+             (long long)c->at.log_end, (long long)end);
+    c->skipped_from = c->at.log_end - (c->skipped_end - c->skipped_from);
+    c->skipped_end = end;
+    c->owes = true;
+    mirror__report_soon(c->service);
+}
+
+static void appended(struct copy *c, const struct mirror_position *after)
+{
+    if (c->at.skips && !after->skips)
+        count_skip(c, c->at.from);
+    c->at = *after;
+    copy__follow_start(c);
+    copy__proceed(c);
 }
 
 static void finish_task(struct copy *c, const struct copy_task *t)
@@ -239,9 +254,7 @@ static void finish_task(struct copy *c, const struct copy_task *t)
     } else if (t->err != 0) {
         fail_locally(c, t->why.text[0] ? t->why.text : err_text(t->err));
     } else if (t->job.work == append_work) {
-        c->at = t->at;
-        copy__follow_start(c);
-        copy__proceed(c);
+        appended(c, &t->at);
     } else {
         c->at = t->at;
         c->fork = t->fork;
@@ -285,6 +298,8 @@ void copy__open(struct copy *c)
     enter(c, COPY_OPENING, false);
     c->opened = false;
     c->at.last_epoch = -1;
+    c->at.skips = false;
+    c->at.keeps = c->source && c->source->keep;
     c->unconfirmed = 0;
     node_pool_run(c->service->broker->pool_failover, &task_new(c, c->source ? open_work : fork_work, 0)->job);
 }
@@ -335,9 +350,7 @@ static void append(struct copy *c, const struct mirror_move *move, time_ms now)
     } else if (err != 0) {
         fail_locally(c, why.text);
     } else {
-        c->at = after;
-        copy__follow_start(c);
-        copy__proceed(c);
+        appended(c, &after);
     }
 }
 
@@ -366,8 +379,11 @@ void copy__take_records(struct copy *c, struct mirror_response *r)
         return;
     }
     c->failures = 0;
+    c->bounds.known = false;
     room->bytes -= (int64_t)move.records.len;
-    log_offset start = !c->source->keep ? r->log_start : c->at.fresh ? c->at.from : 0;
+    log_offset start = c->at.fresh ? c->at.from : 0;
+    if (!c->source->keep)
+        start = r->log_start;
     if (c->at.checked && start > log_start && start <= r->high_watermark)
         c->start = start;
     append(c, &move, now);

@@ -2,8 +2,10 @@
 // Makes a broker's answer to DescribeMirrors from the image and the partitions that it leads.
 #include "core/server/mirror/mirror_priv.h"
 
+#include "core/metadata/copied.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/mirror/mirror_sync.h"
+#include "core/server/partition/partition_query.h"
 #include "core/server/replicas/replica_manager.h"
 
 typedef struct kp_describe_mirrors_response_partition partition_answer;
@@ -26,6 +28,18 @@ static void add_progress(const struct mirror_status *status, struct arena *arena
             .first_offset = status->transactions[i].first_offset};
 }
 
+static void name_full_follower(struct partition *p, struct arena *arena, partition_answer *out)
+{
+    struct follower_snapshot *followers;
+    int32_t count;
+    (void)partition_followers(p, arena, &followers, &count);
+    for (int32_t i = 0; i < count; i++)
+        if (followers[i].progress.disk_full)
+            out->reason = slice_str(arena_printf(
+                arena, "the disk of broker %d is nearly full, so its replica waits; add space or move it",
+                followers[i].progress.id));
+}
+
 static void describe_partition(struct mirror_service *s, struct uuid topic,
                                const struct mirrored_partition *state, struct arena *arena,
                                partition_answer *out)
@@ -34,12 +48,19 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
     struct partition *p = out->leader_id == s->broker->settings.id
                               ? replica_manager_find(s->broker->replicas, &topic, out->partition_index)
                               : NULL;
-    if (p && partition_mirror_status(p, mirror__now(s), &status))
+    const struct copy *c = p ? mirror__find(s, topic, out->partition_index) : NULL;
+    if (p && partition_mirror_status(p, mirror__now(s), &status)) {
+        if (c && c->source)
+            bounds__correct(c, &status);
         add_progress(&status, arena, out);
+        if (c && c->source && !c->stop && (c->state == COPY_HELD || !status.reason[0]))
+            name_full_follower(p, arena, out);
+    }
     partition_unref(p);
     bool added_later = state->mode == MIRROR_MODE_NONE && state->fork_epoch < 0; // so nothing in it is a copy
     out->fork_offset = added_later ? 0 : state->fork_offset;
     out->cut_offset = state->cut_offset;
+    out->cut_epoch = state->cut_epoch;
     if (state->stop.len > 0) {
         status.phase = MIRROR_PHASE_STOPPED;
         out->reason = state->stop;
@@ -68,6 +89,7 @@ static void describe_topic(struct mirror_service *s, const struct image *image, 
         kp_describe_mirrors_response_partition_init(&out->partitions[i]);
         out->partitions[i].partition_index = i;
         out->partitions[i].leader_id = topic_partition(t, i)->leader;
+        out->partitions[i].skipped_records = copied_skips_of(image, out->topic_id, i).offsets;
         describe_partition(s, out->topic_id, &state, arena, &out->partitions[i]);
     }
 }

@@ -17,6 +17,21 @@
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/replicas/replica_observer.h"
 
+#define SOURCE_METADATA_MIN 7     // the version with leader epochs
+#define SOURCE_LIST_OFFSETS_MIN 4 // and the one that checks them
+#define SOURCE_LATEST (-1)        // timestamps of ListOffsets
+#define SOURCE_EARLIEST (-2)
+
+struct kp_metadata_request;
+
+// What a poll has found since the last fetch.
+struct source_bounds {
+    bool known;
+    bool recreated; // the offsets are those of another topic of that name
+    log_offset start, end;
+    time_ms level_at; // when the source last ended where the copy does; 0 never
+};
+
 enum copy_state {
     COPY_IDLE,
     COPY_OPENING,
@@ -57,10 +72,12 @@ struct copy {
     log_offset start;       // where the log start is to move; 0 nowhere
     log_offset unconfirmed; // the high watermark must reach it once `unconfirmed_bytes` more are appended
     size_t unconfirmed_bytes;
+    struct source_bounds bounds;
+    log_offset skipped_from, skipped_end; // as many offsets as the metadata may have yet to count; 0 none
 
     char *stop;      // why it has stopped; NULL if it has not
     log_offset fork; // found by this leader; -1 not yet
-    bool owes;       // the metadata may lack one of these two, or that the cut is done
+    bool owes;       // the metadata may lack one of these two, a skip, or that the cut is done
 };
 
 // The copies of one source that one connection fetches.
@@ -98,7 +115,8 @@ struct mirror_source {
     struct list locating, located; // copies that wait for Metadata, and that the request in flight is for
     bool refreshes;                // the next Metadata is for all copies
     struct list fetchers;
-    struct hmap copies; // by source_key, if that has an id
+    struct bounds_poll *poll; // NULL between polls
+    struct hmap copies;       // by source_key, if that has an id
     struct throttle throttle;
     mono_us round_trip; // the shortest; 0 none yet
 };
@@ -149,6 +167,16 @@ void copy__follow_start(struct copy *c);
 // mirror_source.c: Metadata and ListOffsets
 void source__locate(struct mirror_source *s, struct copy *c); // NULL: all that are fetching
 void source__ask(struct source_fetcher *f, struct copy *c);
+// Fills a Metadata request with the topics of the chosen copies.
+void source__name_topics(const struct mirror_source *s,
+                         bool (*chosen)(const struct mirror_source *s, const struct copy *c),
+                         struct kp_metadata_request *out, struct arena *arena);
+bool source__is_recreated(const struct copy *c, struct uuid listed); // the id that Metadata gives its topic
+
+// mirror_bounds.c: the starts and ends of the source, for copies that do not fetch
+void bounds__poll_for(const struct copy *c);  // if this is one and no poll runs; it serves all of them
+void bounds__cancel(struct mirror_source *s); // after its client is closed
+void bounds__correct(const struct copy *c, struct mirror_status *status);
 
 // mirror_fetcher.c: Fetch
 void source_fetcher__join(struct mirror_source *s, broker_id leader, struct copy *c);

@@ -6,6 +6,7 @@
 #include "core/server/mirror/mirror_priv.h"
 
 #include "core/base/mem.h"
+#include "core/metadata/copied.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/server/mirror/mirror_sync.h"
@@ -13,6 +14,7 @@
 
 #define TICK_MS 500
 #define REFRESH_TICKS 20 // between two Metadata requests for all partitions
+#define POLL_TICKS 4     // between two polls for the copies that do not fetch
 #define REPORT_MS 2      // collects the reports of a promotion
 #define REPORTS_MAX 4000
 
@@ -43,14 +45,19 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
     if (!mirrored_topic_of(s->image, c->key.topic_id, &origin))
         return false;
     struct mirrored_partition known = mirrored_partition_of(s->image, c->key.topic_id, &origin, c->key.index);
+    if (copied_skips_of(s->image, c->key.topic_id, c->key.index).end >= c->skipped_end)
+        c->skipped_from = c->skipped_end = 0;
     *out = (struct kp_commit_mirror_request_report){.topic_id = c->key.topic_id,
                                                     .partition_index = c->key.index,
                                                     .leader_epoch = c->epoch,
+                                                    .skipped_from = c->skipped_from,
+                                                    .skipped_end = c->skipped_end,
                                                     .fork_offset = c->fork,
                                                     .cut_done = c->source && c->opened,
                                                     .stop_reason = slice_str(c->stop),
                                                     .version = c->source ? c->source->version : -1};
-    return (c->stop && known.stop.len == 0) || (out->cut_done && known.cut_epoch >= 0 && !known.cut_done) ||
+    return c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
+           (out->cut_done && known.cut_epoch >= 0 && !known.cut_done) ||
            (c->fork >= 0 && (known.fork_offset < 0 || c->fork < known.fork_offset));
 }
 
@@ -92,6 +99,8 @@ static void tick_cb(struct node_timer *t)
     size_t at = 0;
     for (struct copy *c; (c = next_copy(s, &at)) != NULL;) {
         copy__follow_start(c);
+        if (s->ticks % POLL_TICKS == 0)
+            bounds__poll_for(c);
         if (c->owes)
             mirror__report_soon(s);
     }
@@ -125,6 +134,7 @@ static void disconnect(struct mirror_source *source)
         source_fetcher__free(LIST_ENTRY(list_first(&source->fetchers), struct source_fetcher, link));
     cluster_client_close(source->client);
     source->client = NULL;
+    bounds__cancel(source);
 }
 
 static struct mirror_source *find_source(struct mirror_service *s, struct slice name)

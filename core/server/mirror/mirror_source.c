@@ -7,12 +7,9 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
+#include "core/protocol/mirror_report.h"
 
-#define METADATA_VERSION_MIN 7     // has leader epochs
-#define LIST_OFFSETS_VERSION_MIN 4 // checks them
-#define STALE_ANSWERS_MAX 10       // then the source's epochs have really gone back
-#define TIMESTAMP_LATEST (-1)
-#define TIMESTAMP_EARLIEST (-2)
+#define STALE_ANSWERS_MAX 10 // then the source's epochs have really gone back
 
 static struct copy *waiting(struct list_node *n)
 {
@@ -27,23 +24,39 @@ static void retry_all(struct list *copies, const char *reason)
 
 // ---- Metadata
 
-static void build_metadata(struct broker_request *call, void *request, struct arena *arena)
+void source__name_topics(const struct mirror_source *s,
+                         bool (*chosen)(const struct mirror_source *s, const struct copy *c),
+                         struct kp_metadata_request *out, struct arena *arena)
 {
-    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
-    struct kp_metadata_request *q = request;
     struct hmap named;
     hmap_init(&named, HMAP_SLICE);
-    q->allow_auto_topic_creation = false;
-    q->topics = arena_zalloc(arena, (hmap_count(&s->service->copies) + 1) * sizeof *q->topics);
-    q->topics_count = 0;
+    out->allow_auto_topic_creation = false;
+    out->topics = arena_zalloc(arena, (hmap_count(&s->service->copies) + 1) * sizeof *out->topics);
+    out->topics_count = 0;
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&s->service->copies, &at)) != NULL;) {
         struct copy *c = slot->value;
-        if (c->source == s && (c->state == COPY_LOCATING || (s->refreshes && c->fetcher)) &&
-            !hmap_put(&named, slice_str(c->topic), c))
-            q->topics[q->topics_count++].name = slice_str(c->topic);
+        if (chosen(s, c) && !hmap_put(&named, slice_str(c->topic), c))
+            out->topics[out->topics_count++].name = slice_str(c->topic);
     }
     hmap_fini(&named);
+}
+
+bool source__is_recreated(const struct copy *c, struct uuid listed)
+{
+    return !uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(listed) &&
+           !uuid_equal(listed, c->source_key.topic_id);
+}
+
+static bool needs_leader(const struct mirror_source *s, const struct copy *c)
+{
+    return c->source == s && (c->state == COPY_LOCATING || (s->refreshes && c->fetcher));
+}
+
+static void build_metadata(struct broker_request *call, void *request, struct arena *arena)
+{
+    struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
+    source__name_topics(s, needs_leader, request, arena);
     list_splice_tail(&s->located, &s->locating);
     s->refreshes = false;
     s->metadata_sent = node_now(s->service->loop);
@@ -79,9 +92,8 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
         if (t->error_code != KE_NONE)
             copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
                                                                           : kafka_error_name(t->error_code));
-        else if (!uuid_is_zero(c->source_key.topic_id) && !uuid_is_zero(t->topic_id) &&
-                 !uuid_equal(t->topic_id, c->source_key.topic_id))
-            copy__stop(c, "the source's topic was created again" MIRROR_ADVICE_ANEW);
+        else if (source__is_recreated(c, t->topic_id))
+            copy__stop(c, MIRROR_RECREATED MIRROR_ADVICE_ANEW);
     }
     for (int32_t i = 0; own && i < t->partitions_count; i++) {
         struct copy *c = mirror__find(s->service, topic_id(own), t->partitions[i].partition_index);
@@ -119,7 +131,7 @@ void source__locate(struct mirror_source *s, struct copy *c)
     if (broker_request_is_active(&s->metadata))
         return;
     s->metadata = (struct broker_request){.api = KP_API_METADATA,
-                                          .version_min = METADATA_VERSION_MIN,
+                                          .version_min = SOURCE_METADATA_MIN,
                                           .version_max = KP_METADATA_REQUEST_MAX_VERSION,
                                           .broker = CLUSTER_ANY_BROKER,
                                           .build = build_metadata,
@@ -142,7 +154,7 @@ static void build_offsets(struct broker_request *call, void *request, struct are
         struct kp_list_offsets_request_list_offsets_partition p = {
             .partition_index = c->key.index,
             .current_leader_epoch = c->at.source_epoch,
-            .timestamp = c->asks == MIRROR_STEP_ASK_END ? TIMESTAMP_LATEST : TIMESTAMP_EARLIEST};
+            .timestamp = c->asks == MIRROR_STEP_ASK_END ? SOURCE_LATEST : SOURCE_EARLIEST};
         q->topics[q->topics_count++] = (struct kp_list_offsets_request_list_offsets_topic){
             .name = slice_str(c->topic), .partitions = arena_dup(arena, &p, sizeof p), .partitions_count = 1};
         waiting(node)->asked = true;
@@ -183,7 +195,7 @@ void source__ask(struct source_fetcher *f, struct copy *c)
     if (broker_request_is_active(&f->offsets))
         return;
     f->offsets = (struct broker_request){.api = KP_API_LIST_OFFSETS,
-                                         .version_min = LIST_OFFSETS_VERSION_MIN,
+                                         .version_min = SOURCE_LIST_OFFSETS_MIN,
                                          .version_max = KP_LIST_OFFSETS_REQUEST_MAX_VERSION,
                                          .broker = f->fetch.broker,
                                          .build = build_offsets,

@@ -37,8 +37,10 @@ struct sync_call {
 
 typedef sync_step *stage_start;
 static const stage_start stages[SYNC_STAGES] = {
-    sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status, sync__lower_groups,
-    sync__cut,         sync__copy_groups,         sync__copy_acls,   sync__list_users,  sync__compare_ends,
+    sync__list_topics,        sync__read_source_mirrors, sync__read_copied,  sync__copy_topics,
+    sync__store_copied,       sync__read_status,         sync__lower_groups, sync__cut,
+    sync__copy_group_configs, sync__copy_groups,         sync__copy_acls,    sync__store_copied,
+    sync__list_users,         sync__compare_ends,
 };
 
 static struct node_loop *loop_of(const struct sync_task *t)
@@ -60,16 +62,32 @@ char *sync__printable(struct slice text)
     return copy;
 }
 
+__attribute__((format(printf, 2, 0))) static void add_line(struct sync_problems *p, const char *fmt,
+                                                           va_list args)
+{
+    char line[LINE_BYTES_MAX];
+    (void)vsnprintf(line, sizeof line, fmt, args);
+    for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
+        if (strcmp(p->lines[i], line) == 0)
+            return;
+    if (p->count++ < SYNC_LINES_MAX)
+        p->lines[p->count - 1] = sync__printable(slice_str(line));
+}
+
 void sync__note(struct sync_task *t, const char *fmt, ...)
 {
-    if (t->found.count++ >= SYNC_LINES_MAX)
-        return;
-    char line[LINE_BYTES_MAX];
     va_list args;
     va_start(args, fmt);
-    (void)vsnprintf(line, sizeof line, fmt, args);
+    add_line(&t->found, fmt, args);
     va_end(args);
-    t->found.lines[t->found.count - 1] = sync__printable(slice_str(line));
+}
+
+void sync__omit(struct sync_task *t, const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    add_line(&t->omitted, fmt, args);
+    va_end(args);
 }
 
 const char *sync__error(struct sync_task *t, int16_t code, struct slice message)
@@ -100,18 +118,31 @@ static void publish_problems(struct sync_task *t)
     t->found = (struct sync_problems){0};
 }
 
+// The list outlasts the source, so that a forced promotion can show it.
+static void publish_omissions(struct sync_task *t)
+{
+    if (t->round.knows_copied && !t->round.aborted && (t->found.count == 0 || t->omitted.count > 0)) {
+        clear_problems(&t->omissions[t->stage]);
+        t->omissions[t->stage] = t->omitted;
+        t->omitted = (struct sync_problems){0};
+    }
+    clear_problems(&t->omitted);
+}
+
 // ---- rounds
 
 static void free_round(struct sync_task *t)
 {
     image_unref(t->round.image);
     hmap_fini(&t->round.by_name);
+    hmap_fini(&t->round.copied);
     arena_fini(&t->round.arena);
     arena_fini(&t->batch);
     arena_init(&t->batch);
     t->round = (struct sync_round){0};
     arena_init(&t->round.arena);
     hmap_init_for_peers(&t->round.by_name, HMAP_SLICE);
+    hmap_init_for_peers(&t->round.copied, HMAP_SLICE);
 }
 
 static void end_round(struct sync_task *t)
@@ -142,6 +173,7 @@ static void run(struct sync_task *t)
         sync_step *step = t->next;
         t->next = NULL;
         if (!step) {
+            publish_omissions(t);
             // A short round has not looked at all that the listed problems are about.
             if (t->round.thorough || t->found.count > 0 || stages[t->stage] == sync__compare_ends)
                 publish_problems(t);
@@ -183,9 +215,9 @@ static void finish(void *data, const void *response, const char *failure)
     struct sync_task *t = c->task;
     if (response)
         c->api->take(t, c->data, response, c->call.version);
-    else if (c->api->fail)
+    else if (failure && c->api->fail)
         c->api->fail(t, failure);
-    else if (c->api->what)
+    else if (failure && c->api->what)
         sync__fail(t, "cannot %s: %s", c->api->what, failure);
     t->pending--;
     run(t);
@@ -194,7 +226,9 @@ static void finish(void *data, const void *response, const char *failure)
 static void call_done(struct broker_request *call, const struct broker_response *response)
 {
     struct errmsg buffer;
-    finish(call, response->message, cluster_client_explain(call, response, &buffer));
+    bool is_missed =
+        response->err != ERR_UNSUPPORTED || !LIST_ENTRY(call, struct sync_call, call)->api->optional;
+    finish(call, response->message, is_missed ? cluster_client_explain(call, response, &buffer) : NULL);
 }
 
 static void call_build(struct broker_request *call, void *request, struct arena *arena)
@@ -251,6 +285,9 @@ static void stop_task(struct sync_task *t)
     t->thorough_due = 0;
     t->source_ahead = 0;
     t->users_refused = false;
+    t->copied_refused_until = t->group_configs_refused_until = 0;
+    sync__free_offsets(t);
+    clear_problems(&t->omitted);
     clear_problems(&t->found);
     for (unsigned i = 0; i < SYNC_STAGES; i++)
         clear_problems(&t->problems[i]);
@@ -267,13 +304,22 @@ static bool compile(struct sync_task *t, const char *setting, struct slice text,
     return *out != NULL;
 }
 
+static void forget_source(struct sync_task *t)
+{
+    sync__forget_unstored(t);
+    t->offsets_taken = 0;
+    for (unsigned i = 0; i < SYNC_STAGES; i++)
+        clear_problems(&t->omissions[i]);
+}
+
 static void restart_task(struct sync_task *t, const struct mirror *m)
 {
     stop_task(t);
     t->version = m->version;
     t->state = m->state;
-    if (!m->acls || m->source_cluster.len == 0)
-        sync__free_acls(t);
+    if (m->source_cluster.len == 0 || m->id != t->mirror_id)
+        forget_source(t);
+    t->mirror_id = m->id;
     if (m->state == MIRROR_PAUSED || m->state == MIRROR_PROMOTING)
         return;
     if (!compile(t, MIRROR_TOPICS, m->topics, &t->topics) ||
@@ -294,7 +340,7 @@ static void restart_task(struct sync_task *t, const struct mirror *m)
 static void free_task(struct sync_task *t)
 {
     stop_task(t);
-    sync__free_acls(t);
+    forget_source(t);
     sync__free_users(t);
     list_remove(&t->link);
     mem_free(t->name);
@@ -346,6 +392,22 @@ void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
     }
 }
 
+static int32_t list_lines(const struct sync_problems of[SYNC_STAGES], struct arena *arena, struct slice **out)
+{
+    struct slice *lines = *out = SYNC_ARRAY(arena, lines, SYNC_STAGES * SYNC_LINES_MAX + 1);
+    int32_t count = 0;
+    size_t all = 0;
+    for (const struct sync_problems *p = of; p < of + SYNC_STAGES; p++) {
+        all += p->count;
+        for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
+            lines[count++] = arena_dup_slice(arena, slice_str(p->lines[i]));
+    }
+    size_t more = all - (size_t)count;
+    if (more > 0)
+        lines[count++] = slice_str(arena_printf(arena, "and %zu more", more));
+    return count;
+}
+
 void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_response_mirror *out,
                           struct arena *arena)
 {
@@ -354,17 +416,12 @@ void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_resp
         return;
     out->sync_age_ms = t->completed ? (int64_t)((node_now(loop_of(t)) - t->completed) / 1000) : -1;
     out->source_ahead = t->source_ahead;
-    out->problems = SYNC_ARRAY(arena, out->problems, SYNC_STAGES * SYNC_LINES_MAX + 1);
-    out->problems_count = 0;
-    size_t all = 0;
-    for (const struct sync_problems *p = t->problems; p < t->problems + SYNC_STAGES; p++) {
-        all += p->count;
-        for (size_t i = 0; i < p->count && i < SYNC_LINES_MAX; i++)
-            out->problems[out->problems_count++] = arena_dup_slice(arena, slice_str(p->lines[i]));
+    out->problems_count = list_lines(t->problems, arena, &out->problems);
+    if (t->state != MIRROR_PROMOTED) {
+        out->offsets_age_ms =
+            t->offsets_taken ? (int64_t)((node_now(loop_of(t)) - t->offsets_taken) / 1000) : -1;
+        out->not_copied_count = list_lines(t->omissions, arena, &out->not_copied);
     }
-    size_t more = all - (size_t)out->problems_count;
-    if (more > 0)
-        out->problems[out->problems_count++] = slice_str(arena_printf(arena, "and %zu more", more));
     out->missing_users = SYNC_ARRAY(arena, out->missing_users, t->users_count);
     out->missing_users_count = (int32_t)t->users_count;
     for (size_t i = 0; i < t->users_count; i++)

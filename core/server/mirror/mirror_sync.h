@@ -13,7 +13,7 @@ struct mirror_sync;
 struct mirror_sync *mirror_sync_create(struct broker_loop *home);
 // The newest image, after a change of mirrors, brokers or mirrored partitions. Borrowed for the call.
 void mirror_sync_apply(struct mirror_sync *s, const struct image *image);
-// Fills in syncAgeMs, problems, missingUsers and sourceAhead of the mirror that out->name names.
+// Fills in what only this broker knows of the mirror that out->name names.
 void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_response_mirror *out,
                           struct arena *arena);
 void mirror_sync_destroy(struct mirror_sync *s);

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copies the ACLs of a mirror's topics, groups and transactions, and lists the SCRAM users that are missing.
 //
-// An ACL does not say who created it. So a local one is deleted only when the source was seen to lose it.
+// An ACL does not say who created it, so its row says whether both clusters have had it. If so, whichever
+// lacks it has revoked it: it is deleted here if that is the source, and not created again if it is this
+// cluster. The row is "copying" from before the ACL is created until afterwards, so a crash cannot leave one
+// unowned.
 #include "core/base/mem.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/create_acls_request.h"
@@ -16,76 +19,98 @@
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define ACL_BYTES_MAX 2048 // of the strings of one ACL
-#define ACL_SET_BYTES_MAX (64U << 20)
+#define ACLS_BYTES_MAX (128U << 20)
 #define BATCH_ACLS 1000
+#define NO_PART SLICE_LIT("")
+#define COPYING "copying"
+#define COMMON "common"
 
 struct known_acl {
     struct image_acl acl;
-    struct slice key;
-    bool wanted;  // it concerns the mirror
-    bool revoked; // it did, and the source has it no more
-    bool present; // here
+    struct slice name; // of its row
+    bool listed;       // by the source
+    bool present;      // here
 };
 
 struct acl_set {
-    struct arena arena;
-    struct hmap by_key;
-    struct known_acl **changes; // to make here
+    struct known_acl **changes; // those that are present are deleted, the others created
     size_t changes_count;
 };
 
-void sync__free_acls(struct sync_task *t)
+// While the source's list is compared.
+struct comparison {
+    struct sync_task *task;
+    struct hmap by_name;
+    struct strbuf name; // of the last ACL
+    bool reversed;      // a topic had its original here
+};
+
+typedef bool topic_test(const struct sync_task *t, const struct sync_topic *topic);
+
+// ---- names: four codes and two lengths, each with a space, and then the three strings
+
+static struct slice name_of(const struct image_acl *a, struct strbuf *out)
 {
-    if (!t->acls)
-        return;
-    hmap_fini(&t->acls->by_key);
-    arena_fini(&t->acls->arena);
-    mem_free(t->acls);
-    t->acls = NULL;
+    strbuf_clear(out);
+    strbuf_printf(out, "%d %d %d %d %zu %zu ", a->resource_type, a->pattern_type, a->operation, a->permission,
+                  a->resource.len, a->principal.len);
+    strbuf_add_slice(out, a->resource);
+    strbuf_add_slice(out, a->principal);
+    strbuf_add_slice(out, a->host);
+    return strbuf_slice(out);
 }
 
-// Four codes, two lengths of two bytes, and the three strings. Null if they are too long.
-#define KEY_HEAD_BYTES 8
-static struct slice key_of(const struct image_acl *a, uint8_t out[KEY_HEAD_BYTES + ACL_BYTES_MAX])
+static bool parse_name(struct slice name, struct image_acl *out)
 {
-    const struct slice parts[] = {a->resource, a->principal, a->host};
-    const int8_t codes[] = {a->resource_type, a->pattern_type, a->operation, a->permission};
-    const uint16_t lengths[] = {(uint16_t)a->resource.len, (uint16_t)a->principal.len};
-    if (a->resource.len + a->principal.len + a->host.len > ACL_BYTES_MAX)
-        return SLICE_NULL;
-    memcpy(out, codes, sizeof codes);
-    memcpy(out + sizeof codes, lengths, sizeof lengths);
-    size_t len = KEY_HEAD_BYTES;
-    for (size_t i = 0; i < 3; len += parts[i++].len)
-        if (parts[i].len > 0)
-            memcpy(out + len, parts[i].data, parts[i].len);
-    return slice_of(out, len);
+    int8_t *codes[] = {&out->resource_type, &out->pattern_type, &out->operation, &out->permission};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
+        *codes[i] = (int8_t)sync_take_number(&name);
+    uint64_t resource = (uint64_t)sync_take_number(&name), principal = (uint64_t)sync_take_number(&name);
+    if (name.len > ACL_BYTES_MAX || resource > name.len || principal > name.len - resource)
+        return false;
+    out->resource = slice_of(name.data, resource);
+    out->principal = slice_of(name.data + resource, principal);
+    out->host = slice_of(name.data + resource + principal, name.len - resource - principal);
+    return sync_acl_is_copied(out);
 }
 
-// NULL if the set has it already, or if it is too long.
-static struct known_acl *add_acl(struct sync_task *t, struct acl_set *set, const struct image_acl *a)
+// NULL if it is not copied.
+static struct known_acl *add_acl(struct comparison *c, struct slice name)
 {
-    uint8_t buffer[KEY_HEAD_BYTES + ACL_BYTES_MAX];
-    struct slice key = key_of(a, buffer);
-    if (slice_is_null(key))
-        sync__note(t, "an ACL of the source is too long to be copied");
-    if (slice_is_null(key) || hmap_get(&set->by_key, key))
+    struct arena *arena = &c->task->round.arena;
+    struct known_acl *k = hmap_get(&c->by_name, name);
+    if (k)
+        return k;
+    k = arena_zalloc(arena, sizeof *k);
+    k->name = arena_dup_slice(arena, name);
+    if (!parse_name(k->name, &k->acl))
         return NULL;
-    struct known_acl *k = arena_zalloc(&set->arena, sizeof *k);
-    k->key = arena_dup_slice(&set->arena, key);
-    k->acl = *a;
-    k->acl.resource.data = k->key.data + KEY_HEAD_BYTES;
-    k->acl.principal.data = k->acl.resource.data + a->resource.len;
-    k->acl.host.data = k->acl.principal.data + a->principal.len;
-    hmap_put(&set->by_key, k->key, k);
+    (void)hmap_put(&c->by_name, k->name, k);
     return k;
 }
 
-static bool covers_a_topic(const struct sync_task *t, const struct image_acl *a)
+static void omit(struct sync_task *t, const struct image_acl *a, const char *before, const char *after)
+{
+    sync__omit(t, "%sthe ACL %s " SLICE_FMT " %s on %s " SLICE_FMT "%s, %s", before,
+               acl_code_name(ACL_FIELD_PERMISSION, a->permission), SLICE_ARG(a->principal),
+               acl_code_name(ACL_FIELD_OPERATION, a->operation),
+               acl_code_name(ACL_FIELD_RESOURCE, a->resource_type), SLICE_ARG(a->resource),
+               a->pattern_type == ACL_PREFIXED ? "*" : "", after);
+}
+
+// ---- which ones concern the mirror
+
+// A right is revoked here also if its topic is gone at the source, or waits for a cut.
+static bool is_copy(const struct sync_task *t, const struct sync_topic *topic)
+{
+    return topic && topic->local.ours;
+}
+
+static bool covers_a_topic(const struct sync_task *t, const struct image_acl *a, topic_test *counts)
 {
     const struct sync_round *r = &t->round;
     if (a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*"))
-        return sync__follows(t, hmap_get(&r->by_name, a->resource));
+        return counts(t, hmap_get(&r->by_name, a->resource));
     struct slice prefix = a->pattern_type == ACL_LITERAL ? SLICE_LIT("") : a->resource;
     size_t low = 0;
     for (size_t high = r->topics_count; low < high;) {
@@ -99,55 +124,56 @@ static bool covers_a_topic(const struct sync_task *t, const struct image_acl *a)
         struct slice name = r->topics[low]->name;
         if (name.len < prefix.len || memcmp(name.data, prefix.data, prefix.len) != 0)
             return false;
-        if (sync__follows(t, r->topics[low]))
+        if (counts(t, r->topics[low]))
             return true;
     }
     return false;
 }
 
-static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a)
+static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a, topic_test *counts)
 {
     if (a->resource_type == ACL_TOPIC)
-        return covers_a_topic(t, a);
+        return covers_a_topic(t, a, counts);
     if (a->resource_type != ACL_GROUP)
         return true;
     bool one_group = a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
     return one_group ? sync__matches(t->groups, a->resource) : t->groups != NULL;
 }
 
-static int mark_present(const struct image_acl *a, void *data)
-{
-    const struct acl_set *set = data;
-    uint8_t buffer[KEY_HEAD_BYTES + ACL_BYTES_MAX];
-    struct slice key = key_of(a, buffer);
-    struct known_acl *k = slice_is_null(key) ? NULL : hmap_get(&set->by_key, key);
-    if (k)
-        k->present = true;
-    return 0;
-}
-
 // ---- changes
 
+// An empty row is needed only to outweigh the source's.
+static void remember_gone(struct sync_task *t, const struct known_acl *k)
+{
+    const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
+    sync__remember(t, COPIED_ACL, k->name, NO_PART, row && row->theirs.len > 0 ? SLICE_LIT("") : SLICE_NULL);
+}
+
+// `data` ends with NULL.
 static void take_created(struct sync_task *t, void *data, const void *response, int16_t version)
 {
+    struct known_acl **sent = data;
     const struct kp_create_acls_response *in = response;
-    for (int32_t i = 0; i < in->results_count; i++)
-        if (in->results[i].error_code != KE_NONE) {
+    for (int32_t i = 0; i < in->results_count && sent[i]; i++) {
+        if (in->results[i].error_code == KE_NONE)
+            sync__remember(t, COPIED_ACL, sent[i]->name, NO_PART, SLICE_LIT(COMMON));
+        else
             sync__fail(t, "cannot create an ACL here: %s",
                        sync__error(t, in->results[i].error_code, in->results[i].error_message));
-            return;
-        }
+    }
 }
 
 static void take_deleted(struct sync_task *t, void *data, const void *response, int16_t version)
 {
+    struct known_acl **sent = data;
     const struct kp_delete_acls_response *in = response;
-    for (int32_t i = 0; i < in->filter_results_count; i++)
-        if (in->filter_results[i].error_code != KE_NONE) {
+    for (int32_t i = 0; i < in->filter_results_count && sent[i]; i++) {
+        if (in->filter_results[i].error_code == KE_NONE)
+            remember_gone(t, sent[i]);
+        else
             sync__fail(t, "cannot delete an ACL here: %s",
                        sync__error(t, in->filter_results[i].error_code, in->filter_results[i].error_message));
-            return;
-        }
+    }
 }
 
 static void change_batch(struct sync_task *t)
@@ -161,10 +187,13 @@ static void change_batch(struct sync_task *t)
     arena_reset(&t->batch);
     create.creations = SYNC_ARRAY(&t->batch, create.creations, BATCH_ACLS);
     delete.filters = SYNC_ARRAY(&t->batch, delete.filters, BATCH_ACLS);
-    for (size_t i = 0; i < BATCH_ACLS && t->round.cursor < t->acls->changes_count; i++) {
-        const struct known_acl *k = t->acls->changes[t->round.cursor++];
+    struct known_acl **created = arena_zalloc(&t->batch, (BATCH_ACLS + 1) * sizeof(struct known_acl *));
+    struct known_acl **deleted = arena_zalloc(&t->batch, (BATCH_ACLS + 1) * sizeof(struct known_acl *));
+    for (size_t i = 0; i < BATCH_ACLS && t->round.cursor < t->round.acls->changes_count; i++) {
+        struct known_acl *k = t->round.acls->changes[t->round.cursor++];
         const struct image_acl *a = &k->acl;
-        if (k->revoked)
+        *(k->present ? &deleted[delete.filters_count] : &created[create.creations_count]) = k;
+        if (k->present)
             delete.filters[delete.filters_count++] =
                 (struct kp_delete_acls_request_delete_acls_filter){.resource_type_filter = a->resource_type,
                                                                    .resource_name_filter = a->resource,
@@ -184,20 +213,28 @@ static void change_batch(struct sync_task *t)
                                                              .permission_type = a->permission};
     }
     if (create.creations_count > 0)
-        sync__forward(t, &create_api, &create, NULL);
+        sync__forward(t, &create_api, &create, (void *)created);
     if (delete.filters_count > 0)
-        sync__forward(t, &delete_api, &delete, NULL);
-    if (t->round.cursor < t->acls->changes_count)
+        sync__forward(t, &delete_api, &delete, (void *)deleted);
+    if (t->round.cursor < t->round.acls->changes_count)
         t->next = change_batch;
 }
 
-// ---- the source's list
-
-static void add_listed(struct sync_task *t, struct acl_set *set, const struct kp_describe_acls_response *in)
+static void store_and_change(struct sync_task *t)
 {
+    sync__store_then(t, change_batch);
+}
+
+// ---- the comparison
+
+static void add_listed(struct comparison *c, const struct kp_describe_acls_response *in)
+{
+    struct sync_task *t = c->task;
+    bool of_cluster = false;
     for (int32_t i = 0; i < in->resources_count; i++) {
         const struct kp_describe_acls_response_describe_acls_resource *resource = &in->resources[i];
-        for (int32_t j = 0; j < resource->acls_count && set->arena.used <= ACL_SET_BYTES_MAX; j++) {
+        of_cluster |= resource->resource_type == ACL_CLUSTER;
+        for (int32_t j = 0; j < resource->acls_count && t->round.arena.used <= ACLS_BYTES_MAX; j++) {
             struct image_acl a = {.resource = resource->resource_name,
                                   .principal = resource->acls[j].principal,
                                   .host = resource->acls[j].host,
@@ -205,23 +242,83 @@ static void add_listed(struct sync_task *t, struct acl_set *set, const struct kp
                                   .pattern_type = resource->pattern_type,
                                   .operation = resource->acls[j].operation,
                                   .permission = resource->acls[j].permission_type};
-            struct known_acl *k = sync_acl_is_copied(&a) ? add_acl(t, set, &a) : NULL;
+            struct known_acl *k = sync_acl_is_copied(&a) ? add_acl(c, name_of(&a, &c->name)) : NULL;
             if (k)
-                k->wanted = concerns_mirror(t, &a);
+                k->listed = true;
+            else if (sync_acl_is_copied(&a))
+                sync__note(t, "an ACL of the source is too long to be copied");
         }
+    }
+    if (of_cluster)
+        sync__omit(t, "ACLs on the cluster, since a source does not decide who administers this one");
+}
+
+static void add_remembered(struct comparison *c)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->task->round.copied, &at));) {
+        const struct copied_row *row = &((const struct sync_row *)slot->value)->newest;
+        if (row->kind == COPIED_ACL && row->value.len > 0)
+            (void)add_acl(c, row->name);
     }
 }
 
-static void add_revoked(struct sync_task *t, struct acl_set *set, const struct acl_set *before)
+static int mark_present(const struct image_acl *a, void *data)
 {
-    size_t at = 0;
-    for (const struct hmap_slot *slot; before && (slot = hmap_next(&before->by_key, &at));) {
-        const struct known_acl *old = slot->value;
-        struct known_acl *k =
-            old->wanted || (old->revoked && old->present) ? add_acl(t, set, &old->acl) : NULL;
-        if (k)
-            k->revoked = true;
+    struct comparison *c = data;
+    struct known_acl *k = hmap_get(&c->by_name, name_of(a, &c->name));
+    if (k)
+        k->present = true;
+    else if (c->reversed && sync_acl_is_copied(a) && concerns_mirror(c->task, a, sync__follows))
+        omit(c->task, a, "the absence of ", "which the source may never have had");
+    return 0;
+}
+
+// Returns whether it must be created or deleted.
+static bool compare(struct sync_task *t, const struct known_acl *k)
+{
+    const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
+    bool common = row && slice_equal_str(row->newest.value, COMMON);
+    bool begun = row && !row->swapped && slice_equal_str(row->newest.value, COPYING);
+    if (!k->listed) {
+        if (!common && !begun)
+            return false;
+        if (!k->present)
+            remember_gone(t, k);
+        return k->present && concerns_mirror(t, &k->acl, is_copy);
     }
+    if (!concerns_mirror(t, &k->acl, sync__follows))
+        return false;
+    if (common && !k->present)
+        omit(t, &k->acl, "", "which was removed here");
+    if (!common && (k->present || !begun))
+        sync__remember(t, COPIED_ACL, k->name, NO_PART, slice_str(k->present ? COMMON : COPYING));
+    return !common && !k->present;
+}
+
+static bool has_reversed_topic(const struct sync_round *r)
+{
+    struct mirrored_topic copy;
+    for (size_t i = 0; i < r->topics_count; i++)
+        if (r->topics[i]->local.ours && mirrored_topic_of(r->image, r->topics[i]->local.id, &copy) &&
+            copy.adopted > 0)
+            return true;
+    return false;
+}
+
+static void compare_all(struct comparison *c)
+{
+    struct sync_round *r = &c->task->round;
+    add_remembered(c);
+    (void)image_acl_each(r->image, mark_present, c);
+    struct acl_set *set = r->acls = arena_zalloc(&r->arena, sizeof *set);
+    set->changes = arena_alloc(&r->arena, hmap_count(&c->by_name) * sizeof(struct known_acl *));
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&c->by_name, &at));)
+        if (compare(c->task, slot->value))
+            set->changes[set->changes_count++] = slot->value;
+    if (set->changes_count > 0)
+        c->task->next = store_and_change;
 }
 
 static void take_acls(struct sync_task *t, void *data, const void *response, int16_t version)
@@ -231,29 +328,15 @@ static void take_acls(struct sync_task *t, void *data, const void *response, int
         sync__fail(t, "cannot list the source's ACLs: %s", sync__error(t, in->error_code, in->error_message));
         return;
     }
-    struct acl_set set = {0};
-    arena_init(&set.arena);
-    hmap_init_for_peers(&set.by_key, HMAP_SLICE);
-    add_listed(t, &set, in);
-    if (set.arena.used > ACL_SET_BYTES_MAX) {
+    struct comparison c = {.task = t, .reversed = has_reversed_topic(&t->round)};
+    hmap_init_for_peers(&c.by_name, HMAP_SLICE);
+    add_listed(&c, in);
+    if (t->round.arena.used > ACLS_BYTES_MAX)
         sync__fail(t, "the source has too many ACLs");
-        hmap_fini(&set.by_key);
-        arena_fini(&set.arena);
-        return;
-    }
-    add_revoked(t, &set, t->acls);
-    (void)image_acl_each(t->round.image, mark_present, &set);
-    set.changes = arena_alloc(&set.arena, hmap_count(&set.by_key) * sizeof(struct known_acl *));
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&set.by_key, &at));) {
-        struct known_acl *k = slot->value;
-        if (k->present ? k->revoked : k->wanted)
-            set.changes[set.changes_count++] = k;
-    }
-    sync__free_acls(t);
-    t->acls = mem_dup(&set, sizeof set);
-    if (set.changes_count > 0)
-        t->next = change_batch;
+    else
+        compare_all(&c);
+    hmap_fini(&c.by_name);
+    strbuf_fini(&c.name);
 }
 
 static void build_acls(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
@@ -273,7 +356,9 @@ void sync__copy_acls(struct sync_task *t)
                                         .version_max = 3,
                                         .build = build_acls,
                                         .take = take_acls};
-    if (t->round.thorough && t->round.mirror.acls && t->state != MIRROR_PROMOTED)
+    if (!t->round.mirror.acls)
+        sync__omit(t, "ACLs, without --acls");
+    else if (t->round.knows_copied)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
 }
 
@@ -310,6 +395,7 @@ void sync__list_users(struct sync_task *t)
 {
     static const struct sync_api api = {
         .key = KP_API_DESCRIBE_USER_SCRAM_CREDENTIALS, .build = build_users, .take = take_users};
+    sync__omit(t, "passwords, delegation tokens, quotas and the configs of brokers");
     if (t->round.thorough && !t->users_refused)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
 }

@@ -1,75 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-// Copies the offsets of a source's groups, and lowers those of local groups before a failback's cut.
+// Reads the offsets of groups, from the source or from this cluster. A share group's are its start offsets.
 //
-// Both are the same pass, which reads from the source or from this cluster. It lists the groups of each
-// broker, and then takes a batch at a time:
-//
-// 1. Reads their offsets, and limits each to what the local partition has.
-// 2. Finds their coordinators here, and reads what those have stored.
-// 3. Commits the offsets that differ. A coordinator refuses that for a group with members.
-//
-// A share group's offset is its start offset.
+// It lists the groups of each broker, and then asks that broker for a batch of them at a time.
+#include "core/server/mirror/mirror_sync_groups.h"
+
 #include <stdlib.h>
-#include "core/metadata/topic_name.h"
-#include "core/protocol/gen/alter_share_group_offsets_request.h"
-#include "core/protocol/gen/alter_share_group_offsets_response.h"
 #include "core/protocol/gen/describe_share_group_offsets_request.h"
 #include "core/protocol/gen/describe_share_group_offsets_response.h"
-#include "core/protocol/gen/find_coordinator_request.h"
-#include "core/protocol/gen/find_coordinator_response.h"
 #include "core/protocol/gen/list_groups_response.h"
-#include "core/protocol/gen/offset_commit_request.h"
-#include "core/protocol/gen/offset_commit_response.h"
 #include "core/protocol/gen/offset_fetch_request.h"
 #include "core/protocol/gen/offset_fetch_response.h"
-#include "core/server/mirror/mirror_sync_priv.h"
 
-#define BATCH_GROUPS 100
-#define LIST_BYTES_MAX (64U << 20)   // of all listed groups
+#define SNAPSHOT_BYTES_MAX (256U << 20)
 #define BATCH_BYTES_MAX (128U << 20) // of the offsets of a batch
 #define FETCH_BATCHES_FROM 8         // version of OffsetFetch
 
-struct offset {
-    struct sync_topic *topic;
-    partition_id partition;
-    bool stored; // here, already
-    log_offset offset;
-    struct slice metadata;
-};
-
-struct group {
-    struct group *next; // in the pass
-    struct slice id;
-    bool share;
-    broker_id lister;      // its coordinator where it is read
-    broker_id coordinator; // here; -1 unknown
-    bool compared;         // with what that has stored
-    struct offset *offsets;
-    int32_t count, room;
-};
-
-struct group_pass {
-    bool lowering;
-    bool failed_before; // the round, when the pass began
-    struct group *listed;
-    size_t bytes;
-    struct group *batch[BATCH_GROUPS]; // of one lister and one kind
-    int32_t count;
-};
-
 // Groups whose offsets one call reads.
 struct reading {
-    struct group **groups;
+    struct synced_group **groups;
     int32_t count;
     bool compare; // with the offsets that were read before
 };
 
 static struct cluster_client *origin(const struct sync_task *t)
 {
-    return t->round.pass->lowering ? t->local : t->source;
+    return t->round.snapshot->lowering ? t->local : t->source;
 }
 
-static void fail_group(struct sync_task *t, const struct group *g, const char *what, int16_t error)
+void groups__fail(struct sync_task *t, const struct synced_group *g, const char *what, int16_t error)
 {
     sync__fail(t, "group " SLICE_FMT ": cannot %s: %s", SLICE_ARG(g->id), what, kafka_error_name(error));
 }
@@ -78,74 +36,79 @@ static void fail_group(struct sync_task *t, const struct group *g, const char *w
 
 static int compare_offsets(const void *a, const void *b)
 {
-    const struct offset *x = a, *y = b;
+    const struct group_offset *x = a, *y = b;
     if (x->topic != y->topic)
         return slice_compare(x->topic->name, y->topic->name);
     return (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-// What the group must have here for this offset; -1 if that is left alone.
-static log_offset wanted_offset(const struct sync_task *t, const struct offset *o)
+static struct sync_offset offset_of(log_offset offset, const struct kp_unknown_tags *tags)
 {
-    const struct sync_partition *p = sync__partition(o->topic, o->partition);
-    if (!p || o->offset < 0)
-        return -1;
-    if (t->round.pass->lowering)
-        return sync_partition_has_tail(p) && o->offset > p->source_fork ? p->source_fork : -1;
-    log_offset limit = sync__follows(t, o->topic) ? sync_offset_limit(p) : -1;
-    return o->offset < limit ? o->offset : limit;
+    return (struct sync_offset){offset, kp_tag_get_offset_origin(tags), kp_tag_get_commit_age(tags)};
 }
 
-static void add_offset(struct sync_task *t, struct group *g, struct offset o)
+static bool is_wanted(const struct offset_snapshot *s, const struct group_offset *o)
 {
-    o.offset = wanted_offset(t, &o);
-    if (o.offset < 0)
-        return;
-    if (t->batch.used > BATCH_BYTES_MAX) {
-        sync__fail(t, "group " SLICE_FMT ": it has too many offsets", SLICE_ARG(g->id));
+    const struct sync_partition *p = &o->topic->now->partitions[o->partition];
+    return s->lowering ? sync_partition_has_tail(p) && o->read.offset > p->source_fork : o->read.offset >= 0;
+}
+
+static void add_offset(struct sync_task *t, struct synced_group *g, struct group_offset o)
+{
+    struct offset_snapshot *s = t->round.snapshot;
+    if (t->batch.used > BATCH_BYTES_MAX || s->arena.used > SNAPSHOT_BYTES_MAX) {
+        sync__fail(t, "group " SLICE_FMT ": there are too many offsets; narrow the setting " MIRROR_GROUPS,
+                   SLICE_ARG(g->id));
         return;
     }
     if (g->count == g->room) {
-        const struct offset *old = g->offsets;
+        const struct group_offset *old = g->offsets;
         g->room = g->room ? 2 * g->room : 8;
         g->offsets = SYNC_ARRAY(&t->batch, g->offsets, g->room);
         if (g->count > 0)
             memcpy(g->offsets, old, (size_t)g->count * sizeof *old);
     }
-    o.metadata = o.metadata.len > 0 ? arena_dup_slice(&t->batch, o.metadata) : SLICE_LIT("");
+    o.metadata = o.metadata.len > 0 ? arena_dup_slice(&s->arena, o.metadata) : SLICE_LIT("");
     g->offsets[g->count++] = o;
 }
 
-static void take_offset(struct sync_task *t, const struct reading *reading, struct group *g, int16_t error,
-                        struct offset o)
+static void take_offset(struct sync_task *t, const struct reading *reading, struct synced_group *g,
+                        int16_t error, struct group_offset o)
 {
-    if (!sync__partition(o.topic, o.partition))
+    if (!o.topic || !o.topic->now || o.partition < 0 || o.partition >= o.topic->partitions)
         return;
-    if (reading->compare) {
-        struct offset *wanted = bsearch(&o, g->offsets, (size_t)g->count, sizeof o, compare_offsets);
-        if (wanted && error == KE_NONE && wanted->offset == o.offset)
-            wanted->stored =
-                o.metadata.len == 0 ? wanted->metadata.len == 0 : slice_equal(o.metadata, wanted->metadata);
-    } else if (error != KE_NONE) {
-        fail_group(t, g, "read an offset", error);
-    } else {
-        add_offset(t, g, o);
+    if (error != KE_NONE)
+        groups__fail(t, g, reading->compare ? "read an offset here" : "read an offset", error);
+    if (!reading->compare) {
+        if (error == KE_NONE && is_wanted(t->round.snapshot, &o))
+            add_offset(t, g, o);
+        return;
     }
+    const struct group_offset *theirs = bsearch(&o, g->offsets, (size_t)g->count, sizeof o, compare_offsets);
+    if (theirs)
+        g->local[theirs - g->offsets] = (struct local_offset){
+            .read = o.read,
+            .same_metadata =
+                o.metadata.len == 0 ? theirs->metadata.len == 0 : slice_equal(o.metadata, theirs->metadata),
+            .unreadable = error != KE_NONE};
 }
 
 // The group that a response names, if its offsets are worth reading.
-static struct group *take_group(struct sync_task *t, const struct reading *reading, struct slice id,
-                                int16_t error)
+static struct synced_group *take_group(struct sync_task *t, const struct reading *reading, struct slice id,
+                                       int16_t error)
 {
     for (int32_t i = 0; i < reading->count; i++) {
-        struct group *g = reading->groups[i];
+        struct synced_group *g = reading->groups[i];
         if (!slice_equal(g->id, id))
             continue;
         if (error != KE_NONE && error != KE_GROUP_ID_NOT_FOUND) {
-            fail_group(t, g, reading->compare ? "read its offsets here" : "read its offsets", error);
+            groups__fail(t, g, reading->compare ? "read its offsets here" : "read its offsets", error);
             return NULL;
         }
-        g->compared = reading->compare;
+        if (reading->compare)
+            g->local = SYNC_ARRAY(&t->batch, g->local, g->count);
+        for (int32_t j = 0; reading->compare && j < g->count; j++)
+            g->local[j].read = (struct sync_offset){.offset = -1, .origin = OFFSET_ORIGIN_NONE};
         return g;
     }
     return NULL;
@@ -167,20 +130,22 @@ static void build_fetch(struct sync_task *t, void *data, void *request, int16_t 
         out->groups[i].group_id = reading->groups[i]->id;
         out->groups[i].member_epoch = -1;
         out->groups[i].topics_count = -1;
+        kp_tag_add_flag(&out->groups[i].unknown_tags, KP_TAG_MIRROR, arena);
     }
 }
 
 static void take_single_fetch(struct sync_task *t, const struct reading *reading,
                               const struct kp_offset_fetch_response *in)
 {
-    struct group *g = take_group(t, reading, reading->groups[0]->id, in->error_code);
+    struct synced_group *g = take_group(t, reading, reading->groups[0]->id, in->error_code);
     for (int32_t i = 0; g && i < in->topics_count; i++) {
-        struct sync_topic *topic = hmap_get(&t->round.by_name, in->topics[i].name);
+        struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, in->topics[i].name);
         for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
             const struct kp_offset_fetch_response_offset_fetch_response_partition *p =
                 &in->topics[i].partitions[j];
             take_offset(t, reading, g, p->error_code,
-                        (struct offset){topic, p->partition_index, false, p->committed_offset, p->metadata});
+                        (struct group_offset){topic, p->partition_index,
+                                              offset_of(p->committed_offset, &p->unknown_tags), p->metadata});
         }
     }
     if (reading->count > 1)
@@ -192,17 +157,18 @@ static void take_fetch(struct sync_task *t, void *data, const void *response, in
     const struct kp_offset_fetch_response *in = response;
     if (version < FETCH_BATCHES_FROM)
         take_single_fetch(t, data, in);
-    for (int32_t k = 0; k < in->groups_count && k < BATCH_GROUPS; k++) {
+    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++) {
         const struct kp_offset_fetch_response_offset_fetch_response_group *from = &in->groups[k];
-        struct group *g = take_group(t, data, from->group_id, from->error_code);
+        struct synced_group *g = take_group(t, data, from->group_id, from->error_code);
         for (int32_t i = 0; g && i < from->topics_count; i++) {
-            struct sync_topic *topic = hmap_get(&t->round.by_name, from->topics[i].name);
+            struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, from->topics[i].name);
             for (int32_t j = 0; j < from->topics[i].partitions_count; j++) {
                 const struct kp_offset_fetch_response_offset_fetch_response_partitions *p =
                     &from->topics[i].partitions[j];
-                take_offset(
-                    t, data, g, p->error_code,
-                    (struct offset){topic, p->partition_index, false, p->committed_offset, p->metadata});
+                take_offset(t, data, g, p->error_code,
+                            (struct group_offset){topic, p->partition_index,
+                                                  offset_of(p->committed_offset, &p->unknown_tags),
+                                                  p->metadata});
             }
         }
     }
@@ -224,18 +190,19 @@ static void build_share_fetch(struct sync_task *t, void *data, void *request, in
 static void take_share_fetch(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct kp_describe_share_group_offsets_response *in = response;
-    for (int32_t k = 0; k < in->groups_count && k < BATCH_GROUPS; k++) {
+    for (int32_t k = 0; k < in->groups_count && k < SYNC_BATCH_GROUPS; k++) {
         const struct kp_describe_share_group_offsets_response_describe_share_group_offsets_response_group
             *from = &in->groups[k];
-        struct group *g = take_group(t, data, from->group_id, from->error_code);
+        struct synced_group *g = take_group(t, data, from->group_id, from->error_code);
         for (int32_t i = 0; g && i < from->topics_count; i++) {
-            struct sync_topic *topic = hmap_get(&t->round.by_name, from->topics[i].topic_name);
+            struct snapshot_topic *topic = hmap_get(&t->round.snapshot->topics, from->topics[i].topic_name);
             for (int32_t j = 0; j < from->topics[i].partitions_count; j++) {
                 const struct
                     kp_describe_share_group_offsets_response_describe_share_group_offsets_response_partition
                         *p = &from->topics[i].partitions[j];
                 take_offset(t, data, g, p->error_code,
-                            (struct offset){topic, p->partition_index, false, p->start_offset, SLICE_NULL});
+                            (struct group_offset){topic, p->partition_index,
+                                                  offset_of(p->start_offset, &p->unknown_tags), SLICE_NULL});
             }
         }
     }
@@ -253,232 +220,58 @@ static void send_reading(struct sync_task *t, struct reading reading)
                                                 .key = KP_API_DESCRIBE_SHARE_GROUP_OFFSETS,
                                                 .build = build_share_fetch,
                                                 .take = take_share_fetch};
-    const struct group *g = reading.groups[0];
+    const struct synced_group *g = reading.groups[0];
     sync__send(t, reading.compare ? t->local : origin(t), reading.compare ? g->coordinator : g->lister,
                g->share ? &share_fetch : &fetch, arena_dup(&t->batch, &reading, sizeof reading));
 }
 
-// ---- commits
-
-static int32_t topic_run(const struct group *g, int32_t first)
+void groups__read_local(struct sync_task *t, struct synced_group **groups, int32_t count)
 {
-    int32_t end = first;
-    while (end < g->count && g->offsets[end].topic == g->offsets[first].topic)
-        end++;
-    return end - first;
+    send_reading(t, (struct reading){groups, count, true});
 }
 
-// True if there is an error, which then stands for the whole commit.
-static bool take_commit_error(struct sync_task *t, const struct group *g, int16_t error)
+// ---- all groups
+
+// First moves the offsets of the batch before into the snapshot.
+static void read_batch(struct sync_task *t)
 {
-    if (error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP)
-        sync__note(t, "group " SLICE_FMT ": it has members here, so its offsets are not %s", SLICE_ARG(g->id),
-                   t->round.pass->lowering ? "lowered" : "copied");
-    else if (error == KE_GROUP_ID_NOT_FOUND)
-        sync__note(t, "group " SLICE_FMT ": it is another kind of group here", SLICE_ARG(g->id));
-    else if (error != KE_NONE)
-        fail_group(t, g, "commit its offsets here", error);
-    return error != KE_NONE;
-}
-
-static void build_commit(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct group *g = data;
-    struct kp_offset_commit_request *out = request;
-    out->group_id = g->id;
-    out->topics = SYNC_ARRAY(arena, out->topics, g->count);
-    for (int32_t i = 0; i < g->count;) {
-        struct kp_offset_commit_request_offset_commit_request_topic *to = &out->topics[out->topics_count++];
-        to->name = g->offsets[i].topic->name;
-        to->partitions_count = topic_run(g, i);
-        to->partitions = SYNC_ARRAY(arena, to->partitions, to->partitions_count);
-        for (int32_t j = 0; j < to->partitions_count; j++, i++)
-            to->partitions[j] = (struct kp_offset_commit_request_offset_commit_request_partition){
-                .partition_index = g->offsets[i].partition,
-                .committed_offset = g->offsets[i].offset,
-                .committed_leader_epoch = -1, // the source's epochs mean nothing here
-                .committed_metadata = g->offsets[i].metadata};
-    }
-}
-
-static void take_commit(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_offset_commit_response *in = response;
-    for (int32_t i = 0; i < in->topics_count; i++)
-        for (int32_t j = 0; j < in->topics[i].partitions_count; j++)
-            if (take_commit_error(t, data, in->topics[i].partitions[j].error_code))
-                return;
-}
-
-static void build_share_commit(struct sync_task *t, void *data, void *request, int16_t version,
-                               struct arena *arena)
-{
-    const struct group *g = data;
-    struct kp_alter_share_group_offsets_request *out = request;
-    out->group_id = g->id;
-    out->topics = SYNC_ARRAY(arena, out->topics, g->count);
-    for (int32_t i = 0; i < g->count;) {
-        struct kp_alter_share_group_offsets_request_alter_share_group_offsets_request_topic *to =
-            &out->topics[out->topics_count++];
-        to->topic_name = g->offsets[i].topic->name;
-        to->partitions_count = topic_run(g, i);
-        to->partitions = SYNC_ARRAY(arena, to->partitions, to->partitions_count);
-        for (int32_t j = 0; j < to->partitions_count; j++, i++) {
-            to->partitions[j].partition_index = g->offsets[i].partition;
-            to->partitions[j].start_offset = g->offsets[i].offset;
-        }
-    }
-}
-
-static void take_share_commit(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_alter_share_group_offsets_response *in = response;
-    if (take_commit_error(t, data, in->error_code))
-        return;
-    for (int32_t i = 0; i < in->responses_count; i++)
-        for (int32_t j = 0; j < in->responses[i].partitions_count; j++)
-            if (take_commit_error(t, data, in->responses[i].partitions[j].error_code))
-                return;
-}
-
-// ---- the steps of a batch, last first
-
-static void read_batch(struct sync_task *t);
-
-static void commit_batch(struct sync_task *t)
-{
-    static const struct sync_api commit = {.what = "commit offsets here",
-                                           .key = KP_API_OFFSET_COMMIT,
-                                           .version_min = 8,
-                                           .version_max = 9,
-                                           .build = build_commit,
-                                           .take = take_commit};
-    static const struct sync_api share_commit = {.what = "move share groups here",
-                                                 .key = KP_API_ALTER_SHARE_GROUP_OFFSETS,
-                                                 .build = build_share_commit,
-                                                 .take = take_share_commit};
-    const struct group_pass *pass = t->round.pass;
-    for (int32_t i = 0; i < pass->count; i++) {
-        struct group *g = pass->batch[i];
-        int32_t differing = 0;
-        for (int32_t j = 0; j < g->count; j++)
-            if (!g->offsets[j].stored)
-                g->offsets[differing++] = g->offsets[j];
-        g->count = differing;
-        if (g->compared && differing > 0)
-            sync__send(t, t->local, g->coordinator, g->share ? &share_commit : &commit, g);
-    }
-    t->next = read_batch;
-}
-
-static int compare_coordinators(const void *a, const void *b)
-{
-    const struct group *x = *(struct group *const *)a, *y = *(struct group *const *)b;
-    if (x->coordinator != y->coordinator)
-        return x->coordinator < y->coordinator ? -1 : 1;
-    return slice_compare(x->id, y->id);
-}
-
-static void compare_batch(struct sync_task *t)
-{
-    struct group_pass *pass = t->round.pass;
-    qsort((void *)pass->batch, (size_t)pass->count, sizeof(struct group *), compare_coordinators);
-    for (int32_t first = 0, end = 0; first < pass->count; first = end) {
-        while (end < pass->count && pass->batch[end]->coordinator == pass->batch[first]->coordinator)
-            end++;
-        if (pass->batch[first]->coordinator >= 0)
-            send_reading(t, (struct reading){pass->batch + first, end - first, true});
-    }
-    t->next = commit_batch;
-}
-
-static void build_find(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
-{
-    const struct group_pass *pass = t->round.pass;
-    struct kp_find_coordinator_request *out = request;
-    out->coordinator_keys = SYNC_ARRAY(arena, out->coordinator_keys, pass->count);
-    out->coordinator_keys_count = pass->count;
-    for (int32_t i = 0; i < pass->count; i++)
-        out->coordinator_keys[i] = pass->batch[i]->id;
-}
-
-static void take_find(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct group_pass *pass = t->round.pass;
-    const struct kp_find_coordinator_response *in = response;
-    for (int32_t i = 0; i < pass->count && i < in->coordinators_count; i++) {
-        int16_t error = in->coordinators[i].error_code;
-        if (error == KE_NONE)
-            pass->batch[i]->coordinator = in->coordinators[i].node_id;
-        else if (!image_topic_named(t->round.image, SLICE_LIT(TOPIC_CONSUMER_OFFSETS)) &&
-                 !t->asked_for_groups)
-            t->round.failed = true; // this request creates that topic
-        else
-            fail_group(t, pass->batch[i], "find its coordinator here", error);
-    }
-    t->asked_for_groups = true;
-}
-
-static void locate_batch(struct sync_task *t)
-{
-    static const struct sync_api find = {.what = "find the coordinators here",
-                                         .key = KP_API_FIND_COORDINATOR,
-                                         .version_min = 4,
-                                         .version_max = 4,
-                                         .build = build_find,
-                                         .take = take_find};
-    struct group_pass *pass = t->round.pass;
-    int32_t kept = 0;
-    for (int32_t i = 0; i < pass->count; i++) {
-        struct group *g = pass->batch[i];
+    struct offset_snapshot *s = t->round.snapshot;
+    for (int32_t i = 0; i < s->count; i++) {
+        struct synced_group *g = s->batch[i];
         if (g->count == 0)
             continue;
         qsort(g->offsets, (size_t)g->count, sizeof *g->offsets, compare_offsets);
-        pass->batch[kept++] = g;
+        g->offsets = arena_dup(&s->arena, g->offsets, (size_t)g->count * sizeof *g->offsets);
     }
-    pass->count = kept;
-    if (kept > 0)
-        sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, NULL);
-    t->next = compare_batch;
-}
-
-static void read_batch(struct sync_task *t)
-{
-    struct group_pass *pass = t->round.pass;
-    const struct group *first = pass->listed;
     arena_reset(&t->batch);
-    if (!first) {
-        t->round.lowering_failed |= pass->lowering && t->round.failed;
-        t->round.failed |= pass->failed_before;
-        return;
-    }
-    pass->count = 0;
-    for (; pass->listed && pass->count < BATCH_GROUPS && pass->listed->lister == first->lister &&
-           pass->listed->share == first->share;
-         pass->listed = pass->listed->next)
-        pass->batch[pass->count++] = pass->listed;
-    send_reading(t, (struct reading){pass->batch, pass->count, false});
-    t->next = locate_batch;
+    const struct synced_group *first = s->rest;
+    for (s->count = 0; s->rest && s->count < SYNC_BATCH_GROUPS && s->rest->lister == first->lister &&
+                       s->rest->share == first->share;
+         s->rest = s->rest->next)
+        s->batch[s->count++] = s->rest;
+    if (s->count > 0)
+        send_reading(t, (struct reading){s->batch, s->count, false});
+    t->next = s->count > 0 ? read_batch : s->then;
 }
-
-// ---- the pass
 
 static void add_groups(struct sync_task *t, const struct kp_list_groups_response *in, broker_id lister,
                        bool share)
 {
-    struct group_pass *pass = t->round.pass;
-    for (int32_t i = 0; i < in->groups_count && pass->bytes <= LIST_BYTES_MAX; i++) {
+    struct offset_snapshot *s = t->round.snapshot;
+    for (int32_t i = 0; i < in->groups_count && s->arena.used <= SNAPSHOT_BYTES_MAX; i++) {
         struct slice id = in->groups[i].group_id;
-        if (slice_equal_str(in->groups[i].protocol_type, "share") != share ||
-            (!pass->lowering && !sync__matches(t->groups, id)))
+        if (slice_equal_str(in->groups[i].protocol_type, "share") != share)
             continue;
-        struct group g = {.next = pass->listed,
-                          .id = arena_dup_slice(&t->round.arena, id),
-                          .share = share,
-                          .lister = lister,
-                          .coordinator = -1};
-        pass->listed = arena_dup(&t->round.arena, &g, sizeof g);
-        pass->bytes += sizeof g + id.len;
+        if (!s->lowering && !sync__matches(t->groups, id)) {
+            sync_names_add(&s->unmatched, id);
+            continue;
+        }
+        struct synced_group g = {.next = s->groups,
+                                 .id = arena_dup_slice(&s->arena, id),
+                                 .share = share,
+                                 .lister = lister,
+                                 .coordinator = -1};
+        s->groups = s->rest = arena_dup(&s->arena, &g, sizeof g);
     }
 }
 
@@ -490,47 +283,21 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
         sync__fail(t, "cannot list the groups of broker %d: %s", lister, kafka_error_name(in->error_code));
     add_groups(t, in, lister, true);
     add_groups(t, in, lister, false);
-    if (t->round.pass->bytes > LIST_BYTES_MAX)
+    if (t->round.snapshot->arena.used > SNAPSHOT_BYTES_MAX)
         sync__fail(t, "there are too many groups; narrow the setting " MIRROR_GROUPS);
 }
 
-static void start_pass(struct sync_task *t, bool lowering)
+void groups__read(struct sync_task *t, sync_step *then)
 {
     static const struct sync_api list = {
         .what = "list groups", .key = KP_API_LIST_GROUPS, .version_max = 4, .take = take_list};
     struct sync_round *r = &t->round;
-    r->pass = arena_zalloc(&r->arena, sizeof *r->pass);
-    r->pass->lowering = lowering;
-    r->pass->failed_before = r->failed;
-    r->failed = false;
+    bool lowering = r->snapshot->lowering;
+    r->snapshot->then = then;
     for (size_t i = 0; !lowering && i < r->brokers_count; i++)
         sync__send(t, t->source, r->brokers[i], &list, &r->brokers[i]);
     for (const struct image_broker *b = NULL; lowering && (b = image_broker_next(r->image, b));)
         if (!b->fenced)
             sync__send(t, t->local, b->id, &list, arena_dup(&r->arena, &b->id, sizeof b->id));
     t->next = read_batch;
-}
-
-// This comes before the cut, which then records that it is done.
-void sync__lower_groups(struct sync_task *t)
-{
-    const struct sync_round *r = &t->round;
-    for (size_t i = 0; r->waiting && i < r->topics_count; i++)
-        for (int32_t j = 0; r->topics[i]->local.waiting > 0 && j < r->topics[i]->local.partitions; j++)
-            if (sync_partition_has_tail(&r->topics[i]->partitions[j])) {
-                start_pass(t, true);
-                return;
-            }
-}
-
-void sync__copy_groups(struct sync_task *t)
-{
-    const struct sync_round *r = &t->round;
-    if (!r->thorough || !t->groups || t->state == MIRROR_PROMOTED)
-        return;
-    for (size_t i = 0; i < r->topics_count; i++)
-        if (sync__follows(t, r->topics[i])) {
-            start_pass(t, false);
-            return;
-        }
 }

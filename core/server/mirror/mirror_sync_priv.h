@@ -8,9 +8,10 @@
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/errors.h"
 #include "core/server/mirror/cluster_client.h"
+#include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 10
+#define SYNC_STAGES 14
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -36,16 +37,22 @@ struct sync_round {
     struct sync_topic **topics; // sorted by name
     size_t topics_count;
     struct hmap by_name;
-    size_t cursor;           // of a stage that works in batches
-    struct group_pass *pass; // of mirror_sync_groups.c
-    bool thorough;           // also does configs, groups and ACLs
-    bool waiting;            // a partition waits for its cut
-    bool switching;          // the source waits for this mirror's promotion
-    bool mutual;             // a failback of the source would adopt what this mirror creates
-    bool changed;            // topics have changed since `image`, so the next round comes soon
-    bool failed;             // something is not copied that must be
-    bool aborted;            // the remaining stages are skipped
-    bool lowering_failed;    // so no records may be cut off
+    size_t cursor;      // of a stage that works in batches
+    struct hmap copied; // struct sync_row of mirror_sync_copied.c
+    bool knows_copied;  // it has them all, so configs and ACLs can be compared
+    sync_step *after_store;
+    struct sync_names unmatched;          // topics of the source
+    struct offset_snapshot *snapshot;     // that is being read or written
+    struct configured_groups *configured; // of mirror_sync_group_configs.c
+    struct acl_set *acls;                 // of mirror_sync_access.c
+    bool thorough;                        // also does configs, groups and ACLs
+    bool waiting;                         // a partition waits for its cut
+    bool switching;                       // the source waits for this mirror's promotion
+    bool mutual;                          // a failback of the source would adopt what this mirror creates
+    bool changed;                         // topics have changed since `image`, so the next round comes soon
+    bool failed;                          // something is not copied that must be
+    bool aborted;                         // the remaining stages are skipped
+    bool lowering_failed;                 // so no records may be cut off
 };
 
 // Follows one mirror.
@@ -53,7 +60,7 @@ struct sync_task {
     struct list_node link;
     struct broker_loop *home;
     char *name;
-    int64_t version;
+    int64_t mirror_id, version;
     enum mirror_state state;
     struct cluster_client *source, *local;     // NULL while it is paused
     struct pattern *topics, *exclude, *groups; // NULL: none
@@ -72,7 +79,11 @@ struct sync_task {
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;
-    struct acl_set *acls; // of the source, when it last listed them
+    struct sync_problems omitted, omissions[SYNC_STAGES]; // what is not copied, in the same way
+    struct hmap unstored;                                 // rows of mirror_sync_copied.c
+    struct offset_snapshot *offsets, *lowered;            // that waits to be written; of a lowering
+    mono_us offsets_taken;                                // of the last one that was written; 0: none
+    mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;
     bool users_refused;    // by the source, so it is not asked again
@@ -83,6 +94,7 @@ struct sync_task {
 struct sync_api {
     const char *what; // "cannot WHAT: REASON"; NULL if the source need not answer
     int16_t key, version_min, version_max;
+    bool optional; // nothing happens if the source does not serve it
     void (*build)(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena);
     void (*take)(struct sync_task *t, void *data, const void *response, int16_t version);
     void (*fail)(struct sync_task *t, const char *why); // NULL: the round fails
@@ -94,6 +106,8 @@ void sync__forward(struct sync_task *t, const struct sync_api *api, const void *
 // Lists a problem. sync__fail also keeps the round from counting, and so from promoting.
 void sync__note(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 #define sync__fail(t, ...) ((t)->round.failed = true, sync__note((t), __VA_ARGS__))
+// Lists something that the source has and that is not copied, which is no problem.
+void sync__omit(struct sync_task *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 const char *sync__error(struct sync_task *t, int16_t code, struct slice message);
 char *sync__printable(struct slice text); // a bounded copy by mem_alloc
 bool sync__matches(struct pattern *p, struct slice name);
@@ -108,8 +122,9 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
 sync_step sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls, sync__list_users,
     sync__compare_ends;
+sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
-void sync__free_acls(struct sync_task *t);
+void sync__free_offsets(struct sync_task *t);
 void sync__free_users(struct sync_task *t);
 
 #endif

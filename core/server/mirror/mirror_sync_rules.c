@@ -73,63 +73,86 @@ static bool starts_with_any(struct slice name, const char *const *prefixes)
     return false;
 }
 
-static bool is_overridden(const struct mirror *m, struct slice name)
+// Null if the mirror has no such setting.
+static struct slice override_of(const struct mirror *m, struct slice name)
 {
     for (int32_t i = 0; i < m->settings->entries_count; i++)
         if (slice_equal(mirror_config_key(m->settings->entries[i].key), name))
-            return true;
-    return false;
+            return m->settings->entries[i].value;
+    return SLICE_NULL;
 }
 
-static int64_t retention_of(struct slice text)
+static int64_t limit_of(struct slice text)
 {
     int64_t limit;
     return config_read_long(text, &limit) && limit >= 0 ? limit : INT64_MAX;
 }
 
-static bool retains_as_much(const struct config_chain *local, const struct config_key *key,
-                            const struct sync_config *source)
+static struct slice inherited_value(struct config_chain chain, const struct config_key *key,
+                                    struct slice name, struct arena *arena)
 {
-    struct config_answer own;
-    config_resolve(local, key, source->name, &own);
-    return retention_of(own.value) >= retention_of(source->value);
+    struct config_answer answer;
+    chain.resource = (struct config_layer){0};
+    config_resolve(&chain, key, name, &answer);
+    return arena_dup_slice(arena, config_normalize(key, answer.value, arena));
 }
 
-enum sync_change sync_config_change(const struct mirror *m, const struct config_chain *local,
-                                    const struct sync_config *source, struct arena *arena,
-                                    struct slice *value)
+static struct seen_value seen_as(enum seen_kind kind, struct slice text)
 {
-    // Replication, throttles and tiering are each cluster's own.
-    static const char *const never[] = {"min.insync.", "unclean.", "leader.",   "follower.",
-                                        "remote.",     "local.",   "internal.", NULL};
-    // These decide which records exist, so they follow even where the source's topic only inherits them.
-    static const char *const effective[] = {"cleanup.policy",   "retention.",      "delete.retention.ms",
-                                            "min.compaction.",  "max.compaction.", "max.message.bytes",
-                                            "compression.type", "message.",        NULL};
-    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, source->name);
-    if (!key || slice_is_null(source->value) || starts_with_any(source->name, never) ||
-        is_overridden(m, source->name))
-        return SYNC_KEEP;
+    return (struct seen_value){slice_is_null(text) ? SEEN_NONE : kind, text};
+}
 
-    *value = SLICE_NULL;
-    if (source->on_topic || starts_with_any(source->name, effective)) {
-        *value = config_normalize(key, source->value, arena);
-        if (config_check(key, *value, NULL) != 0)
-            return SYNC_INVALID;
-    }
-    if (m->keep && starts_with(source->name, SLICE_LIT("retention.")) && retains_as_much(local, key, source))
-        return SYNC_KEEP;
-    if (!source->on_topic && !slice_is_null(*value)) {
-        struct config_chain inherited = *local;
-        struct config_answer answer;
-        inherited.resource = (struct config_layer){0};
-        config_resolve(&inherited, key, source->name, &answer);
-        if (slice_equal(config_normalize(key, answer.value, arena), *value))
-            *value = SLICE_NULL;
-    }
+struct sync_config_plan sync_config_plan(const struct mirror *m, const struct config_chain *local,
+                                         const struct sync_config *source, int32_t replicas,
+                                         struct arena *arena)
+{
+    static const char *const transient[] = {"leader.", "follower.", "internal.", NULL};
+    static const char *const never[] = {"unclean.", "remote.", "local.", NULL};
+    // These decide which records exist, so they follow even where the source's topic only inherits them.
+    static const char *const effective[] = {"cleanup.policy",      "retention.",
+                                            "delete.retention.ms", "min.compaction.",
+                                            "max.compaction.",     "max.message.bytes",
+                                            "compression.type",    "message.",
+                                            SYNC_MIN_ISR,          NULL};
+    const struct config_key *key = config_find(CONFIG_KIND_TOPIC, source->name);
+    if (slice_is_null(source->value) || starts_with_any(source->name, transient))
+        return (struct sync_config_plan){.change = SYNC_KEEP};
     struct slice own =
         local->resource.get ? local->resource.get(local->resource.data, source->name) : SLICE_NULL;
-    return slice_equal(config_normalize(key, own, arena), *value) ? SYNC_KEEP : SYNC_SET;
+    struct slice override = override_of(m, source->name);
+    if (!key || starts_with_any(source->name, never))
+        return (struct sync_config_plan){
+            .change = slice_is_null(own) && slice_is_null(override) ? SYNC_UNFOLLOWED : SYNC_KEEP};
+
+    bool is_effective = starts_with_any(source->name, effective),
+         is_min_isr = slice_equal_str(source->name, SYNC_MIN_ISR);
+    struct seen_value inherited = seen_as(
+        SEEN_INHERITED, is_effective ? inherited_value(*local, key, source->name, arena) : SLICE_NULL);
+    struct slice value =
+        source->on_topic || is_effective ? config_normalize(key, source->value, arena) : SLICE_NULL;
+    if (is_min_isr && limit_of(value) > replicas)
+        value = slice_str(arena_printf(arena, "%d", replicas > 1 ? replicas : 1));
+    struct sync_config_plan plan = {
+        .change = SYNC_KEEP,
+        .now = {seen_as(source->on_topic ? SEEN_OWN : SEEN_INHERITED, value),
+                slice_is_null(own) ? inherited : seen_as(SEEN_OWN, config_normalize(key, own, arena))},
+        .after = seen_as(SEEN_OWN, value)};
+    bool is_kept = m->keep && starts_with(source->name, SLICE_LIT("retention."));
+    if (!slice_is_null(override)) {
+        plan.now.local = seen_as(SEEN_OVERRIDE, config_normalize(key, override, arena));
+    } else if (!slice_is_null(value) && config_check(key, value, NULL) != 0) {
+        plan.change = SYNC_INVALID;
+    } else if (is_kept && limit_of(plan.now.local.text) >= limit_of(value)) {
+        plan.now.local = seen_as(SEEN_OVERRIDE, plan.now.local.text);
+    } else {
+        // A copy is never less safe than this cluster's other topics.
+        if ((!source->on_topic && slice_equal(inherited.text, value)) ||
+            (is_min_isr && limit_of(value) <= limit_of(inherited.text)))
+            plan.after = inherited;
+        if (plan.after.kind != plan.now.local.kind || !slice_equal(plan.after.text, plan.now.local.text))
+            plan.change = is_kept ? SYNC_RAISE : SYNC_SET;
+    }
+    return plan;
 }
 
 // ---- partitions

@@ -5,6 +5,7 @@
 
 #include "core/config/resolve.h"
 #include "core/metadata/mirrors.h"
+#include "core/server/mirror/mirror_sync_owners.h"
 
 struct sync_partition {
     broker_id source_leader;
@@ -24,6 +25,7 @@ struct sync_topic {
         int32_t partitions; // 0: it has no such topic, or gave an error
         struct uuid id;     // zero if it has no topic ids
         int16_t error;
+        int16_t replicas; // the fewest that a partition has
         bool matches;
         bool mirrors;   // the topic is a copy there, and not promoted
         bool from_here; // it is or was a copy of the local topic
@@ -37,6 +39,7 @@ struct sync_topic {
         int32_t waiting;       // partitions
     } local;
     struct sync_partition *partitions; // local.partitions of them if it is ours
+    struct slice seen;                 // its configs, to remember once they are copied; null: as before
 };
 
 enum sync_action {
@@ -57,12 +60,24 @@ struct sync_config {
     struct slice name, value;
     bool on_topic; // not inherited from the broker
 };
-enum sync_change { SYNC_KEEP, SYNC_SET, SYNC_INVALID };
-// With SYNC_SET, the topic's own value must become *value, which is null to delete it. `local` is the topic's
-// chain here.
-enum sync_change sync_config_change(const struct mirror *m, const struct config_chain *local,
-                                    const struct sync_config *source, struct arena *arena,
-                                    struct slice *value);
+#define SYNC_MIN_ISR "min.insync.replicas"
+
+enum sync_change {
+    SYNC_KEEP,       // it agrees, or a setting of the mirror decides
+    SYNC_UNFOLLOWED, // it is each cluster's own, or unknown here
+    SYNC_SET,        // unless the local value is newer
+    SYNC_RAISE,      // in any case: the copy would lose what `keep` has promised
+    SYNC_INVALID,
+};
+struct sync_config_plan {
+    enum sync_change change;
+    struct seen_config now;
+    struct seen_value after; // the local value once it follows
+};
+// `local` is the topic's chain here, where it has `replicas`. The texts are in the arena.
+struct sync_config_plan sync_config_plan(const struct mirror *m, const struct config_chain *local,
+                                         const struct sync_config *source, int32_t replicas,
+                                         struct arena *arena);
 
 // The highest offset that a group may be given in this partition; -1 if its offsets are left alone.
 log_offset sync_offset_limit(const struct sync_partition *p);

@@ -9,12 +9,10 @@
 #include "core/protocol/gen/metadata_request.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
-#include "core/server/partition/image_configs.h"
 
 #define SOURCE_BROKERS_MAX 1000
-#define BATCH_TOPICS 250           // of one DescribeConfigs and one commit
-#define BATCH_PARTITIONS 4000      // that one commit creates or adopts, unless one topic has more to adopt
-#define CONFIG_VALUE_BYTES_MAX 256 // those that follow are numbers and words
+#define BATCH_TOPICS 250      // of one DescribeConfigs and one commit
+#define BATCH_PARTITIONS 4000 // that one commit creates or adopts, unless one topic has more to adopt
 
 typedef struct kp_metadata_response_metadata_response_topic listed_topic;
 typedef struct kp_describe_configs_response_describe_configs_result described_topic;
@@ -84,8 +82,10 @@ static void add_source_topic(struct sync_task *t, const listed_topic *in)
     struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
     if (!topic) {
         if (t->state == MIRROR_PROMOTED || !sync__matches(t->topics, in->name) ||
-            sync__matches(t->exclude, in->name))
+            sync__matches(t->exclude, in->name)) {
+            sync_names_add(&t->round.unmatched, in->name);
             return;
+        }
         topic = add_topic(t, in->name);
         topic->source.matches = true;
     }
@@ -96,6 +96,9 @@ static void add_source_topic(struct sync_task *t, const listed_topic *in)
         struct sync_partition *p = sync__partition(topic, in->partitions[i].partition_index);
         if (p)
             p->source_leader = in->partitions[i].leader_id;
+        int32_t replicas = in->partitions[i].replica_nodes_count; // more during a move
+        if (replicas <= IMAGE_REPLICAS_MAX && (i == 0 || replicas < topic->source.replicas))
+            topic->source.replicas = (int16_t)replicas;
     }
 }
 
@@ -181,6 +184,7 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
             asked->partitions == topic->local.partitions && !asked->adopt && asked->cuts_count == 0;
         if (in->results[i].error_code == KE_NONE) {
             t->round.changed |= !only_configs;
+            sync__configs_copied(t, topic);
             continue;
         }
         t->round.failed |= !only_configs;
@@ -205,38 +209,6 @@ struct topic_batch {
     struct kp_commit_mirror_request_topic topics[BATCH_TOPICS]; // what each would commit
     int32_t count;
 };
-
-static void add_configs(struct sync_task *t, const described_topic *in,
-                        struct kp_commit_mirror_request_topic *out)
-{
-    const struct broker_settings *own = &t->home->broker->settings;
-    struct config_chain local =
-        image_configs(t->round.image, own->config, own->id, CONFIG_RESOURCE_TOPIC, out->name);
-    int32_t room = (int32_t)config_key_count(CONFIG_KIND_TOPIC);
-    struct arena scratch;
-    arena_init(&scratch);
-    for (int32_t i = 0; i < in->configs_count && out->configs_count < room; i++) {
-        struct sync_config c = {in->configs[i].name, in->configs[i].value,
-                                in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
-        struct slice value;
-        if (c.value.len > CONFIG_VALUE_BYTES_MAX)
-            continue;
-        arena_reset(&scratch);
-        enum sync_change change = sync_config_change(&t->round.mirror, &local, &c, &scratch, &value);
-        if (change == SYNC_INVALID)
-            sync__note(t,
-                       "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
-                       " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
-                       SLICE_ARG(out->name), SLICE_ARG(c.name), SLICE_ARG(c.value), SLICE_ARG(c.name));
-        if (change != SYNC_SET)
-            continue;
-        if (out->configs_count == 0)
-            out->configs = SYNC_ARRAY(&t->batch, out->configs, room);
-        out->configs[out->configs_count++] = (struct kp_commit_mirror_request_config){
-            .name = arena_dup_slice(&t->batch, c.name), .value = arena_dup_slice(&t->batch, value)};
-    }
-    arena_fini(&scratch);
-}
 
 static void build_configs(struct sync_task *t, void *data, void *request, int16_t version,
                           struct arena *arena)
@@ -283,7 +255,7 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
     struct kp_commit_mirror_request commit = {.topics = batch->topics};
     for (int32_t i = 0; i < batch->count; i++) {
         struct kp_commit_mirror_request_topic change = batch->topics[i];
-        const struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
+        struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
         const described_topic *d = find_described(response, i, change.name);
         if (!d || d->error_code != KE_NONE) {
             sync__fail(t, "topic " SLICE_FMT ": cannot read its configs at the source: %s",
@@ -292,11 +264,13 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
             if (!topic->local.ours)
                 continue;
         } else {
-            add_configs(t, d, &change);
+            sync__compare_configs(t, topic, d, &change);
         }
         if (change.partitions > topic->local.partitions || change.configs_count > 0 ||
             lacks_own_config(t, change.name))
             commit.topics[commit.topics_count++] = change;
+        else
+            sync__configs_copied(t, topic);
     }
     if (commit.topics_count > 0)
         sync__commit(t, &commit);
@@ -358,6 +332,7 @@ static void copy_batch(struct sync_task *t)
             .name = topic->name,
             .source_topic_id = action == SYNC_FOLLOW ? topic->local.source_id : topic->source.id,
             .partitions = topic->local.partitions + more,
+            .replicas = topic->source.replicas,
             .adopt = action == SYNC_ADOPT};
     }
     if (copied->count > 0)

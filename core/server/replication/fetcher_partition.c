@@ -6,6 +6,8 @@
 #include "core/base/mem.h"
 #include "core/config/server_config.h"
 #include "core/metadata/image.h"
+#include "core/metadata/mirrors.h"
+#include "core/replica/mirror_rules.h"
 #include "core/server/broker/data_plane.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/replicas/replica_manager.h"
@@ -97,10 +99,9 @@ static void delay(struct followed *e, uint32_t ms)
 
 // A first failure is not logged: it is ordinary while a topic is being deleted. On a full disk it is followed
 // by a fetch at once, which tells the leader not to wait for this replica.
-void followed__retry(struct followed *e, const char *reason)
+static void retry(struct followed *e, const char *reason, bool disk_full)
 {
-    struct log_dir *dir = atomic_load(&e->partition->dir);
-    e->disk_full = e->accepted && dir != NULL && log_dir_is_full(dir);
+    e->disk_full = e->accepted && disk_full;
     uint32_t backoff_ms = (uint32_t)e->fetcher->broker->config->replica_fetch_backoff_ms;
     if (e->failures < UINT8_MAX)
         e->failures++;
@@ -110,6 +111,12 @@ void followed__retry(struct followed *e, const char *reason)
         delay(e, 0);
     else
         delay(e, e->accepted ? backoff_ms : follower_backoff_ms(e->failures, backoff_ms));
+}
+
+void followed__retry(struct followed *e, const char *reason)
+{
+    struct log_dir *dir = atomic_load(&e->partition->dir);
+    retry(e, reason, dir != NULL && log_dir_is_full(dir));
 }
 
 static void realign(struct followed *e)
@@ -227,10 +234,38 @@ static void change_log(struct followed *e, const struct follower_action *a, stru
     }
 }
 
+// A mirror's copy leaves part of each disk to the other topics.
+static bool is_copy_without_room(const struct followed *e, size_t bytes)
+{
+    const struct image *image = e->fetcher->home->image;
+    struct mirrored_topic origin;
+    if (bytes == 0 || mirror_count(image) == 0 || !mirrored_topic_of(image, e->key.topic_id, &origin) ||
+        origin.promoted)
+        return false;
+    struct log_dir *dir = atomic_load(&e->partition->dir);
+    uint64_t free_bytes, total;
+    return dir != NULL && !log_dir_is_offline(dir) && log_dir_space(dir, &free_bytes, &total) == 0 &&
+           free_bytes < bytes + (uint64_t)mirror_bytes_left_free(total, true);
+}
+
+// The leader's log start is still taken over, since it may make room.
+static void refuse_records(struct followed *e, const struct follower_action *a, struct errmsg *why)
+{
+    struct follower_action offsets = *a;
+    uint8_t failures = e->failures;
+    offsets.records.len = 0;
+    change_log(e, &offsets, why);
+    e->failures = failures;
+    if (e->state == FOLLOWED_FETCHING)
+        retry(e, "the disk is nearly full, and the partition is a mirror's copy", true);
+}
+
 void followed__act(struct followed *e, const struct follower_action *a, struct errmsg *why)
 {
     switch (a->step) {
     case FOLLOWER_APPEND:
+        (is_copy_without_room(e, a->records.len) ? refuse_records : change_log)(e, a, why);
+        break;
     case FOLLOWER_RESTART:
     case FOLLOWER_TRUNCATE:
         change_log(e, a, why);

@@ -154,21 +154,26 @@ def test_no_deleted_key_or_aborted_record_returns_after_a_purge_that_the_mirror_
     assert 'purged' in row['reason'] and row['end_offset'] == end
     assert 'aborted' not in west.values('purge')
 
-    west.admin('topics', 'delete', 'purge')
+    west.admin('mirror', 'recopy', 'purge', 'purge')
     west.wait_partition('purge', 'purge', state='copying', end_offset=east.offset('purge'))
     assert set(west.values('purge')) == {'x', 'committed'}
 
 
-def test_a_source_whose_start_has_passed_the_copy_stops_it(east, west):
-    east.create_topic('passed', [[1]])
-    east.write('passed', b'a')
-    west.mirror('passed', east)
-    wait_equal(east, west, 'passed')
+def test_a_range_that_the_source_has_deleted_is_skipped_and_counted_unless_the_mirror_keeps(east, west):
+    for name, options in ('passed', ()), ('kept', ('--keep',)):
+        east.create_topic(name, [[1]])
+        east.write(name, b'a')
+        west.mirror(name, east, *options)
+        wait_equal(east, west, name)
     with east.cut_off(), wire.Client(east[1].port) as client:
-        east.write('passed', b'b', b'c', b'd')
-        assert client.delete_records('passed', 3) == (3, wire.NONE)
-    assert 'has deleted records' in west.wait_partition('passed', 'passed', state='stopped')['reason']
-    assert west.values('passed') == ['a']
+        for name in 'passed', 'kept':
+            east.write(name, b'b', b'c', b'd')
+            assert client.delete_records(name, 3) == (3, wire.NONE)
+    west.wait_partition('passed', 'passed', state='copying', start_offset=3, end_offset=4, skipped_records=2)
+    assert west.values('passed') == ['d']
+    monitoring.until('the metric', lambda: monitoring.Metrics(west[1]).values('kraft_mirror_skipped_records', mirror='passed', topic='passed') == [2])
+    assert 'has deleted records' in west.wait_partition('kept', 'kept', state='stopped', lag_records=3, skipped_records=0)['reason']
+    assert west.values('kept') == ['a']
 
 
 @pytest.mark.extended

@@ -259,8 +259,7 @@ const struct admin_verb mirror_verbs[] = {
       .refuses_repeats = true,
       .purpose = "end a pause, cancel a planned promotion, or retry stopped partitions",
       .options = name_options,
-      .details = "A partition stops again if the cause is still there. To copy its topic anew, save the "
-                 "records that the source lacks, and delete the copy.",
+      .details = "A partition stops again if the cause is still there; 'mirror recopy' copies it anew.",
       .example = "kraft-admin mirror resume dr"},
      resume_mirror},
     {{.name = "mirror delete",

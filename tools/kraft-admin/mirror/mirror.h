@@ -50,6 +50,8 @@ static inline bool mirror_is(const mirror_report *m, enum mirror_state state)
 // ---- mirror_status.c
 
 json_t *mirror_number(int64_t number); // null if negative
+json_t *mirror_not_copied(const mirror_report *m);
+void mirror_print_not_copied(const json_t *outcome); // that list, which it has under the key not_copied
 // Adds the problems of all mirrors to the list. Returns their summaries, or NULL if there are none.
 json_t *mirror_check_health(struct admin *a, struct problems *list);
 

@@ -38,6 +38,7 @@ static json_t *with_sum(json_t *row, const struct mirror_sum *sum)
                        (json_int_t)sum->stopped, "lag_records",
                        mirror_number(sum->unmeasured ? -1 : sum->lag_records), "lag_ms",
                        (json_int_t)sum->lag_ms, "copied_bytes", (json_int_t)sum->copied_bytes));
+    json_object_set_new(row, "skipped_records", json_integer(sum->skipped_records));
     return row;
 }
 
@@ -53,13 +54,14 @@ static json_t *summary_json(const mirror_report *m)
 
 static json_t *partition_json(struct slice topic, const mirror_partition_report *p)
 {
-    return json_pack("{s:o, s:i, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "topic",
+    return json_pack("{s:o, s:i, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "topic",
                      admin_text(topic), "partition", p->partition_index, "leader", p->leader_id, "state",
                      admin_text(p->state), "reason", admin_text(p->reason), "start_offset",
                      mirror_number(p->log_start), "end_offset", mirror_number(p->high_watermark),
                      "source_end_offset", mirror_number(p->source_end), "lag_records",
                      mirror_number(p->lag_records), "lag_ms", mirror_number(p->lag_ms), "fork_offset",
-                     mirror_number(p->fork_offset), "cut_offset", mirror_number(p->cut_offset));
+                     mirror_number(p->fork_offset), "cut_offset", mirror_number(p->cut_offset),
+                     "skipped_records", (json_int_t)p->skipped_records);
 }
 
 // The state that most deserves attention.
@@ -71,6 +73,27 @@ static struct slice topic_state(const mirror_topic_report *t)
             if (slice_equal_str(t->partitions[i].state, order[k]))
                 return t->partitions[i].state;
     return t->partitions_count > 0 ? t->partitions[0].state : SLICE_NULL;
+}
+
+json_t *mirror_not_copied(const mirror_report *m)
+{
+    json_t *lines = json_array();
+    for (int32_t i = 0; i < m->not_copied_count; i++)
+        json_array_append_new(lines, admin_text(m->not_copied[i]));
+    return lines;
+}
+
+void mirror_print_not_copied(const json_t *outcome)
+{
+    static const struct view view = {.line = "  {what}"};
+    json_t *line;
+    for (size_t i = 0; (line = field_at(outcome, "not_copied", i)); i++) {
+        json_t *row = json_pack("{s:O}", "what", line);
+        if (i == 0)
+            puts("\nnot copied:");
+        view_print(&view, row, stdout);
+        json_decref(row);
+    }
 }
 
 static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *only_topic)
@@ -93,6 +116,8 @@ static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *
         for (int32_t i = 0; i < t->partitions_count; i++)
             json_array_append_new(partitions, partition_json(t->name, &t->partitions[i]));
     }
+    json_object_set_new(out, "offsets_age_ms", mirror_number(m->offsets_age_ms));
+    json_object_set_new(out, "not_copied", mirror_not_copied(m));
     admin_sort(topics, "topic");
     admin_sort(partitions, "topic");
     json_object_update_new(out, json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "source_cluster_id",
@@ -122,10 +147,12 @@ static void print_mirror(json_t *mirror, bool of_topic)
 {
     static const struct view head = {.line = "mirror {mirror}: {state}", .pairs = "settings"},
                              users = {.line = "\nusers of the source to create here: {missing_users}"};
-    static const struct view topics = {
-        .empty = "It has no topics yet.",
-        .columns = {
-            {"TOPIC", "{topic}"}, {"PARTITIONS", "{partition_count}"}, {"STATE", "{state}"}, LAG_COLUMNS}};
+    static const struct view topics = {.empty = "It has no topics yet.",
+                                       .columns = {{"TOPIC", "{topic}"},
+                                                   {"PARTITIONS", "{partition_count}"},
+                                                   {"STATE", "{state}"},
+                                                   LAG_COLUMNS,
+                                                   {"SKIPPED", "{skipped_records}"}}};
     static const struct view partitions = {.columns = {{"PARTITION", "{partition}"},
                                                        {"LEADER", "{leader|-}"},
                                                        {"STATE", "{state}"},
@@ -133,6 +160,7 @@ static void print_mirror(json_t *mirror, bool of_topic)
                                                        {"END", "{end_offset|-}"},
                                                        {"SOURCE-END", "{source_end_offset|-}"},
                                                        LAG_COLUMNS,
+                                                       {"SKIPPED", "{skipped_records}"},
                                                        {"FORK", "{fork_offset|-}"},
                                                        {"REASON", "{reason|-}"}}};
     view_print(&head, mirror, stdout);
@@ -140,6 +168,8 @@ static void print_mirror(json_t *mirror, bool of_topic)
     print_rows(of_topic ? &partitions : &topics, json_object_get(mirror, of_topic ? "partitions" : "topics"));
     if (field_at(mirror, "missing_users", 0))
         view_print(&users, mirror, stdout);
+    if (!of_topic)
+        mirror_print_not_copied(mirror);
 }
 
 static int show(struct admin *a, json_t *mirrors, bool single, bool of_topic)
@@ -211,7 +241,8 @@ const struct admin_verb mirror_status_verbs[] = {
       .options = options,
       .details =
           "LAG counts the offsets that the source was ahead when it last answered. TIME-LAG is the time "
-          "since the copy last had everything. Exits with 1 if a mirror has a problem.",
+          "since the copy last had everything. SKIPPED counts those that the source deleted before they were "
+          "copied. Exits with 1 if a mirror has a problem.",
       .example = "kraft-admin mirror status\nkraft-admin mirror status dr orders"},
      mirror_status},
     {.run = NULL},

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+// What mirrors have last seen of other clusters, so that they can tell who has changed something since.
+//
+// A row is private state in the section copied/KIND/NAME, under the key "CLUSTER" or "CLUSTER PART". It
+// outlives its mirror, because the other cluster reads it after a reversal. A topic's rows go with the topic.
+// The files core/server/mirror/mirror_sync_*.c give the values their meaning.
+#ifndef KRAFT_METADATA_COPIED_H
+#define KRAFT_METADATA_COPIED_H
+
+#include "core/metadata/image.h"
+
+struct record_list;
+
+#define COPIED_TEXT_BYTES_MAX 30000 // of a name, part or value
+#define COPIED_TOPIC_SECTION_BYTES 280
+
+enum copied_kind { COPIED_TOPIC, COPIED_GROUP, COPIED_ACL, COPIED_KINDS };
+
+struct copied_row {
+    enum copied_kind kind;
+    struct slice name;
+    struct slice part; // a share group that reads the topic; else empty
+    int64_t version;   // above those that either cluster had for this row before
+    struct slice value;
+};
+
+// Visits the rows about a cluster, whose slices point into the image. Costs all configs.
+void copied_each(const struct image *image, struct slice cluster,
+                 void (*visit)(const struct copied_row *row, void *data), void *data);
+// Adds the record unless the image has a newer row. A null value deletes the row.
+void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
+                  const struct copied_row *row);
+struct slice copied_topic_section(struct slice topic, char out[COPIED_TOPIC_SECTION_BYTES]);
+
+// ---- what the source had deleted before a partition could copy it: the key "skipped" of its section
+
+struct copied_skips {
+    int64_t offsets; // in all ranges
+    log_offset end;  // of the last range; 0 none
+};
+struct copied_skips copied_skips_of(const struct image *image, struct uuid topic, partition_id index);
+// With the range [from, end). What is counted already does not count again.
+struct copied_skips copied_skips_with(struct copied_skips known, log_offset from, log_offset end);
+void copied_skips_write(struct record_list *records, struct uuid topic, partition_id index,
+                        struct copied_skips skips);
+
+#endif

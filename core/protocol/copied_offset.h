@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// The tagged fields that say who owns a group's offset in a mirrored topic. kraft_tags.h has the conventions.
+#ifndef KRAFT_PROTOCOL_COPIED_OFFSET_H
+#define KRAFT_PROTOCOL_COPIED_OFFSET_H
+
+#include "core/protocol/kraft_tags.h"
+
+struct offset_origin {
+    log_offset copied; // the source's offset when a mirror last wrote this one; -1 none
+    bool on_copy;      // a client has committed it since, while the topic was a read-only copy
+};
+#define OFFSET_ORIGIN_NONE ((struct offset_origin){.copied = -1})
+
+// Per partition of an OffsetCommitValue, of a mirror's OffsetCommit, and of the response for a group that
+// OffsetFetch names with KP_TAG_MIRROR. The writer leaves OFFSET_ORIGIN_NONE out, and the reader returns it.
+#define KP_TAG_OFFSET_ORIGIN 10031
+void kp_tag_add_offset_origin(struct kp_unknown_tags *tags, struct offset_origin origin, struct arena *arena);
+struct offset_origin kp_tag_get_offset_origin(const struct kp_unknown_tags *tags);
+
+// Per partition of that OffsetFetch response: milliseconds since the commit. The reader's default is 0.
+#define KP_TAG_COMMIT_AGE 10032
+void kp_tag_add_commit_age(struct kp_unknown_tags *tags, int64_t ms, struct arena *arena);
+int64_t kp_tag_get_commit_age(const struct kp_unknown_tags *tags);
+
+// Per partition of a mirror's OffsetCommit: it gets UNSTABLE_OFFSET_COMMIT unless this offset is stored, or
+// none for -1. The reader returns false for any other commit.
+#define KP_TAG_REPLACED_OFFSET 10033
+void kp_tag_add_replaced_offset(struct kp_unknown_tags *tags, log_offset offset, struct arena *arena);
+bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *offset);
+
+#endif

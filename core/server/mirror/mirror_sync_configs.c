@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides which configs of a copy change. Its row is "ERA " and the configs as last seen
+// (mirror_sync_owners.h).
+#include "core/protocol/gen/describe_configs_response.h"
+#include "core/server/mirror/mirror_sync_priv.h"
+#include "core/server/partition/image_configs.h"
+
+#define CONFIG_VALUE_BYTES_MAX 256 // those that follow are numbers and words
+#define NO_PART SLICE_LIT("")
+
+// What was last seen of a topic.
+struct last_look {
+    struct slice configs; // null: nothing
+    bool swapped;
+    bool void_locally; // the topic has been writable here since, and that was undone
+};
+
+static struct last_look last_look_at(struct sync_task *t, const struct sync_topic *topic)
+{
+    const struct sync_row *row = topic->local.ours ? sync__row(t, COPIED_TOPIC, topic->name, NO_PART) : NULL;
+    if (!row)
+        return (struct last_look){0};
+    struct last_look last = {.configs = row->newest.value, .swapped = row->swapped};
+    last.void_locally = sync_take_number(&last.configs) != sync__era(t, topic) && !row->swapped;
+    return last;
+}
+
+static bool gives_way(const struct last_look *last, struct slice name, struct seen_config now)
+{
+    if (slice_is_null(last->configs)) // 0.3.0 has copied it, and left this one config to each cluster
+        return now.local.kind != SEEN_OWN || !slice_equal_str(name, SYNC_MIN_ISR);
+    struct seen_config before = sync_seen_find(last->configs, last->swapped, name);
+    if (last->void_locally && !slice_equal(now.local.text, before.local.text))
+        return true;
+    return sync_config_gives_way(now, before, last->swapped);
+}
+
+static int32_t replicas_here(const struct sync_task *t, const struct sync_topic *topic)
+{
+    const struct image_partition *p = image_partition(t->round.image, topic->local.id, 0);
+    if (p)
+        return p->replicas_count - p->adding_count;
+    if (t->round.mirror.replication_factor > 0)
+        return t->round.mirror.replication_factor;
+    int32_t brokers = image_broker_count(t->round.image);
+    return brokers < topic->source.replicas ? brokers : topic->source.replicas;
+}
+
+static const char *text_of(struct seen_value v, struct arena *arena)
+{
+    return v.kind == SEEN_NONE ? "the default" : arena_printf(arena, SLICE_FMT, SLICE_ARG(v.text));
+}
+
+// Returns whether it must be written.
+static bool judge(struct sync_task *t, const struct sync_topic *topic, const struct last_look *last,
+                  const struct sync_config *c, const struct sync_config_plan *plan, struct arena *arena)
+{
+    if (plan->change == SYNC_RAISE || (plan->change == SYNC_SET && gives_way(last, c->name, plan->now)))
+        return true;
+    if (plan->change == SYNC_INVALID)
+        sync__note(t,
+                   "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT
+                   " is not valid here; give the mirror a setting " MIRROR_CONFIG_PREFIX SLICE_FMT,
+                   SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value), SLICE_ARG(c->name));
+    else if (plan->change == SYNC_UNFOLLOWED && c->on_topic)
+        sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT "=" SLICE_FMT ", which each cluster sets for itself",
+                   SLICE_ARG(topic->name), SLICE_ARG(c->name), SLICE_ARG(c->value));
+    else if (plan->change == SYNC_SET && !slice_equal(plan->now.source.text, plan->now.local.text))
+        sync__omit(t, "topic " SLICE_FMT ": " SLICE_FMT " is %s at the source, but was set to %s here",
+                   SLICE_ARG(topic->name), SLICE_ARG(c->name), text_of(plan->now.source, arena),
+                   text_of(plan->now.local, arena));
+    return false;
+}
+
+void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
+                           const struct kp_describe_configs_response_describe_configs_result *in,
+                           struct kp_commit_mirror_request_topic *out)
+{
+    if (topic->local.ours && !t->round.knows_copied)
+        return;
+    const struct broker_settings *own = &t->home->broker->settings;
+    struct config_chain local =
+        image_configs(t->round.image, own->config, own->id, CONFIG_RESOURCE_TOPIC, out->name);
+    struct last_look last = last_look_at(t, topic);
+    int32_t room = (int32_t)config_key_count(CONFIG_KIND_TOPIC), replicas = replicas_here(t, topic);
+    if (replicas < topic->source.replicas)
+        sync__omit(t, "topic " SLICE_FMT ": its replication factor is %d at the source, and %d here",
+                   SLICE_ARG(topic->name), topic->source.replicas, replicas);
+    struct strbuf seen = {0};
+    struct arena scratch;
+    arena_init(&scratch);
+    strbuf_printf(&seen, "%lld ", (long long)sync__era(t, topic));
+    for (int32_t i = 0;
+         i < in->configs_count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX; i++) {
+        struct sync_config c = {in->configs[i].name, in->configs[i].value,
+                                in->configs[i].config_source == CONFIG_SOURCE_TOPIC};
+        if (c.value.len > CONFIG_VALUE_BYTES_MAX)
+            continue;
+        arena_reset(&scratch);
+        struct sync_config_plan plan = sync_config_plan(&t->round.mirror, &local, &c, replicas, &scratch);
+        if (judge(t, topic, &last, &c, &plan, &scratch)) {
+            if (out->configs_count == 0)
+                out->configs = SYNC_ARRAY(&t->batch, out->configs, room);
+            out->configs[out->configs_count++] = (struct kp_commit_mirror_request_config){
+                .name = arena_dup_slice(&t->batch, c.name),
+                .value =
+                    plan.after.kind == SEEN_OWN ? arena_dup_slice(&t->batch, plan.after.text) : SLICE_NULL};
+            plan.now.local = plan.after;
+        }
+        sync_seen_add(&seen, c.name, plan.now);
+    }
+    const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, NO_PART);
+    if (!row || row->swapped || !slice_equal(row->own, strbuf_slice(&seen)))
+        topic->seen = arena_dup_slice(&t->round.arena, strbuf_slice(&seen));
+    strbuf_fini(&seen);
+    arena_fini(&scratch);
+}
+
+void sync__configs_copied(struct sync_task *t, const struct sync_topic *topic)
+{
+    if (!slice_is_null(topic->seen))
+        sync__remember(t, COPIED_TOPIC, topic->name, NO_PART, topic->seen);
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the stages of a round remember (core/metadata/copied.h), and what they say that they leave out.
+#ifndef KRAFT_SERVER_MIRROR_SYNC_COPIED_H
+#define KRAFT_SERVER_MIRROR_SYNC_COPIED_H
+
+#include "core/base/arena.h"
+#include "core/metadata/copied.h"
+
+#define SYNC_NAMES_BYTES 280
+#define SYNC_REFUSED_US 30000000 // before a source that has denied an optional request is asked again
+
+struct sync_task;
+struct sync_topic;
+struct kp_commit_mirror_request_topic;
+struct kp_describe_configs_response_describe_configs_result;
+
+// A row as both clusters have it.
+struct sync_row {
+    struct copied_row newest;
+    bool swapped;             // that is the source's, to which this cluster is the source
+    struct slice own, theirs; // the two values; null if there is none
+};
+
+// NULL if neither cluster has it. Only in a round that `knows_copied`.
+const struct sync_row *sync__row(struct sync_task *t, enum copied_kind kind, struct slice name,
+                                 struct slice part);
+// Sets this cluster's row, or deletes it for a null value. It counts at once, and is stored with the next
+// step that stores.
+void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
+                    struct slice value);
+// Stores what was remembered, as far as that is possible now, and goes on with `then`, which may be NULL.
+void sync__store_then(struct sync_task *t, void (*then)(struct sync_task *t));
+void sync__forget_unstored(struct sync_task *t);
+// Rises whenever a failback or the end of a drill makes the topic a copy again.
+int64_t sync__era(const struct sync_task *t, const struct sync_topic *topic);
+
+// As many names as fit a line. Start with zeros.
+struct sync_names {
+    char text[SYNC_NAMES_BYTES];
+    size_t count, shown;
+};
+void sync_names_add(struct sync_names *names, struct slice name);
+const char *sync_names_text(const struct sync_names *names, struct arena *arena); // "a, b and 3 more"
+
+// ---- mirror_sync_configs.c
+// Adds the configs that must change to `out`.
+void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
+                           const struct kp_describe_configs_response_describe_configs_result *in,
+                           struct kp_commit_mirror_request_topic *out);
+void sync__configs_copied(struct sync_task *t, const struct sync_topic *topic); // those changes are made
+
+#endif

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// Whose value counts, where a config or a group's offset differs from the source's. Pure decisions.
+//
+// Clocks of two clusters cannot be compared. So each side's value is compared with what it was when the
+// mirror last looked, and a local value gives way only to one that has changed later.
+#ifndef KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
+#define KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
+
+#include "core/base/strbuf.h"
+#include "core/protocol/copied_offset.h"
+
+// ---- offsets
+
+#define SYNC_READER_QUIET_MS 10000 // until then, whoever has committed on a copy may still be reading it
+
+struct sync_offset {
+    log_offset offset; // -1 none
+    struct offset_origin origin;
+    int64_t age_ms; // of a commit on a copy
+};
+// `log_end` is the copy's. `reversed`: the source was a copy of this topic before.
+bool sync_offset_gives_way(const struct sync_offset *local, const struct sync_offset *source,
+                           log_offset log_end, bool reversed);
+
+// ---- configs
+
+enum seen_kind {
+    SEEN_NONE,      // it has no value that would be copied
+    SEEN_INHERITED, // from the brokers
+    SEEN_OWN,
+    SEEN_OVERRIDE, // a setting of the mirror decides
+};
+struct seen_value {
+    enum seen_kind kind;
+    struct slice text; // null for SEEN_NONE
+};
+struct seen_config {
+    struct seen_value source, local;
+};
+
+// Whether the local value is replaced. If both have changed, it stays unless `source_first` is set.
+bool sync_config_gives_way(struct seen_config now, struct seen_config before, bool source_first);
+
+// The configs of one topic or group are stored as one text. `swapped`: the other cluster has written it.
+void sync_seen_add(struct strbuf *text, struct slice name, struct seen_config seen);
+bool sync_seen_next(struct slice *text, bool swapped, struct slice *name, struct seen_config *out);
+struct seen_config sync_seen_find(struct slice text, bool swapped, struct slice name); // both none if absent
+
+// Takes a number and the space behind it off a stored text; -1 if there is none.
+int64_t sync_take_number(struct slice *text);
+
+#endif

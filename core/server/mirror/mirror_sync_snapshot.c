@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: Apache-2.0
+// Copies the offsets of a source's groups, and lowers those of local groups before a failback's cut.
+//
+// A group's offset vouches for records in other partitions: what a job has written for the input that it has
+// consumed. So a round reads the offsets of all groups, then the ends of all partitions, and holds that
+// snapshot until the copies have reached those ends. The next one is taken when it has been written.
+//
+// - A stopped partition is not waited for. The groups are listed as ahead of it.
+// - While topics are being promoted, only they count, and they wait for a snapshot that is written at once.
+#include "core/server/mirror/mirror_sync_groups.h"
+
+#include <stdio.h>
+#include "core/base/mem.h"
+#include "core/protocol/gen/list_offsets_request.h"
+#include "core/protocol/gen/list_offsets_response.h"
+
+#define LATEST (-1)        // the timestamp that asks for the high watermark
+#define PATIENT_US 5000000 // a snapshot that waits for longer is listed
+
+static void free_snapshot(struct offset_snapshot **s)
+{
+    if (!*s)
+        return;
+    hmap_fini(&(*s)->topics);
+    arena_fini(&(*s)->arena);
+    mem_free(*s);
+    *s = NULL;
+}
+
+void sync__free_offsets(struct sync_task *t)
+{
+    free_snapshot(&t->offsets);
+    free_snapshot(&t->lowered);
+}
+
+static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
+                     const struct sync_topic *topic)
+{
+    if (s->lowering)
+        return topic->local.ours;
+    return sync__follows(t, topic);
+}
+
+static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
+{
+    struct sync_round *r = &t->round;
+    struct offset_snapshot *s = r->snapshot = mem_alloc(sizeof *s);
+    *s = (struct offset_snapshot){.lowering = lowering, .taken = r->started};
+    arena_init(&s->arena);
+    hmap_init_for_peers(&s->topics, HMAP_SLICE);
+    for (size_t i = 0; i < r->topics_count; i++) {
+        if (!concerns(t, s, r->topics[i]))
+            continue;
+        struct snapshot_topic *topic = arena_alloc(&s->arena, sizeof *topic);
+        *topic = (struct snapshot_topic){.name = arena_dup_slice(&s->arena, r->topics[i]->name),
+                                         .id = r->topics[i]->local.id,
+                                         .partitions = r->topics[i]->local.partitions,
+                                         .now = r->topics[i]};
+        topic->ends = SYNC_ARRAY(&s->arena, topic->ends, topic->partitions);
+        for (int32_t j = 0; j < topic->partitions; j++)
+            topic->ends[j] = -1;
+        (void)hmap_put(&s->topics, topic->name, topic);
+    }
+    return s;
+}
+
+// size_t at = 0; while ((topic = next_topic(s, &at)) != NULL) ...; only those that it still concerns.
+static struct snapshot_topic *next_topic(const struct offset_snapshot *s, size_t *at)
+{
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->topics, at));)
+        if (((struct snapshot_topic *)slot->value)->now)
+            return slot->value;
+    return NULL;
+}
+
+static void take_up(struct sync_task *t, struct offset_snapshot *s)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&s->topics, &at));) {
+        struct snapshot_topic *topic = slot->value;
+        struct sync_topic *now = hmap_get(&t->round.by_name, topic->name);
+        topic->now = now && uuid_equal(now->local.id, topic->id) && concerns(t, s, now) ? now : NULL;
+    }
+    t->round.snapshot = s;
+}
+
+// ---- the ends
+
+static bool is_stopped(const struct sync_partition *p)
+{
+    return slice_equal_str(p->state, "stopped");
+}
+
+static bool is_awaited(const struct snapshot_topic *topic, int32_t index)
+{
+    const struct sync_partition *p = &topic->now->partitions[index];
+    return !is_stopped(p) && (topic->ends[index] < 0 || p->high_watermark < topic->ends[index]);
+}
+
+// The name of a partition that has not reached its end; NULL if there is none.
+static const char *first_awaited(struct sync_task *t)
+{
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));)
+        for (int32_t i = 0; i < topic->partitions; i++)
+            if (is_awaited(topic, i))
+                return arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(topic->name), i);
+    return NULL;
+}
+
+static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    struct kp_list_offsets_request *out = request;
+    out->replica_id = -1;
+    out->topics = SYNC_ARRAY(arena, out->topics, hmap_count(&t->offsets->topics));
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
+        struct kp_list_offsets_request_list_offsets_topic to = {.name = topic->name};
+        for (int32_t i = 0; i < topic->partitions; i++) {
+            if (topic->now->partitions[i].source_leader != *(const broker_id *)data || !is_awaited(topic, i))
+                continue;
+            if (to.partitions_count == 0)
+                to.partitions = SYNC_ARRAY(arena, to.partitions, topic->partitions - i);
+            to.partitions[to.partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){
+                .partition_index = i, .current_leader_epoch = -1, .timestamp = LATEST};
+        }
+        if (to.partitions_count > 0)
+            out->topics[out->topics_count++] = to;
+    }
+}
+
+// A later end will do for one that is not known, and a lower one means that the source has lost records.
+static void take_ends(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_list_offsets_response *in = response;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        const struct snapshot_topic *topic = hmap_get(&t->offsets->topics, in->topics[i].name);
+        for (int32_t j = 0; topic && j < in->topics[i].partitions_count; j++) {
+            const struct kp_list_offsets_response_list_offsets_partition_response *from =
+                &in->topics[i].partitions[j];
+            if (from->error_code != KE_NONE || from->offset < 0 || from->partition_index < 0 ||
+                from->partition_index >= topic->partitions)
+                continue;
+            log_offset *end = &topic->ends[from->partition_index];
+            *end = *end < 0 || from->offset < *end ? from->offset : *end;
+        }
+    }
+}
+
+// ---- the steps, last first
+
+static void list_omissions(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    const struct offset_snapshot *s = t->offsets;
+    struct sync_names stopped = {0}, groups = {0};
+    if (s->unmatched.count > 0)
+        sync__omit(t, "groups that do not match: %s", sync_names_text(&s->unmatched, &t->round.arena));
+    for (size_t i = 0; i < r->topics_count; i++)
+        for (int32_t j = 0; r->topics[i]->local.ours && j < r->topics[i]->local.partitions; j++)
+            if (is_stopped(&r->topics[i]->partitions[j]) && stopped.count++ == 0)
+                (void)snprintf(stopped.text, sizeof stopped.text, SLICE_FMT "-%d",
+                               SLICE_ARG(r->topics[i]->name), j);
+    for (const struct synced_group *g = s->groups; g; g = g->next)
+        if (g->count > 0)
+            sync_names_add(&groups, g->id);
+    if (groups.count == 0)
+        return;
+    const char *names = sync_names_text(&groups, &t->round.arena), *awaited = first_awaited(t);
+    if (stopped.count > 0)
+        sync__omit(t,
+                   "what groups have written to %s since it stopped, although their offsets are copied: %s",
+                   stopped.text, names);
+    if (awaited && r->started - s->taken >= PATIENT_US)
+        sync__omit(t, "the newest offsets of these groups, until %s has caught up with them: %s", awaited,
+                   names);
+}
+
+static void written(struct sync_task *t)
+{
+    t->offsets_taken = t->offsets->taken;
+    free_snapshot(&t->offsets);
+}
+
+static void write_if_reached(struct sync_task *t)
+{
+    bool reached = !first_awaited(t);
+    list_omissions(t);
+    t->round.failed |= t->state == MIRROR_DRAINING && (!reached || t->offsets->taken != t->round.started);
+    if (reached)
+        offsets__write(t, written);
+}
+
+static bool has_offsets(const struct offset_snapshot *s)
+{
+    const struct synced_group *g = s->groups;
+    while (g && g->count == 0)
+        g = g->next;
+    return g != NULL;
+}
+
+static void read_ends(struct sync_task *t)
+{
+    static const struct sync_api api = {.what = "read the source's end offsets",
+                                        .key = KP_API_LIST_OFFSETS,
+                                        .version_min = 2,
+                                        .version_max = 7,
+                                        .build = build_ends,
+                                        .take = take_ends};
+    if (!has_offsets(t->offsets)) {
+        list_omissions(t);
+        written(t);
+        return;
+    }
+    for (size_t i = 0; i < t->round.brokers_count; i++)
+        sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
+    t->next = write_if_reached;
+}
+
+static void take_snapshot(struct sync_task *t)
+{
+    if (t->offsets)
+        written(t);
+    if (t->round.changed) // the round does not know all copies
+        return;
+    t->offsets = new_snapshot(t, false);
+    if (hmap_count(&t->offsets->topics) > 0)
+        groups__read(t, read_ends);
+    else
+        free_snapshot(&t->offsets);
+}
+
+void sync__copy_groups(struct sync_task *t)
+{
+    if (!t->round.thorough || t->state == MIRROR_PROMOTED)
+        return;
+    if (!t->groups) {
+        sync__omit(t, "groups, since the setting " MIRROR_GROUPS " is empty");
+        return;
+    }
+    if (!t->offsets) {
+        take_snapshot(t);
+        return;
+    }
+    take_up(t, t->offsets);
+    if (first_awaited(t))
+        read_ends(t);
+    else
+        offsets__write(t, take_snapshot);
+}
+
+// ---- lowering
+
+static void lowered(struct sync_task *t)
+{
+    t->round.lowering_failed |= t->round.failed;
+    t->round.failed |= t->lowered->failed_before;
+    free_snapshot(&t->lowered);
+}
+
+static void lower(struct sync_task *t)
+{
+    offsets__write(t, lowered);
+}
+
+static bool has_tail(const struct sync_round *r)
+{
+    for (size_t i = 0; r->waiting && i < r->topics_count; i++)
+        for (int32_t j = 0; r->topics[i]->local.waiting > 0 && j < r->topics[i]->local.partitions; j++)
+            if (sync_partition_has_tail(&r->topics[i]->partitions[j]))
+                return true;
+    return false;
+}
+
+// This comes before the cut, which then records that it is done.
+void sync__lower_groups(struct sync_task *t)
+{
+    if (!has_tail(&t->round))
+        return;
+    t->lowered = new_snapshot(t, true);
+    t->lowered->failed_before = t->round.failed;
+    t->round.failed = false;
+    groups__read(t, lower);
+}

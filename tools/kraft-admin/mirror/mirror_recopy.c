@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin mirror recopy: sets the records of partitions aside, and copies them anew.
+#include "core/config/check.h"
+#include "core/protocol/gen/recopy_mirror_request.h"
+#include "core/protocol/gen/recopy_mirror_response.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/inventory.h"
+
+static const mirror_topic_report *find_topic(const mirror_report *m, struct slice name)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (slice_equal(t->name, name))
+            return t;
+    return NULL;
+}
+
+// Those that are named, or else the stopped ones.
+static int choose(struct admin *a, const mirror_topic_report *t, struct kp_recopy_mirror_request *out)
+{
+    bool *named = arena_zalloc(&a->arena, (size_t)t->partitions_count + 1);
+    int next = 0;
+    for (const char *text; (text = args_each(&a->args, "partition", &next));) {
+        int64_t index;
+        if (!config_read_long(slice_str(text), &index))
+            return admin_usage(a, "--partition takes a number");
+        if (index < 0 || index >= t->partitions_count)
+            return admin_refused(a, "topic " SLICE_FMT " has no partition %s", SLICE_ARG(t->name), text);
+        named[index] = true;
+    }
+    out->partitions = arena_alloc(&a->arena, (size_t)t->partitions_count * sizeof *out->partitions + 1);
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        if (args_flag(&a->args, "partition") ? named[i] : slice_equal_str(t->partitions[i].state, "stopped"))
+            out->partitions[out->partitions_count++] = i;
+    if (out->partitions_count == 0)
+        return admin_refused(a, "no partition of " SLICE_FMT " has stopped; name one with --partition",
+                             SLICE_ARG(t->name));
+    return ADMIN_OK;
+}
+
+// A copy that its source cannot replace is worth more where it is.
+static int check_source(struct admin *a, const mirror_topic_report *t,
+                        const struct kp_recopy_mirror_request *q)
+{
+    for (int32_t i = 0; i < q->partitions_count; i++) {
+        const mirror_partition_report *p = &t->partitions[q->partitions[i]];
+        if (p->reason.len >= strlen(MIRROR_RECREATED) &&
+            memcmp(p->reason.data, MIRROR_RECREATED, strlen(MIRROR_RECREATED)) == 0)
+            return admin_refused(
+                a,
+                "nothing was changed: the source has another topic of that name now. Save the "
+                "records of this one, and run 'kraft-admin topics delete " SLICE_FMT
+                "' here; the new topic is then copied",
+                SLICE_ARG(t->name));
+        if (slice_equal_str(p->state, "retrying") && !args_flag(&a->args, "force"))
+            return admin_refused(a,
+                                 "nothing was changed: " SLICE_FMT "-%d cannot be copied now: " SLICE_FMT
+                                 ". Give --force to empty it all the same",
+                                 SLICE_ARG(t->name), p->partition_index, SLICE_ARG(p->reason));
+    }
+    return ADMIN_OK;
+}
+
+struct recopy {
+    const struct kp_recopy_mirror_request *request;
+    const mirror_topic_report *before;
+};
+
+// A leader that has not heard of the change still reports its old log.
+static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+{
+    const struct recopy *r = data;
+    const mirror_topic_report *t = find_topic(m, r->before->name);
+    *hopeless = !t || t->partitions_count < r->before->partitions_count;
+    for (int32_t i = 0; !*hopeless && i < r->request->partitions_count; i++) {
+        const mirror_partition_report *p = &t->partitions[r->request->partitions[i]];
+        bool is_new = p->cut_epoch > r->before->partitions[p->partition_index].cut_epoch;
+        if (is_new && slice_equal_str(p->state, "copying"))
+            continue;
+        *hopeless = is_new && slice_equal_str(p->state, "stopped");
+        return arena_printf(&a->arena, SLICE_FMT "-%d is " SLICE_FMT "%s" SLICE_FMT, SLICE_ARG(t->name),
+                            p->partition_index, SLICE_ARG(p->state), p->reason.len > 0 ? ": " : "",
+                            SLICE_ARG(p->reason));
+    }
+    return *hopeless ? "the topic was deleted" : NULL;
+}
+
+static int recopy(struct admin *a)
+{
+    static const struct view view = {
+        .line = "copying {topic} anew: partition {partitions}; 'kraft-admin log-dirs' lists the old records"};
+    const char *name = admin_need(a, "mirror"), *topic = name ? admin_need(a, "topic") : NULL;
+    const mirror_report *m;
+    int64_t limit_ms;
+    if (!topic || !mirror_wait_limit(a, &limit_ms))
+        return ADMIN_USAGE;
+    int status = mirror_survey_one(a, name, &m);
+    if (status != ADMIN_OK)
+        return status;
+    const mirror_topic_report *t = find_topic(m, slice_str(topic));
+    if (!t)
+        return admin_refused(a, "mirror %s has no topic %s", name, topic);
+    struct kp_recopy_mirror_request q = {.name = m->name, .topic_id = t->topic_id};
+    struct kp_recopy_mirror_response r;
+    if ((status = choose(a, t, &q)) != ADMIN_OK || (status = check_source(a, t, &q)) != ADMIN_OK)
+        return status;
+    if (!admin_confirm(a, "partition %s of %s will hold only what has been copied again.",
+                       admin_numbers(a, q.partitions, q.partitions_count), topic))
+        return admin_refused(a, "nothing was changed");
+    if ((status = admin_call_controller(a, KP_API_RECOPY_MIRROR, &q, &r)) != ADMIN_OK)
+        return status;
+    if (r.error_code != KE_NONE)
+        return admin_refusal(a,
+                             r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : t->name,
+                             r.error_code, r.error_message);
+    if (mirror_wait(a, name, limit_ms, until_copying, &(struct recopy){&q, t}) != ADMIN_OK)
+        return admin_refused(a, "the new copy is ordered, but %s", a->said.text);
+    json_t *partitions = json_array();
+    for (int32_t i = 0; i < q.partitions_count; i++)
+        json_array_append_new(partitions, json_integer(q.partitions[i]));
+    return admin_print(a,
+                       json_pack("{s:o, s:o, s:o, s:s}", "mirror", admin_text(m->name), "topic",
+                                 admin_text(t->name), "partitions", partitions, "outcome", "recopying"),
+                       &view);
+}
+
+static const struct args_option options[] = {
+    MIRROR_NAME_OPTION,
+    {"topic", "NAME", "the topic (required)"},
+    {"partition", "N", "the partition (default: the stopped ones); repeatable"},
+    {"force", NULL, "also if the partition cannot be copied now"},
+    MIRROR_WAIT_OPTION,
+    ADMIN_YES_OPTION,
+    {0}};
+
+const struct admin_verb mirror_recopy_verbs[] = {
+    {{.name = "mirror recopy",
+      .positional = "MIRROR TOPIC",
+      .purpose = "copy a partition anew, such as one that has stopped",
+      .options = options,
+      .details =
+          "Its records move to cutoff files, which take their room until you remove them. The copy then "
+          "begins at the source's log start. The topic's other partitions go on.",
+      .example = "kraft-admin mirror recopy dr orders -p 3"},
+     recopy},
+    {.run = NULL},
+};
