@@ -12,9 +12,10 @@
 const char *aside_reason_name(enum aside_reason reason)
 {
     static const char *const names[ASIDE_REASONS] = {
-        [ASIDE_REPLACED] = "replaced", [ASIDE_UNCONFIRMED] = "unconfirmed", [ASIDE_COMMITTED] = "committed",
-        [ASIDE_RECOVERY] = "recovery", [ASIDE_DAMAGED] = "damaged",         [ASIDE_FOUND] = "found",
-        [ASIDE_STRAY] = "stray",
+        [ASIDE_REPLACED] = "replaced",   [ASIDE_UNCONFIRMED] = "unconfirmed",
+        [ASIDE_COMMITTED] = "committed", [ASIDE_RECOVERY] = "recovery",
+        [ASIDE_DAMAGED] = "damaged",     [ASIDE_FOUND] = "found",
+        [ASIDE_TAIL] = "tail",           [ASIDE_STRAY] = "stray",
     };
     return names[reason];
 }
@@ -42,6 +43,14 @@ static bool is_recovery_suffix(const char *at)
     return take_text(&at, "cutoff") && (!take_text(&at, ".") || take_number(&at, &copy)) && *at == '\0';
 }
 
+static bool take_fork(const char **at, struct cutoff_name *out)
+{
+    if (out->reason != ASIDE_COMMITTED || !take_text(at, "-fork-"))
+        return true;
+    out->reason = ASIDE_TAIL;
+    return take_number(at, &out->fork);
+}
+
 bool cutoff_name_parse(const char *text, struct cutoff_name *out)
 {
     const char *at = text;
@@ -52,7 +61,8 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
     for (enum aside_reason reason = 0; aside_reason_is_evictable(reason); reason++) {
         if (take_text(&at, aside_reason_name(reason))) {
             out->reason = reason;
-            return take_text(&at, "-") && take_number(&at, &out->time) && strcmp(at, ".cutoff") == 0;
+            return take_text(&at, "-") && take_number(&at, &out->time) && take_fork(&at, out) &&
+                   strcmp(at, ".cutoff") == 0;
         }
     }
     if (take_text(&at, "damaged."))
@@ -64,6 +74,10 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
 
 void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES])
 {
-    (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.%s-%lld.cutoff", (long long)name->offset,
-                   aside_reason_name(name->reason), (long long)name->time);
+    if (name->reason == ASIDE_TAIL)
+        (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.committed-%lld-fork-%lld.cutoff",
+                       (long long)name->offset, (long long)name->time, (long long)name->fork);
+    else
+        (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.%s-%lld.cutoff", (long long)name->offset,
+                       aside_reason_name(name->reason), (long long)name->time);
 }

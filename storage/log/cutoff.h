@@ -5,6 +5,7 @@
 //   OFFSET.damaged.cutoff[.N]                given up (storage/repair/log_give_up.h); the same
 //   BASE.found.cutoff[.N]                    found in the place of an open segment (log_presence.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
+//   OFFSET.committed-TIME-fork-N.cutoff      the tail that a failback has cut at N; removed only on request
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
 #ifndef KRAFT_STORAGE_CUTOFF_H
@@ -12,7 +13,7 @@
 
 #include "core/base/types.h"
 
-#define CUTOFF_NAME_BYTES 64 // of the longest name, with its NUL
+#define CUTOFF_NAME_BYTES 96 // of the longest name, with its NUL
 
 // Why data was set aside. When space is short, the first three go in this order.
 enum aside_reason {
@@ -23,6 +24,7 @@ enum aside_reason {
     ASIDE_RECOVERY,    // recovery found a torn or damaged batch
     ASIDE_DAMAGED,     // an operator has given the range up
     ASIDE_FOUND,       // somebody has put the file in the place of an open segment
+    ASIDE_TAIL,        // the promoted cluster lacks these records
     ASIDE_STRAY,       // a whole partition directory that the metadata does not assign to this broker
     ASIDE_REASONS
 };
@@ -35,11 +37,12 @@ static inline bool aside_reason_is_evictable(enum aside_reason reason)
 struct cutoff_name {
     log_offset offset;        // no batch of the file begins below it
     enum aside_reason reason; // not ASIDE_STRAY
-    time_ms time;             // when it was cut off; -1 unless it is evictable
+    time_ms time;             // when it was cut off; -1 unless it is evictable or a tail
+    log_offset fork;          // of a tail: below it, only the transactions that were open there belong to it
 };
 // False: `text` is not exactly the name of a cutoff file.
 bool cutoff_name_parse(const char *text, struct cutoff_name *out);
-// For the evictable reasons.
+// For the evictable reasons and tails.
 void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES]);
 
 #endif

@@ -12,7 +12,8 @@
 static int free_path(const struct plog_keep *k, log_offset offset, char path[LAYOUT_PATH_BYTES])
 {
     struct vfs *fs = log_dir_fs(k->dir);
-    struct cutoff_name name = {.offset = offset, .reason = k->reason, .time = k->now > 0 ? k->now : 0};
+    struct cutoff_name name = {
+        .offset = offset, .reason = k->reason, .time = k->now > 0 ? k->now : 0, .fork = k->fork};
     for (int i = 0; i < NAME_TRIES_MAX; i++, name.time++) {
         char text[CUTOFF_NAME_BYTES];
         struct vfs_stat st;
@@ -26,20 +27,60 @@ static int free_path(const struct plog_keep *k, log_offset offset, char path[LAY
     return ERR_EXISTS;
 }
 
-// The part of the segment that stays in the log is not copied.
-static int find_tail(struct partition_log *log, struct plog_keep *k, unsigned i, struct errmsg *msg)
+// Of segment `i`, from the batch that holds `offset`.
+static int add_part(struct partition_log *log, struct plog_keep *k, unsigned i, log_offset offset,
+                    struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
+    struct plog_kept_part *part = &k->parts[k->parts_count];
     struct plog_found found;
-    int rc = plog__find(log, i, k->offset, &found, msg);
+    int rc = plog__find(log, i, offset, &found, msg);
     if (rc == 0)
-        rc = plog__open(log, s, &k->tail.file, msg);
+        rc = plog__open(log, s, &part->range.file, msg);
     if (rc)
         return rc;
-    k->tail.pos = found.pos;
-    k->tail_offset = found.base;
-    k->tail.len = (size_t)(s->size - k->tail.pos);
+    part->range.pos = found.pos;
+    part->range.len = (size_t)(s->size - found.pos);
+    part->offset = found.base;
+    k->parts_count++;
+    k->parts_bytes += part->range.len;
     return 0;
+}
+
+// Damage that hides the producers must not keep the rest from being saved.
+static int find_tail_start(struct partition_log *log, log_offset fork, log_offset *from, struct errmsg *msg)
+{
+    *from = fork;
+    if (log->no_producers || fork <= plog__load(&log->start))
+        return 0;
+    struct producer_states *states = producer_states_new();
+    int rc = plog__producers_at(log, fork, states, msg);
+    log_offset open = rc == 0 ? producer_states_first_open(states) : -1;
+    producer_states_free(states);
+    if (open >= 0 && open < fork)
+        *from = open;
+    return rc == ERR_CORRUPT ? 0 : rc;
+}
+
+// Sets *first to the first segment that is renamed. A log that survives the cut keeps its first one.
+static int add_tail_parts(struct partition_log *log, struct plog_keep *k, unsigned *first, struct errmsg *msg)
+{
+    struct log_loaded *l = log->loaded;
+    log_offset from;
+    int rc = find_tail_start(log, k->fork, &from, msg);
+    *first = plog__segment_index(log, k->fork);
+    bool stays = *first == 0 && !k->restart && plog__survives_cut(log, k->offset);
+    if (stays || k->fork > l->segments[*first]->base)
+        ++*first;
+    k->copied_below = *first < l->count ? l->segments[*first]->base : INT64_MAX;
+    for (unsigned i = plog__segment_index(log, from); i < *first && rc == 0; i++)
+        rc = add_part(log, k, i, from > l->segments[i]->base ? from : l->segments[i]->base, msg);
+    return rc;
+}
+
+static log_offset kept_from(const struct plog_keep *k)
+{
+    return k->reason == ASIDE_TAIL ? k->fork : k->offset;
 }
 
 int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errmsg *msg)
@@ -52,14 +93,15 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     k->generation = l->generation;
     k->end = plog__load(&log->end);
     plog__dir(log, k->path);
-    if (l->count == 0 || (k->offset >= k->end && !k->whole))
+    if (l->count == 0 || (kept_from(k) >= k->end && !k->whole))
         return 0;
     unsigned first = k->whole ? 0 : plog__segment_index(log, k->offset);
-    if (!k->restart && plog__survives_cut(log, k->offset) &&
-        (k->offset > l->segments[first]->base || first == 0)) {
-        rc = find_tail(log, k, first, msg);
-        first++;
-    }
+    k->parts = mem_calloc(l->count, sizeof *k->parts);
+    if (k->reason == ASIDE_TAIL)
+        rc = add_tail_parts(log, k, &first, msg);
+    else if (!k->restart && plog__survives_cut(log, k->offset) &&
+             (k->offset > l->segments[first]->base || first == 0))
+        rc = add_part(log, k, first++, k->offset, msg); // what stays in the log is not copied
     k->unsynced = mem_calloc(l->count, sizeof(struct vfs_file *));
     for (unsigned i = first; i < l->count && rc == 0; i++) {
         if (l->segments[i]->synced >= l->segments[i]->size)
@@ -70,13 +112,29 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
     return rc;
 }
 
-static int copy_tail(struct plog_keep *k)
+static int try_copy(struct plog_keep *k, const struct plog_kept_part *part)
 {
     char path[LAYOUT_PATH_BYTES];
     bool zeros;
-    int rc = log_dir__has_room(k->dir, k->tail.len) ? free_path(k, k->tail_offset, path) : ERR_NOSPACE;
-    return rc ? rc
-              : log_salvage_copy(k->tail.file, k->tail.pos, k->tail.pos + k->tail.len, k->path, path, &zeros);
+    const struct plog_range *r = &part->range;
+    int rc = log_dir__has_room(k->dir, r->len) ? free_path(k, part->offset, path) : ERR_NOSPACE;
+    return rc ? rc : log_salvage_copy(r->file, r->pos, r->pos + r->len, k->path, path, &zeros);
+}
+
+static int copy_part(struct plog_keep *k, const struct plog_kept_part *part)
+{
+    size_t len = part->range.len;
+    int rc = len > 0 ? try_copy(k, part) : 0;
+    if (rc == ERR_NOSPACE && log_aside_make_room(k->dir, len, k->reason, &k->dropped_bytes))
+        rc = try_copy(k, part);
+    k->kept_bytes += rc == 0 ? len : 0;
+    k->dropped_bytes += rc == ERR_NOSPACE && !k->needs_room ? len : 0;
+    return rc;
+}
+
+static bool goes_on(const struct plog_keep *k, int rc)
+{
+    return rc == 0 || (rc == ERR_NOSPACE && !k->needs_room);
 }
 
 int plog_keep_run(struct plog_keep *k, struct errmsg *msg)
@@ -85,14 +143,14 @@ int plog_keep_run(struct plog_keep *k, struct errmsg *msg)
     int rc = fs->ops->sync_dir(fs, log_dir_path(k->dir)); // the partition's directory may be new
     for (unsigned i = 0; i < k->unsynced_count && rc == 0; i++)
         rc = plog__sync(k->unsynced[i]);
-    if ((rc == 0 || rc == ERR_NOSPACE) && k->tail.len > 0) {
-        rc = copy_tail(k);
-        if (rc == ERR_NOSPACE && log_aside_make_room(k->dir, k->tail.len, k->reason, &k->dropped_bytes))
-            rc = copy_tail(k);
-        k->kept_bytes += rc == 0 ? k->tail.len : 0;
-        k->dropped_bytes += rc == ERR_NOSPACE ? k->tail.len : 0;
-    }
-    if (rc == 0 || rc == ERR_NOSPACE)
+    uint64_t bytes = k->parts_bytes;
+    // Else each attempt would leave another copy of the first parts.
+    if (rc == 0 && k->needs_room && bytes > 0 && !log_dir__has_room(k->dir, bytes) &&
+        !log_aside_make_room(k->dir, bytes, k->reason, &k->dropped_bytes))
+        rc = ERR_NOSPACE;
+    for (unsigned i = 0; i < k->parts_count && goes_on(k, rc); i++)
+        rc = copy_part(k, &k->parts[i]);
+    if (goes_on(k, rc))
         return 0;
     if (rc == ERR_IO)
         log_dir_offline(k->dir, "cannot keep the truncated records of %s: %s", k->path, err_text(rc));
@@ -110,7 +168,7 @@ int plog_keep_cut(struct partition_log *log, struct plog_keep *k, struct errmsg 
 
 int plog__keep_segment(struct plog_keep *k, const struct segment *s, log_offset end, struct errmsg *msg)
 {
-    if (s->size == 0 || (end <= k->offset && !k->whole))
+    if (s->size == 0 || (end <= kept_from(k) && !k->whole) || s->base < k->copied_below)
         return 0;
     struct vfs *fs = log_dir_fs(k->dir);
     char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
@@ -119,8 +177,8 @@ int plog__keep_segment(struct plog_keep *k, const struct segment *s, log_offset 
     if (rc == 0)
         rc = fs->ops->rename(fs, from, to);
     k->kept_bytes += rc == 0 ? s->size : 0;
-    k->dropped_bytes += rc == ERR_NOSPACE ? s->size : 0;
-    if (rc == 0 || rc == ERR_NOSPACE || rc == ERR_NOTFOUND)
+    k->dropped_bytes += rc == ERR_NOSPACE && !k->needs_room ? s->size : 0;
+    if (goes_on(k, rc) || rc == ERR_NOTFOUND)
         return 0;
     return err_set(msg, rc, "cannot set %s aside: %s", from, err_text(rc));
 }
@@ -130,5 +188,7 @@ void plog_keep_fini(struct plog_keep *k)
     for (unsigned i = 0; i < k->unsynced_count; i++)
         vfs_file_unref(k->unsynced[i]);
     mem_free(k->unsynced);
-    plog_range_release(&k->tail);
+    for (unsigned i = 0; i < k->parts_count; i++)
+        plog_range_release(&k->parts[i].range);
+    mem_free(k->parts);
 }

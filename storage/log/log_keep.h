@@ -5,6 +5,9 @@
 // owner's lock. Everything is on disk before the log changes. What finds no space is dropped and counted,
 // because a full disk must not stop a follower.
 //
+// The tail of a failback (ASIDE_TAIL) begins at its fork, wherever the log is cut. If transactions were open
+// there, the batches from the first of them on are copied too.
+//
 //   plog_keep_begin   with the lock
 //   plog_keep_run     without it; slow
 //   plog_keep_cut     with the lock, unless the log has changed since `begin`
@@ -16,21 +19,30 @@
 #include "storage/log/cutoff.h"
 #include "storage/log/log.h"
 
+struct plog_kept_part {
+    struct plog_range range; // no file: nothing
+    log_offset offset;       // of its first batch
+};
+
 struct plog_keep {
-    enum aside_reason reason; // in: an evictable one
+    enum aside_reason reason; // in: an evictable one, or ASIDE_TAIL
+    log_offset fork;          // in: of a tail
+    bool needs_room;          // in: ERR_NOSPACE instead of dropping anything
     time_ms now;              // in: wall clock
     log_offset offset;        // in: where the log is cut
     bool restart;             // in: empty the log and let it begin at `offset`; lower segments are not kept
     bool whole;               // in: with `restart`, they are
     uint64_t kept_bytes;      // out: now in cutoff files
     uint64_t dropped_bytes;   // out: not kept for lack of space
+    uint64_t parts_bytes;     // out: that had to be copied
 
     struct log_dir *dir;          // of the log
     char path[LAYOUT_PATH_BYTES]; // the partition's directory
     uint64_t generation;          // of the log at `begin`
     log_offset end;               // of the log at `begin`
-    struct plog_range tail;       // to be copied; no file: nothing
-    log_offset tail_offset;       // of its first batch
+    struct plog_kept_part *parts; // to be copied, each of one segment
+    unsigned parts_count;         // of them
+    log_offset copied_below;      // of a tail: the segments that begin below it are not renamed
     struct vfs_file **unsynced;   // segments to be renamed that are not on disk yet; counted handles
     unsigned unsynced_count;      // of them
 };

@@ -151,13 +151,13 @@ static uint64_t free_bytes(struct replica_aside *a, struct log_dir *dir, struct 
     return freed + log_aside_evict(dir, list, shortage - freed, ASIDE_COMMITTED);
 }
 
-// Strays do not count: one of them would leave no room for anything else.
+// Strays and tails do not count: one of them would leave no room for anything else.
 static void evict(struct replica_manager *m, unsigned index, struct aside_list *list)
 {
     struct log_dir *dir = m->dirs[index].dir;
     uint64_t held = 0, limit = replica_aside_limit(m, index), shortage = shortage_of(dir);
     for (size_t i = 0; i < list->count; i++)
-        held += list->items[i].reason == ASIDE_STRAY ? 0 : list->items[i].bytes;
+        held += list->items[i].reason >= ASIDE_TAIL ? 0 : list->items[i].bytes;
     uint64_t excess = held > limit ? held - limit : 0;
     m->env->aside_dropped += (int64_t)free_bytes(m->aside, dir, list, excess, shortage);
     for (const struct aside_item *item = list->items; item < list->items + list->count; item++)

@@ -92,7 +92,7 @@ static void a_cut_at_any_offset_keeps_exactly_the_records_behind_it(void **state
         assert_int_equal(cut(log, &keep), 0);
         assert_int_equal(plog_end_offset(log), offset);
         assert_int_equal(keep.kept_bytes, before - plog_size(log));
-        assert_true(keep.tail.len < before / 3); // whole segments are renamed
+        assert_true(keep.parts_bytes < before / 3); // whole segments are renamed
         assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(offset, RECORDS));
         store_fill(&s, log, 2, 1);
         assert_int_equal(store_verify(log), offset + 2);
@@ -164,7 +164,7 @@ static void a_full_disk_evicts_older_files_or_else_drops_the_copy(void **state)
         assert_int_equal(cut(log, &keep), 0);
         assert_int_equal(plog_end_offset(log), 15);
         assert_false(log_dir_is_offline(s.dir));
-        assert_int_equal(keep.dropped_bytes, reason == ASIDE_COMMITTED ? 1000 : keep.tail.len);
+        assert_int_equal(keep.dropped_bytes, reason == ASIDE_COMMITTED ? 1000 : keep.parts_bytes);
         assert_int_equal(durable_offsets(&s, ".cutoff"),
                          offsets(reason == ASIDE_COMMITTED ? 15 : 20, RECORDS));
         plog_drop(log);

@@ -257,11 +257,12 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
     struct impact_cutoffs c = {.limit = d->limit_bytes, .held = d->bytes, .evictable = d->bytes};
     for (int32_t i = 0; i < d->items_count; i++) {
         int64_t bytes = d->items[i].bytes;
-        bool stray = slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_STRAY));
+        bool uncounted = slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_STRAY)) ||
+                         slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_TAIL));
         if (bytes < 0 || bytes > c.evictable)
             continue;
-        c.held -= stray ? bytes : 0;
-        bool stays = stray || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ||
+        c.held -= uncounted ? bytes : 0;
+        bool stays = uncounted || slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOVERY)) ||
                      slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_FOUND)) ||
                      slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_DAMAGED));
         c.evictable -= stays ? bytes : 0;
@@ -529,6 +530,7 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
     for (int32_t b = 0; b < s.metadata.brokers_count; b++) {
         found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_COMMITTED);
         found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_DAMAGED);
+        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_TAIL);
     }
     survey_end(&s);
     return found;
