@@ -101,13 +101,6 @@ kraft_admin = executable('kraft-admin', admin_sources,
                  impact_dep, replica_dep, schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 
-kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
-  include_directories: root_inc,
-  implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, schema_registry_dep, monitor_dep, server_dep, base_dep],
-  install: true)
-
 kraft_format = executable('kraft-format',
   files('kraft-format/adopt.c', 'kraft-format/adopt_directories.c',
         'kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/new_quorum.c', 'kraft-format/records.c', 'kraft-format/run.c',
@@ -116,6 +109,15 @@ kraft_format = executable('kraft-format',
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, migration_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
+  install: true)
+
+kraft_server = executable('kraft-server',
+  files('kraft-server/dev.c', 'kraft-server/dev_data.c', 'kraft-server/dev_nodes.c',
+        'kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
+  objects: kraft_format.extract_objects('kraft-format/files.c', 'kraft-format/records.c', 'kraft-format/run.c'), # for --dev
+  include_directories: root_inc,
+  implicit_include_directories: false,
+  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, schema_registry_dep, monitor_dep, server_dep, base_dep, jansson_dep],
   install: true)
 
 # Only the image installs it.

@@ -28,6 +28,7 @@ struct format_options {
     bool no_initial_controllers;            // --no-initial-controllers
     bool ignore_formatted;                  // --ignore-formatted
     bool dry_run;                           // --dry-run
+    bool quiet;                             // do not tell what was done
     const char *release_version;            // --release-version
     const char *autopilot;                  // --autopilot
     const char *scram[FORMAT_LIST_MAX];     // --add-scram

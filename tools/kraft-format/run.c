@@ -352,7 +352,7 @@ static int run(struct work *w, struct errmsg *msg)
         before[i] = w->dirs->dirs[i].state;
     }
     rc = w->o->dry_run ? 0 : write_all(w, msg);
-    if (rc == 0) {
+    if (rc == 0 && !w->o->quiet) {
         report(w, before);
     }
     return rc;

@@ -2,7 +2,7 @@
 // kraft-server: reads the configuration, checks the directories, wires net/ to the assembly, runs until a
 // signal.
 //
-// Reading order: main, run, then core/server/server.h.
+// Reading order: main, serve, run, then core/server/server.h.
 #include <errno.h>
 #include <malloc.h>
 #include <pthread.h>
@@ -26,6 +26,7 @@
 #include "net/sasl/posix.h"
 #include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
+#include "tools/kraft-server/dev.h"
 #include "tools/kraft-server/health.h"
 #include "tools/kraft-server/http.h"
 #include "tools/kraft-server/join.h"
@@ -53,8 +54,6 @@
 // systemd holds up the boot until a service is ready. A recovered node that still has no quorum after this
 // long reports that it is.
 #define QUORUM_WAIT_MS 10000
-
-enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct program {
     struct options options;        // command line
@@ -169,6 +168,7 @@ static void on_running(void *data)
                  "%s", "");
     atomic_store(&p->announced, true);
     systemd_notify("READY=1\nSTATUS=Serving");
+    dev_announce(&p->options);
 }
 
 static void quorum_wait_cb(struct node_timer *t)
@@ -345,20 +345,10 @@ static void limit_thread_stacks(void)
     (void)pthread_attr_destroy(&attr);
 }
 
-int main(int argc, char **argv)
+static int serve(void)
 {
     struct program *p = &program;
     struct errmsg msg = {.text = ""};
-    // Each arena has a lock and costs idle memory, so there is one for each core but no more.
-    unsigned cores = net_cores();
-    (void)mallopt(M_ARENA_MAX, cores > 2 ? (int)cores : 2);
-    // Left alone, glibc raises both after each large request and keeps its memory.
-    (void)mallopt(M_MMAP_THRESHOLD, MALLOC_MAP_BYTES);
-    (void)mallopt(M_TRIM_THRESHOLD, 2 * MALLOC_MAP_BYTES);
-    limit_thread_stacks();
-    enum options_verdict v = options_parse(argc, argv, &p->options);
-    if (v != OPTIONS_RUN)
-        return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;
     int err = log_lines_open(&p->log, p->options.log_file, p->options.debug);
     if (err != 0) {
         (void)err_set(&msg, ERR_IO, "%s cannot be opened: %s",
@@ -367,6 +357,8 @@ int main(int argc, char **argv)
     }
     (void)atexit(flush_log);
     (void)at_quick_exit(flush_log); // see node_stop
+    if (p->options.dev.enabled && !p->options.debug && !p->options.log_file)
+        atomic_store(&p->log.sink.level, LOG_LEVEL_WARN);
     loggers_init(&p->loggers, &p->log.sink);
     if (read_config(p, &msg) != 0)
         return fail(EXIT_USAGE, &msg);
@@ -388,4 +380,20 @@ int main(int argc, char **argv)
     server_config_free(p->config);
     mem_free(p->dirs);
     return status;
+}
+
+int main(int argc, char **argv)
+{
+    struct program *p = &program;
+    // Each arena has a lock and costs idle memory, so there is one for each core but no more.
+    unsigned cores = net_cores();
+    (void)mallopt(M_ARENA_MAX, cores > 2 ? (int)cores : 2);
+    // Left alone, glibc raises both after each large request and keeps its memory.
+    (void)mallopt(M_MMAP_THRESHOLD, MALLOC_MAP_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 2 * MALLOC_MAP_BYTES);
+    limit_thread_stacks();
+    enum options_verdict v = options_parse(argc, argv, &p->options);
+    if (v != OPTIONS_RUN)
+        return v == OPTIONS_DONE ? EXIT_OK : EXIT_USAGE;
+    return p->options.dev.enabled ? dev_run(&p->options, serve) : serve();
 }

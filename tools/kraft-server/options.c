@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define DEV_PORT 9092
+#define DEV_CONSOLE_PORT 9404
+
 static const struct args_option options[] = {
     {"override", "KEY=VALUE", "override a key of the file; repeatable"},
     {"check-config", NULL, "validate the configuration, print any warnings and exit"},
@@ -16,6 +19,14 @@ static const struct args_option options[] = {
     {"log-file", "FILE", "log to FILE instead of standard error; SIGHUP reopens it"},
     {"debug", NULL, "log at DEBUG level"},
     {"disk-replaced", NULL, "confirm that this voter of a static quorum starts on a new, empty disk"},
+    {"dev", NULL,
+     "run a cluster for development on 127.0.0.1, without a file or a format; once it is ready, its "
+     "addresses are printed as a line of JSON"},
+    {"port", "PORT", "with --dev: the port for clients (default: 9092; 0: a free one)"},
+    {"console-port", "PORT", "with --dev: the port of the console (default: 9404, or 0 with --port 0)"},
+    {"data", "DIR", "with --dev: keep the data in DIR (default: a temporary directory, deleted at the end)"},
+    {"apply", "FILE", "with --dev: run kraft-admin apply on this file or folder first; repeatable"},
+    {"nodes", "1|3", "with --dev: the number of nodes, which take consecutive ports (default: 1)"},
     {0},
 };
 
@@ -29,7 +40,7 @@ static const struct args_command serve = {
                "--override overrides them.\n\nSIGTERM or SIGINT starts a controlled shutdown. A second "
                "signal stops the node immediately.",
     .example = "kraft-format --config server.properties --cluster-id $(kraft-format random-uuid) "
-               "--standalone\nkraft-server server.properties"};
+               "--standalone\nkraft-server server.properties\nkraft-server --dev"};
 static const struct args_command *const no_commands[] = {NULL};
 static const struct args_program program = {
     .name = "kraft-server",
@@ -60,14 +71,55 @@ static void restore_environment(const char *properties)
     (void)fclose(saved);
 }
 
+static const char *first_given(const struct args *args, const char *const *names)
+{
+    while (*names && !args_flag(args, *names))
+        names++;
+    return *names;
+}
+
+// Returns ARGS_RUN, or an exit status after a message.
+static int read_dev_options(struct args *args, struct dev_options *out)
+{
+    static const char *const of_dev[] = {"port", "console-port", "data", "apply", "nodes", NULL};
+    static const char *const of_file[] = {"check-config", "health", "disk-replaced", NULL};
+    out->enabled = args_flag(args, "dev");
+    const char *misplaced = first_given(args, out->enabled ? of_file : of_dev);
+    if (misplaced)
+        return args_usage(args, "--%s %s --dev", misplaced, out->enabled ? "does not go with" : "needs");
+    if (out->enabled && args->words_count > 0)
+        return args_usage(args, "--dev takes no properties file: leave out %s, and set keys with --override",
+                          args->words[0]);
+    int64_t port, console_port, nodes;
+    if (!args_number(args, "port", 0, UINT16_MAX, DEV_PORT, &port) ||
+        !args_number(args, "console-port", 0, UINT16_MAX, port == 0 ? 0 : DEV_CONSOLE_PORT, &console_port))
+        return args_usage(args, "%s", args->error);
+    if (!args_number(args, "nodes", 1, 3, 0, &nodes) || nodes == 2)
+        return args_usage(args, "--nodes is 1 or 3");
+    if (args_is(args, "data", ""))
+        return args_usage(args, "--data is empty: name a directory");
+    out->port = (int)port;
+    out->console_port = (int)console_port;
+    out->nodes = (int)nodes;
+    out->data = args_value(args, "data");
+    int next = 0;
+    for (const char *value; (value = args_each(args, "apply", &next));)
+        out->apply[out->apply_count++] = value;
+    return ARGS_RUN;
+}
+
 enum options_verdict options_parse(int argc, char **argv, struct options *out)
 {
     struct args args;
     int status = args_parse(&args, &program, argc, argv), next = 0;
     const char *implied =
         status == ARGS_RUN && args_flag(&args, "health") ? getenv("KRAFT_HEALTH_PROPERTIES") : NULL;
-    if (status == ARGS_RUN && args.words_count == 0 && !implied)
-        status = args_usage(&args, "the path of server.properties is missing; deploy/config/ has examples");
+    struct dev_options dev = {.program = argv[0]};
+    if (status == ARGS_RUN)
+        status = read_dev_options(&args, &dev);
+    if (status == ARGS_RUN && args.words_count == 0 && !implied && !dev.enabled)
+        status = args_usage(&args, "the path of server.properties is missing; deploy/config/ has examples, "
+                                   "and --dev needs none");
     if (status == ARGS_RUN && args.words_count > 1)
         status = args_usage(&args, "unexpected argument %s: give only one properties file", args.words[1]);
     if (status != ARGS_RUN)
@@ -79,10 +131,11 @@ enum options_verdict options_parse(int argc, char **argv, struct options *out)
         .check_config = args_flag(&args, "check-config"),
         .disk_replaced = args_flag(&args, "disk-replaced"),
         .debug = args_flag(&args, "debug"),
+        .dev = dev,
     };
     for (const char *value; (value = args_each(&args, "override", &next));)
         out->overrides[out->overrides_count++] = value;
-    if (args.words_count == 0)
+    if (args.words_count == 0 && implied)
         restore_environment(implied);
     return OPTIONS_RUN;
 }
