@@ -6,7 +6,7 @@
 #ifndef KRAFT_DECODE_AVRO_H
 #define KRAFT_DECODE_AVRO_H
 
-#include "core/decode/datum.h"
+#include "core/decode/writer.h"
 
 enum avro_kind {
     AVRO_NULL,
@@ -31,6 +31,7 @@ enum avro_logical { AVRO_PLAIN, AVRO_DECIMAL, AVRO_UUID, AVRO_DATE, AVRO_TIME, A
 struct avro_member {
     struct slice name;
     const struct avro_type *type;
+    struct slice default_json; // of a field; null: it has none
 };
 
 struct avro_type {
@@ -38,6 +39,7 @@ struct avro_type {
     enum avro_logical logical;
     enum datum_meaning meaning; // of an int or a long
     int scale;                  // digits after the point, of a decimal or of seconds
+    int precision;              // of a decimal; not positive if the schema has none
     struct slice name;          // with its namespace; null unless the type is a named one
     size_t count;               // of `members`, or the bytes of a fixed
     struct avro_member *members;
@@ -49,5 +51,7 @@ struct avro_type {
 const struct avro_type *avro_compile(struct tree_builder *b, const struct datum *const *schemas,
                                      size_t count);
 const struct datum *avro_read(struct tree_builder *b, const struct avro_type *type, struct slice bytes);
+void avro_write(struct writer *w, const struct avro_type *type, const struct datum *json);
+const char *avro_kind_name(enum avro_kind kind);
 
 #endif

@@ -2,6 +2,7 @@
 // Turns the JSON of Avro schemas into types.
 #include "core/base/hmap.h"
 #include "core/decode/avro.h"
+#include "core/decode/datum_json.h"
 #include "core/decode/decimal.h"
 
 struct compiler {
@@ -14,6 +15,11 @@ static const char *const kind_names[AVRO_UNION] = {"null",   "boolean", "int",  
                                                    "record", "enum",    "fixed"};
 
 static const struct avro_type *compile(struct compiler *c, const struct datum *json, struct slice space);
+
+const char *avro_kind_name(enum avro_kind kind)
+{
+    return kind == AVRO_UNION ? "union" : kind_names[kind];
+}
 
 static enum avro_kind kind_named(struct slice name)
 {
@@ -59,6 +65,7 @@ static void read_logical_type(struct avro_type *t, const struct datum *json)
     } types[] = {{"decimal", AVRO_BYTES, AVRO_DECIMAL, 0},
                  {"decimal", AVRO_FIXED, AVRO_DECIMAL, 0},
                  {"uuid", AVRO_FIXED, AVRO_UUID, 0},
+                 {"uuid", AVRO_STRING, AVRO_UUID, 0},
                  {"date", AVRO_INT, AVRO_DATE, 0},
                  {"time-millis", AVRO_INT, AVRO_TIME, 3},
                  {"time-micros", AVRO_LONG, AVRO_TIME, 6},
@@ -77,7 +84,10 @@ static void read_logical_type(struct avro_type *t, const struct datum *json)
     }
     if (t->logical == AVRO_DECIMAL && datum_member(json, SLICE_LIT("scale")))
         t->scale = (int)datum_count_of(json, "scale");
-    if (t->scale < 0 || t->scale > DECIMAL_SCALE_MAX || (t->logical == AVRO_UUID && t->count != 16))
+    if (t->logical == AVRO_DECIMAL)
+        t->precision = (int)datum_count_of(json, "precision");
+    if (t->scale < 0 || t->scale > DECIMAL_SCALE_MAX ||
+        (t->logical == AVRO_UUID && t->kind == AVRO_FIXED && t->count != 16))
         t->logical = AVRO_PLAIN;
 }
 
@@ -113,6 +123,18 @@ static void read_meaning(struct avro_type *t, const struct datum *json)
     }
 }
 
+static struct slice default_of(struct tree_builder *b, const struct datum *field)
+{
+    const struct datum *value = datum_member(field, SLICE_LIT("default"));
+    if (!value)
+        return SLICE_NULL;
+    struct strbuf text = {0};
+    (void)datum_to_json(value, SIZE_MAX, &text);
+    struct slice kept = tree_copy(b, strbuf_slice(&text));
+    strbuf_fini(&text);
+    return kept;
+}
+
 static void read_members(struct compiler *c, struct avro_type *t, const struct datum *list,
                          struct slice space)
 {
@@ -131,6 +153,7 @@ static void read_members(struct compiler *c, struct avro_type *t, const struct d
         if (slice_is_null(name))
             (void)tree_fail(c->b, "a field or symbol has no name");
         member->name = tree_copy(c->b, name);
+        member->default_json = default_of(c->b, item);
         if (t->kind == AVRO_RECORD)
             member->type = compile(c, datum_member(item, SLICE_LIT("type")), space);
     }

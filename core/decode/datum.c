@@ -14,7 +14,7 @@ bool tree_fail(struct tree_builder *b, const char *problem)
 bool tree_enter(struct tree_builder *b)
 {
     if (b->problem || b->depth == DATUM_DEPTH_MAX)
-        return tree_fail(b, "it is nested too deeply");
+        return tree_fail(b, DATUM_TOO_DEEP);
     b->depth++;
     return true;
 }

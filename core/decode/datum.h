@@ -9,6 +9,7 @@
 #include "core/base/arena.h"
 
 #define DATUM_DEPTH_MAX 128
+#define DATUM_TOO_DEEP "it is nested too deeply"
 #define DATUM_SPARES 16 // nodes that are allocated together
 
 enum __attribute__((packed)) datum_kind {

@@ -112,7 +112,7 @@ static void take_number(struct tree_builder *b, struct slice *in, struct datum *
     size_t sign = is_at(text, 0, '-', '-'), end = sign;
     if (!skip_digits(text, &end)) {
         (void)tree_fail(b, NOT_JSON);
-    } else if (end < text.len || text.len > INTEGER_BYTES_MAX) {
+    } else if (end < text.len || text.len > INTEGER_BYTES_MAX || slice_equal_str(text, "-0")) {
         datum_set_text(out, DATUM_DECIMAL, text);
     } else {
         int64_t value = 0;

@@ -101,3 +101,37 @@ int decimal_compare(struct slice a, struct slice b)
         difference = take_digit(&x) - take_digit(&y);
     return x.sign * difference;
 }
+
+// bytes = bytes * factor + carry. False: it overflows.
+static bool multiply_add(uint8_t bytes[DECIMAL_BYTES_MAX], unsigned factor, unsigned carry)
+{
+    for (size_t i = DECIMAL_BYTES_MAX; i-- > 0; carry >>= 8) {
+        carry += bytes[i] * factor;
+        bytes[i] = (uint8_t)carry;
+    }
+    return carry == 0;
+}
+
+int decimal_unscale(struct slice text, int scale, struct unscaled *out)
+{
+    struct scientific number = read_scientific(text);
+    *out = (struct unscaled){.len = 1};
+    if (number.sign == 0)
+        return 0;
+    for (; out->digits < number.exponent + scale; out->digits++)
+        if (!multiply_add(out->bytes, 10, (unsigned)take_digit(&number)))
+            return ERR_TOO_LARGE;
+    while (number.digits < number.end)
+        if (take_digit(&number) != 0)
+            return ERR_INVALID;
+    uint8_t sign = number.sign < 0 ? 0xff : 0;
+    for (size_t i = 0; i < DECIMAL_BYTES_MAX; i++)
+        out->bytes[i] ^= sign;
+    (void)multiply_add(out->bytes, 1, sign & 1);
+    size_t first = 0;
+    while (first + 1 < DECIMAL_BYTES_MAX && out->bytes[first] == sign &&
+           ((out->bytes[first + 1] ^ sign) & 0x80) == 0)
+        first++;
+    out->len = DECIMAL_BYTES_MAX - first;
+    return (out->bytes[0] ^ sign) & 0x80 ? ERR_TOO_LARGE : 0;
+}

@@ -3,6 +3,7 @@
 #ifndef KRAFT_DECODE_DECIMAL_H
 #define KRAFT_DECODE_DECIMAL_H
 
+#include "core/base/err.h"
 #include "core/base/slice.h"
 
 #define DECIMAL_BYTES_MAX 64 // of an unscaled value: 154 digits
@@ -16,5 +17,13 @@ struct decimal_room {
 // Both are within the limits above, the scale in either direction. The result points into `room`.
 struct slice decimal_text(struct slice unscaled, int scale, struct decimal_room *room);
 int decimal_compare(struct slice a, struct slice b); // of two JSON numbers; below, at or above 0
+
+struct unscaled {
+    uint8_t bytes[DECIMAL_BYTES_MAX]; // big-endian, in two's complement
+    size_t len;                       // of the last of them, which are enough
+    int digits;                       // in base ten
+};
+// The reverse of decimal_text. ERR_INVALID: the number has more decimals than `scale`. ERR_TOO_LARGE.
+int decimal_unscale(struct slice text, int scale, struct unscaled *out);
 
 #endif

@@ -191,9 +191,14 @@ static bool take_schema_id(struct slice *in, bool guid_allowed, struct uuid *out
     return true;
 }
 
+const char *decoder_id_header(enum decoder_part part)
+{
+    return part == DECODER_KEY ? "__key_schema_id" : "__value_schema_id";
+}
+
 static bool find_schema_id(struct decoder *d, enum decoder_part part, struct attempt *a)
 {
-    struct slice name = slice_str(part == DECODER_KEY ? "__key_schema_id" : "__value_schema_id");
+    struct slice name = slice_str(decoder_id_header(part));
     struct uuid *id = &d->parts[part].schema_id;
     struct record_header h;
     for (struct slice rest = d->record->headers; record_header_next(&rest, &h);)

@@ -63,6 +63,7 @@ struct decoder {
 };
 #define DECODER_GROWTH 8
 
+const char *decoder_id_header(enum decoder_part part); // the header that may name its schema
 void decoder_begin(struct decoder *d, struct slice topic, const struct record *r); // both are borrowed
 void decoder_fini(struct decoder *d);
 const struct decoded *decoder_show(struct decoder *d, enum decoder_part part);

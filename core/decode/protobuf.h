@@ -7,7 +7,9 @@
 #ifndef KRAFT_DECODE_PROTOBUF_H
 #define KRAFT_DECODE_PROTOBUF_H
 
-#include "core/decode/datum.h"
+#include "core/decode/writer.h"
+
+#define PROTO_FIELD_NUMBER_MAX ((1 << 29) - 1)
 
 enum proto_wire { WIRE_VARINT, WIRE_FIXED64, WIRE_SIZED, WIRE_GROUP, WIRE_GROUP_END, WIRE_FIXED32 };
 
@@ -43,6 +45,7 @@ struct proto_field {
     uint32_t oneof;    // its index plus 1; 0: none
     enum proto_kind kind;
     bool repeated, has_presence, is_map;
+    bool is_required, is_packed, is_group; // matter only for writing
     struct slice type_name;
     const struct proto_type *type; // of a message or an enum; NULL if no file defines it
 };
@@ -57,6 +60,8 @@ struct proto_type {
     struct proto_type *messages;        // nested ones, in the order of the descriptor
     struct proto_type *next_unresolved; // while it is compiled
 };
+
+enum proto_wire proto_wire_of(const struct proto_field *f); // of one value that is neither packed nor a group
 
 // One field on the wire.
 struct proto_item {
@@ -86,5 +91,12 @@ const struct proto_type *proto_take_path(struct tree_builder *b, const struct pr
                                          struct slice *in);
 const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type,
                                struct slice bytes); // type may be NULL
+// By the last components of its name; NULL if there is none.
+const struct proto_type *proto_message_named(struct tree_builder *b, const struct proto_type *scope,
+                                             struct slice name);
+
+// Writes the indexes of the message with this name, or of the first if it is empty. NULL: refused.
+const struct proto_type *proto_put_path(struct writer *w, const struct proto_type *file, struct slice name);
+void proto_write(struct writer *w, const struct proto_type *t, const struct datum *d);
 
 #endif

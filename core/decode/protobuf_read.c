@@ -9,8 +9,6 @@
 #include "core/decode/datum_json.h"
 #include "core/decode/protobuf.h"
 
-#define FIELD_NUMBER_MAX ((1 << 29) - 1)
-
 static void read_message(struct tree_builder *b, const struct proto_type *t, struct slice in,
                          struct datum *out);
 
@@ -47,7 +45,7 @@ static void take_item(struct tree_builder *b, struct slice *in, struct proto_ite
 {
     uint64_t tag = tree_take_varint(b, in);
     *out = (struct proto_item){(uint32_t)(tag >> 3), (enum proto_wire)(tag & 7), 0, SLICE_LIT("")};
-    if (tag >> 3 == 0 || tag >> 3 > FIELD_NUMBER_MAX || (tag & 7) > WIRE_FIXED32)
+    if (tag >> 3 == 0 || tag >> 3 > PROTO_FIELD_NUMBER_MAX || (tag & 7) > WIRE_FIXED32)
         (void)tree_fail(b, "a field has an invalid tag");
     else if (out->wire == WIRE_SIZED)
         out->bytes = tree_take(b, in, tree_take_varint(b, in));
@@ -137,7 +135,7 @@ static bool is_message(const struct proto_field *f)
     return f->kind == PROTO_MESSAGE || f->kind == PROTO_GROUP;
 }
 
-static enum proto_wire wire_of(const struct proto_field *f)
+enum proto_wire proto_wire_of(const struct proto_field *f)
 {
     static const enum proto_wire wires[PROTO_KINDS] = {
         [PROTO_DOUBLE] = WIRE_FIXED64, [PROTO_FIXED64] = WIRE_FIXED64, [PROTO_SFIXED64] = WIRE_FIXED64,
@@ -230,15 +228,15 @@ static void read_map_entry(struct tree_builder *b, const struct proto_type *t, s
 static bool read_field(struct tree_builder *b, const struct proto_field *f, struct proto_item item,
                        struct datum *out)
 {
-    bool fits =
-        item.wire == wire_of(f) || f->kind == PROTO_UNRESOLVED || (item.wire == WIRE_GROUP && is_message(f));
+    bool fits = item.wire == proto_wire_of(f) || f->kind == PROTO_UNRESOLVED ||
+                (item.wire == WIRE_GROUP && is_message(f));
     bool packed = !fits && f->repeated && item.wire == WIRE_SIZED;
     if (fits && f->is_map)
         read_map_entry(b, f->type, item.bytes, out);
     else if (fits)
         read_value(b, f, &item, f->repeated ? datum_add(b, out, SLICE_NULL) : out);
     while (packed && item.bytes.len > 0 && !b->problem) {
-        item.value = take_number(b, &item.bytes, wire_of(f));
+        item.value = take_number(b, &item.bytes, proto_wire_of(f));
         read_value(b, f, &item, datum_add(b, out, SLICE_NULL));
     }
     return fits || packed;
@@ -309,9 +307,9 @@ static const struct proto_type *take_indexes(struct tree_builder *b, const struc
     return b->problem ? NULL : t;
 }
 
-// By the last components of its name. An outer message wins over those inside its siblings.
-static const struct proto_type *message_named(struct tree_builder *b, const struct proto_type *scope,
-                                              struct slice name)
+// An outer message wins over those inside its siblings.
+const struct proto_type *proto_message_named(struct tree_builder *b, const struct proto_type *scope,
+                                             struct slice name)
 {
     for (size_t i = 0; i < scope->messages_count && tree_spend(b, 1); i++) {
         struct slice full = scope->messages[i].name;
@@ -322,7 +320,7 @@ static const struct proto_type *message_named(struct tree_builder *b, const stru
     }
     const struct proto_type *found = NULL;
     for (size_t i = 0; i < scope->messages_count && !found && !b->problem; i++)
-        found = message_named(b, &scope->messages[i], name);
+        found = proto_message_named(b, &scope->messages[i], name);
     return found;
 }
 
@@ -337,7 +335,8 @@ static const struct proto_type *take_name(struct tree_builder *b, const struct p
     if (tree_take_varint(&trial, &reference) != (1 << 3 | WIRE_SIZED))
         return NULL;
     struct slice name = tree_take(&trial, &reference, tree_take_varint(&trial, &reference));
-    const struct proto_type *t = name.len > 0 && reference.len == 0 ? message_named(b, file, name) : NULL;
+    const struct proto_type *t =
+        name.len > 0 && reference.len == 0 ? proto_message_named(b, file, name) : NULL;
     *in = t ? rest : *in;
     return t;
 }

@@ -13,7 +13,7 @@ struct compiler {
     struct tree_builder *b;
     struct hmap types;             // by their full name
     struct proto_type *unresolved; // the types whose fields are not looked up yet
-    enum field_presence presence;  // of the fields of the current file, unless they have their own
+    struct features features;      // of the fields of the current file, unless they have their own
 };
 
 // The last field with this number, and how many there are. Without one, the number of `out` is 0.
@@ -43,15 +43,15 @@ static struct slice text_of(struct tree_builder *b, struct slice in, uint32_t nu
     return tree_copy(b, text);
 }
 
-// `features` is their number in the options of this file or field.
-static enum field_presence presence_of(struct tree_builder *b, struct slice in, uint32_t features,
-                                       enum field_presence inherited)
+// `number` is that of the features in the options of this file or field.
+static struct features features_of(struct tree_builder *b, struct slice in, uint32_t number,
+                                   struct features inherited)
 {
-    struct slice options = field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes;
-    uint64_t presence = field_of(b, field_of(b, options, features).bytes, FEATURE_PRESENCE).value;
-    if (presence == PRESENCE_NOT_SET)
-        return inherited;
-    return presence == PRESENCE_IMPLICIT ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT;
+    struct slice own = field_of(b, field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes, number).bytes;
+    for (struct proto_item item; proto_next(b, &own, &item);)
+        if (item.number < FEATURES_END && item.value != 0)
+            inherited.values[item.number] = (unsigned char)item.value;
+    return inherited;
 }
 
 static void read_field(struct compiler *c, const struct proto_type *t, struct slice in, struct proto_field *f)
@@ -65,10 +65,16 @@ static void read_field(struct compiler *c, const struct proto_type *t, struct sl
     uint64_t kind = field_of(b, in, FIELD_TYPE).value;
     f->kind = kind < PROTO_KINDS ? (enum proto_kind)kind : PROTO_UNRESOLVED;
     f->type_name = text_of(b, in, FIELD_TYPE_NAME);
-    f->repeated = field_of(b, in, FIELD_LABEL).value == LABEL_REPEATED;
+    uint64_t label = field_of(b, in, FIELD_LABEL).value;
+    struct features features = features_of(b, in, FIELD_FEATURES, c->features);
+    struct proto_item packed = field_of(b, field_of(b, in, FILE_OR_FIELD_OPTIONS).bytes, OPTION_PACKED);
+    f->repeated = label == LABEL_REPEATED;
     f->oneof = oneof.number ? (uint32_t)oneof.value + 1 : 0;
-    f->has_presence = presence_of(b, in, FIELD_FEATURES, c->presence) == PRESENCE_EXPLICIT ||
-                      field_of(b, in, FIELD_OPTIONAL).value;
+    f->has_presence =
+        features.values[FEATURE_PRESENCE] != PRESENCE_IMPLICIT || field_of(b, in, FIELD_OPTIONAL).value;
+    f->is_required = label == LABEL_REQUIRED || features.values[FEATURE_PRESENCE] == PRESENCE_REQUIRED;
+    f->is_packed = packed.number ? packed.value != 0 : features.values[FEATURE_REPEATED] == REPEATED_PACKED;
+    f->is_group = f->kind == PROTO_GROUP || features.values[FEATURE_MESSAGE] == MESSAGE_DELIMITED;
 }
 
 static int by_number(const void *a, const void *b)
@@ -125,9 +131,13 @@ static void read_nested(struct compiler *c, struct proto_type *t, struct slice i
 
 static void read_file(struct compiler *c, struct proto_type *file, struct slice in)
 {
-    bool is_proto3 = slice_equal_str(field_of(c->b, in, FILE_SYNTAX).bytes, "proto3");
+    struct slice syntax = field_of(c->b, in, FILE_SYNTAX).bytes;
+    bool is_proto2 = syntax.len == 0 || slice_equal_str(syntax, "proto2");
+    struct features implied = {
+        {[FEATURE_PRESENCE] = slice_equal_str(syntax, "proto3") ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT,
+         [FEATURE_REPEATED] = is_proto2 ? REPEATED_EXPANDED : REPEATED_PACKED}};
     file->name = text_of(c->b, in, FILE_PACKAGE);
-    c->presence = presence_of(c->b, in, FILE_FEATURES, is_proto3 ? PRESENCE_IMPLICIT : PRESENCE_EXPLICIT);
+    c->features = features_of(c->b, in, FILE_FEATURES, implied);
     read_nested(c, file, in, FILE_MESSAGE, FILE_ENUM);
 }
 

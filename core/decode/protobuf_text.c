@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Translates a .proto file into the parts of its descriptor that decoding needs.
+// Translates a .proto file into the parts of its descriptor that reading and writing need.
 //
-// The registry has checked the file, so services and the options that do not affect decoding are only
+// The registry has checked the file, so services and the options that do not affect the wire are only
 // skipped.
 #include <ctype.h>
 #include <stdlib.h>
@@ -26,6 +26,7 @@ struct scope {
     struct strbuf out;
     struct strbuf map_entries; // come last, because the indexes in a record count only the written messages
     uint32_t oneofs, imports;
+    struct features features; // of a file
 };
 
 // ---- tokens
@@ -167,19 +168,32 @@ static bool skip_statement(struct parser *p)
     return skipped;
 }
 
-// Reads "NAME = VALUE", and changes *presence if that sets the feature field_presence.
-static void read_option(struct parser *p, enum field_presence *presence)
+// Reads "NAME = VALUE", and notes the features that it sets. The option packed counts as one.
+static void read_option(struct parser *p, struct features *features)
 {
-    bool of_features = is_next(p, "features"), names_it = is_next(p, "features.field_presence");
+    static const struct {
+        const char *name, *values[3]; // numbered from 1
+        int number;
+    } known[] = {{"field_presence", {"EXPLICIT", "IMPLICIT", "LEGACY_REQUIRED"}, FEATURE_PRESENCE},
+                 {"repeated_field_encoding", {"PACKED", "EXPANDED"}, FEATURE_REPEATED},
+                 {"message_encoding", {"LENGTH_PREFIXED", "DELIMITED"}, FEATURE_MESSAGE},
+                 {"packed", {"true", "false"}, FEATURE_REPEATED}};
+    const size_t count = sizeof known / sizeof *known, prefix = strlen("features.");
+    bool counts = is_next(p, "features") || is_next(p, "packed") ||
+                  (p->token.len > prefix && memcmp(p->token.data, "features.", prefix) == 0);
+    size_t named = count;
     for (int depth = 0; p->token.len > 0; (void)advance(p)) {
         if (depth == 0 && (is_next(p, ";") || is_next(p, ",") || is_next(p, "]")))
             return;
         depth += is_next(p, "{") + is_next(p, "[") - is_next(p, "}") - is_next(p, "]");
-        names_it |= of_features && (is_next(p, "field_presence") || is_next(p, ".field_presence"));
-        if (names_it && is_next(p, "IMPLICIT"))
-            *presence = PRESENCE_IMPLICIT;
-        else if (names_it && (is_next(p, "EXPLICIT") || is_next(p, "LEGACY_REQUIRED")))
-            *presence = PRESENCE_EXPLICIT;
+        const uint8_t *dot = memrchr(p->token.data, '.', p->token.len);
+        struct slice word =
+            dot ? slice_of(dot + 1, p->token.len - (size_t)(dot + 1 - p->token.data)) : p->token;
+        for (size_t i = 0; counts && i < count; i++)
+            named = slice_equal_str(word, known[i].name) ? i : named;
+        for (unsigned char i = 0; named < count && i < 3 && known[named].values[i]; i++)
+            if (is_next(p, known[named].values[i]))
+                features->values[known[named].number] = i + 1;
     }
 }
 
@@ -219,14 +233,16 @@ static void put_part(struct strbuf *out, uint32_t field, struct strbuf *part)
     strbuf_fini(part);
 }
 
-// `features` is their number in the options of the file or field.
-static void put_presence(struct strbuf *out, uint32_t features, enum field_presence presence)
+// `number` is that of the features in the options of the file or field.
+static void put_features(struct strbuf *out, uint32_t number, struct features features)
 {
-    if (presence == PRESENCE_NOT_SET)
-        return;
     struct strbuf feature_set = {0}, options = {0};
-    put_number(&feature_set, FEATURE_PRESENCE, presence);
-    put_part(&options, features, &feature_set);
+    for (uint32_t i = 0; i < FEATURES_END; i++)
+        if (features.values[i] != 0)
+            put_number(&feature_set, i, features.values[i]);
+    if (feature_set.len == 0)
+        return;
+    put_part(&options, number, &feature_set);
     put_part(out, FILE_OR_FIELD_OPTIONS, &options);
 }
 
@@ -290,14 +306,14 @@ static struct slice read_map(struct parser *p, struct scope *s, struct slice *na
 
 static void read_field_options(struct parser *p, struct strbuf *field)
 {
-    enum field_presence presence = PRESENCE_NOT_SET;
+    struct features features = {{0}};
     if (!take(p, "["))
         return;
     do
-        read_option(p, &presence);
+        read_option(p, &features);
     while (take(p, ","));
     expect(p, "]");
-    put_presence(field, FIELD_FEATURES, presence);
+    put_features(field, FIELD_FEATURES, features);
 }
 
 // Adds the field to `out`, and the type of a map or a group to `s`. `oneof` is its index plus 1, or 0.
@@ -305,7 +321,8 @@ static void read_field(struct parser *p, struct scope *s, uint32_t oneof, struct
 {
     struct strbuf field = {0};
     bool repeated = take(p, "repeated");
-    put_number(&field, FIELD_OPTIONAL, !repeated && (take(p, "optional") || take(p, "required")));
+    bool required = !repeated && take(p, "required");
+    put_number(&field, FIELD_OPTIONAL, required || (!repeated && take(p, "optional")));
     struct slice type = take_name(p), name;
     if (slice_equal_str(type, "map") && take(p, "<")) {
         type = read_map(p, s, &name);
@@ -316,6 +333,7 @@ static void read_field(struct parser *p, struct scope *s, uint32_t oneof, struct
     int64_t number = take_number(p);
     read_field_options(p, &field);
     if (slice_equal_str(type, "group") && is_next(p, "{")) {
+        put_number(&field, FIELD_TYPE, PROTO_GROUP);
         read_message(p, s, type = name);
         uint8_t *lower = tree_array(p->b, name.len, 1);
         for (size_t i = 0; lower && i < name.len; i++)
@@ -324,8 +342,8 @@ static void read_field(struct parser *p, struct scope *s, uint32_t oneof, struct
     } else {
         expect(p, ";");
     }
-    if (repeated)
-        put_number(&field, FIELD_LABEL, LABEL_REPEATED);
+    if (repeated || required)
+        put_number(&field, FIELD_LABEL, repeated ? LABEL_REPEATED : LABEL_REQUIRED);
     if (oneof)
         put_number(&field, FIELD_ONEOF, oneof - 1);
     put_field(out, &field, type, name, number);
@@ -418,9 +436,7 @@ static void read_file_statement(struct parser *p, struct scope *file)
     } else if (take(p, "import")) {
         read_import(p, file);
     } else if (take(p, "option")) {
-        enum field_presence presence = PRESENCE_NOT_SET;
-        read_option(p, &presence);
-        put_presence(&file->out, FILE_FEATURES, presence);
+        read_option(p, &file->features);
     }
     expect(p, ";");
 }
@@ -439,6 +455,7 @@ struct slice proto_translate(struct tree_builder *b, struct slice text)
         else if (!read_definition(&p, &file))
             read_file_statement(&p, &file);
     }
+    put_features(&file.out, FILE_FEATURES, file.features);
     strbuf_fini(&file.map_entries); // of an extension, where a map is not allowed
     struct slice descriptor = tree_copy(b, strbuf_slice(&file.out));
     strbuf_fini(&file.out);

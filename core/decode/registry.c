@@ -14,6 +14,7 @@
 #define CACHE_BYTES (8u << 20)
 #define OUTAGE_US 10000000  // how long the registry is left alone after it has failed
 #define MISSING_US 60000000 // how long it is believed that a schema is missing or unusable
+#define LATEST_US 2000000   // how long any answer about the latest version of a subject is believed
 #define LOADING_US 30000000 // for a schema with all its references, without the pauses
 #define RETRIES 2
 #define PAUSE_MS_FIRST 250
@@ -26,7 +27,7 @@ struct entry {
     unsigned readers;
     int err;         // ERR_AGAIN: it is wanted or being loaded
     char *problem;   // of `err`
-    mono_us expires; // a failure
+    mono_us expires; // a failure, or a latest version
 };
 
 struct registry {
@@ -167,7 +168,8 @@ int registry_acquire(struct registry *r, const struct schema_key *key, const str
 {
     mutex_lock(&r->lock);
     struct entry *e = hmap_get(&r->entries, bytes_of_key(key));
-    if (e && e->problem && r->system->clock() >= e->expires) {
+    bool can_expire = e && e->err != ERR_AGAIN && e->readers == 0 && (e->problem || key->is_latest);
+    if (can_expire && r->system->clock() >= e->expires) {
         drop_locked(r, e);
         e = NULL;
     }
@@ -260,6 +262,8 @@ static int load(struct registry *r, struct entry *e, struct errmsg *msg)
         r->deadline = r->system->clock() + LOADING_US;
         int err = schema_load(&e->key, get_cb, r, &e->schema, msg);
         e->expires = r->system->clock() + (err == ERR_REFUSED ? OUTAGE_US : MISSING_US);
+        if (is_answer(err) && e->key.is_latest)
+            e->expires = r->system->clock() + LATEST_US;
         if (is_answer(err) || err == ERR_REFUSED)
             return err;
         r->outage_end = r->system->clock() + OUTAGE_US;

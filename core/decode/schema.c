@@ -45,6 +45,7 @@ void schema_key_init(struct schema_key *key, struct uuid id, struct slice topic,
 {
     const char *suffix = of_key ? "-key" : "-value";
     key->id = id;
+    key->is_latest = false;
     key->subject[0] = 0;
     if (is_guid(id) || topic.len == 0 || topic.len + strlen(suffix) >= sizeof key->subject)
         return;
@@ -187,16 +188,44 @@ static int add_schema(struct loading *l, struct address at, const struct datum *
     return err == 0 && l->b.problem ? unusable(l, l->b.problem) : err;
 }
 
-static int load(struct loading *l, struct address at, struct schema *out)
+static const char *path_of(struct loading *l, struct uuid id)
 {
-    const struct datum *response = NULL;
-    int err = ask_at(l, at, false, &response);
+    char text[SCHEMA_ID_TEXT_BYTES];
+    const char *route = schema_id_format(id, text) ? "guids" : "ids";
+    return arena_printf(l->b.arena, "/schemas/%s/%s", route, text);
+}
+
+static int ask_by_id(struct loading *l, struct address *at, const struct datum **response)
+{
+    int err = ask_at(l, *at, false, response);
     // The subject need not be named after the topic. Confluent's registry then turns to the default context
     // by itself, but others do not.
-    if (err == ERR_NOTFOUND && at.subject.len > 0) {
-        at.subject.len = 0;
-        err = ask_at(l, at, false, &response);
+    if (err == ERR_NOTFOUND && at->subject.len > 0) {
+        at->subject.len = 0;
+        err = ask_at(l, *at, false, response);
     }
+    return err;
+}
+
+static int ask_latest(struct loading *l, struct address *at, const struct datum **response, struct uuid *id)
+{
+    int err =
+        ask(l, arena_printf(l->b.arena, "/subjects/%s/versions/latest", escape(l, at->subject)), response);
+    if (err != 0)
+        return err;
+    int64_t number = datum_count_of(*response, "id");
+    if (number <= 0)
+        return unusable(l, "the registry names no id for it");
+    bytes_store_be32(id->b + sizeof id->b - 4, (uint32_t)number);
+    at->path = path_of(l, *id);
+    return 0;
+}
+
+static int load(struct loading *l, const struct schema_key *key, struct schema *out)
+{
+    const struct datum *response = NULL;
+    struct address at = {path_of(l, key->id), slice_str(key->subject), SLICE_NULL};
+    int err = key->is_latest ? ask_latest(l, &at, &response, &out->id) : ask_by_id(l, &at, &response);
     if (err != 0)
         return err;
     struct slice type = datum_string_of(response, "schemaType");
@@ -222,12 +251,8 @@ int schema_load(const struct schema_key *key, schema_getter *get, void *data, st
 {
     struct arena arena = {0};
     struct loading l = {.get = get, .data = data, .b = {&arena, .bytes_left = LOADING_BYTES_MAX}, .msg = msg};
-    char text[SCHEMA_ID_TEXT_BYTES];
-    const char *route = schema_id_format(key->id, text) ? "guids" : "ids";
-    *out = (struct schema){0};
-    struct address at = {arena_printf(&arena, "/schemas/%s/%s", route, text), slice_str(key->subject),
-                         SLICE_NULL};
-    int err = load(&l, at, out);
+    *out = (struct schema){.id = key->id};
+    int err = load(&l, key, out);
     if (err != 0)
         arena_fini(&out->arena);
     arena_fini(&arena);

@@ -26,6 +26,7 @@ bool schema_id_format(struct uuid id, char out[SCHEMA_ID_TEXT_BYTES]); // true: 
 // the context by the subject. A GUID is the same in all of them.
 struct schema_key {
     struct uuid id;
+    bool is_latest;                     // the id is zero, and the subject's latest version is meant
     char subject[SCHEMA_SUBJECT_BYTES]; // empty for a GUID
 };
 void schema_key_init(struct schema_key *key, struct uuid id, struct slice topic, bool of_key);
@@ -33,6 +34,7 @@ void schema_key_init(struct schema_key *key, struct uuid id, struct slice topic,
 enum schema_type { SCHEMA_AVRO, SCHEMA_PROTOBUF, SCHEMA_JSON };
 
 struct schema {
+    struct uuid id;
     enum schema_type type;
     const struct avro_type *avro;
     const struct proto_type *file;

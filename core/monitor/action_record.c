@@ -1,10 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 // The action that sends one record. Keys, values and headers have the JSON form of kraft-admin produce.
+//
+// A key or a value may also be JSON for a schema. The action then waits until the registry has been asked.
 #include "core/base/base64.h"
 #include "core/base/hash.h"
+#include "core/decode/encoder.h"
 #include "core/monitor/action.h"
+#include "core/monitor/schemas.h"
 #include "core/protocol/gen/produce_request.h"
 #include "core/record/builder.h"
+
+#define ENCODING_BYTES_MAX (8 << 20)
+#define SCHEMA_WAITS_MAX 4 // for one part; a schema can be missed, or expire, while others are loaded
+
+struct part {
+    struct slice bytes; // or the JSON, while `choice` is set
+    const char *choice, *message;
+    unsigned waits;
+};
+
+struct sending {
+    struct action *action;
+    struct schemas_waiter waiter;
+    struct part parts[DECODER_PARTS];
+    struct record_header *headers;
+    size_t headers_count;
+    json_int_t partition;
+    bool is_unchecked;
+};
+
+// ---- the input
 
 // Absent, null, a string or {"base64": TEXT}.
 static bool read_data(struct action *a, const json_t *json, struct slice *out)
@@ -21,6 +46,20 @@ static bool read_data(struct action *a, const json_t *json, struct slice *out)
     return valid;
 }
 
+// As read_data, or {"json": TEXT, "schema": TEXT, "message": TEXT}. As text, the JSON keeps all its digits.
+static bool read_part(struct action *a, json_t *json, struct part *out)
+{
+    const char *text = NULL;
+    if (!json_object_get(json, "json"))
+        return read_data(a, json, &out->bytes);
+    out->choice = "latest";
+    if (json_unpack(json, "{s:s, s?s, s?s !}", "json", &text, "schema", &out->choice, "message",
+                    &out->message) != 0)
+        return false;
+    out->bytes = slice_str(text);
+    return true;
+}
+
 // NULL if they are malformed.
 static struct record_header *read_headers(struct action *a, const json_t *list)
 {
@@ -33,6 +72,8 @@ static struct record_header *read_headers(struct action *a, const json_t *list)
     }
     return !list || json_is_array(list) ? headers : NULL;
 }
+
+// ---- sending
 
 // By the key as in Java clients, or else any partition that has a leader.
 static partition_id choose_partition(const struct action *a, const struct image_topic *t, struct slice key)
@@ -51,8 +92,10 @@ static void report_position(struct action *a)
 {
     const json_t *p =
         json_item(json_item(json_array_get(a->responses, 0), "responses", 0), "partitionResponses", 0);
-    action_finish(a, json_pack("{s:I, s:I}", "partition", json_number_of(p, "index"), "offset",
-                               json_number_of(p, "baseOffset")));
+    const struct sending *s = a->state;
+    json_t *warnings = s->is_unchecked ? json_pack("[s]", ENCODER_UNCHECKED) : NULL;
+    action_finish(a, json_pack("{s:I, s:I, s:o*}", "partition", json_number_of(p, "index"), "offset",
+                               json_number_of(p, "baseOffset"), "warnings", warnings));
 }
 
 static void produce(struct action *a, const struct image_topic *t, partition_id index, struct builder *b)
@@ -73,34 +116,108 @@ static void produce(struct action *a, const struct image_topic *t, partition_id 
                 arena_dup(&a->arena, &request, sizeof request));
 }
 
-void action_send_record(struct action *a)
+static void send_record(struct sending *s)
 {
-    json_int_t partition = -1;
-    json_t *key_json = NULL, *value_json = NULL, *list = NULL;
-    if (!action_read(a, "{s?I, s?o, s?o, s?o}", "partition", &partition, "key", &key_json, "value",
-                     &value_json, "headers", &list))
-        return;
-    struct slice key, value;
-    const struct record_header *headers = read_headers(a, list);
-    if (!headers || !read_data(a, key_json, &key) || !read_data(a, value_json, &value)) {
-        action_refuse(
-            a, 400, "malformed",
-            "A key or a value is a string, {\"base64\": TEXT} or null, and headers is a list of objects "
-            "with a key and a value.");
-        return;
-    }
+    struct action *a = s->action;
+    struct slice key = s->parts[DECODER_KEY].bytes;
     const struct image_topic *t = action_find_topic(a, a->subject);
     if (!t)
         return;
-    partition_id index = partition >= 0 && partition <= INT32_MAX ? (partition_id)partition : -1;
+    partition_id index = s->partition >= 0 && s->partition <= INT32_MAX ? (partition_id)s->partition : -1;
     if (!json_object_get(a->input, "partition"))
         index = choose_partition(a, t, key);
     if (!action_check_leader(a, t, index))
         return;
     struct builder b;
     builder_init(&b, &BUILDER_OPTIONS_DEFAULT);
-    builder_append(&b, node_wall(a->monitor->opts.node), key, value, headers, (int32_t)json_array_size(list));
+    builder_append(&b, node_wall(a->monitor->opts.node), key, s->parts[DECODER_VALUE].bytes, s->headers,
+                   (int32_t)s->headers_count);
     produce(a, t, index, &b);
     builder_fini(&b);
     action_then(a, report_position);
+}
+
+// ---- schemas
+
+// NULL: the action was refused, or waits. The right is checked first, since refusals show the schema.
+static const struct schema *acquire_schema(struct sending *s, enum decoder_part part)
+{
+    struct action *a = s->action;
+    struct schemas *schemas = a->monitor->schemas;
+    const struct schema *schema = NULL;
+    struct schema_key key;
+    struct errmsg msg;
+    if (!action_check_right(a, ACL_WRITE, ACL_TOPIC, slice_str(a->subject)) ||
+        !action_find_topic(a, a->subject))
+        return NULL;
+    if (!schemas) {
+        action_refuse(a, 409, "no_schema", "This node has no kraft.schema.registry.url.");
+        return NULL;
+    }
+    if (encoder_choose_schema(slice_str(s->parts[part].choice), slice_str(a->subject), part, &key, &msg) !=
+        0) {
+        action_refuse(a, 400, "malformed", "Nothing was sent: %s.", msg.text);
+        return NULL;
+    }
+    int err = registry_acquire(schemas_registry(schemas), &key, &schema, &msg);
+    if (err == ERR_AGAIN && s->parts[part].waits++ < SCHEMA_WAITS_MAX) {
+        schemas_await(schemas, a->monitor->loop, &s->waiter);
+    } else if (err != 0) {
+        bool is_lasting = err == ERR_NOTFOUND || err == ERR_INVALID;
+        encoder_prefix_schema(&key, &msg);
+        action_refuse(a, is_lasting ? 409 : 503, is_lasting ? "no_schema" : "unavailable",
+                      "Nothing was sent: %s.", msg.text);
+    }
+    return schema;
+}
+
+// False: the action was refused, or waits.
+static bool encode(struct sending *s, enum decoder_part part)
+{
+    struct action *a = s->action;
+    struct part *p = &s->parts[part];
+    struct encoding encoding = {part, acquire_schema(s, part), slice_str(p->message), ENCODING_BYTES_MAX};
+    if (!encoding.schema)
+        return false;
+    struct encoded encoded;
+    struct errmsg msg;
+    int err = encoder_write(&encoding, p->bytes, &a->arena, &encoded, &msg);
+    s->is_unchecked |= encoding.schema->type == SCHEMA_JSON;
+    registry_release(schemas_registry(a->monitor->schemas), encoding.schema);
+    if (err != 0) {
+        action_refuse(a, 400, "does_not_fit", "%s.", msg.text);
+        return false;
+    }
+    *p = (struct part){.bytes = encoder_place(encoded, part, s->headers, s->headers_count)};
+    return true;
+}
+
+static void encode_and_send(struct schemas_waiter *waiter)
+{
+    struct sending *s = LIST_ENTRY(waiter, struct sending, waiter);
+    for (int part = 0; part < DECODER_PARTS; part++)
+        if (s->parts[part].choice && !encode(s, part))
+            return;
+    send_record(s);
+}
+
+void action_send_record(struct action *a)
+{
+    struct sending *s = a->state = arena_alloc(&a->arena, sizeof *s);
+    json_t *key = NULL, *value = NULL, *list = NULL;
+    *s = (struct sending){.action = a, .waiter.loaded = encode_and_send, .partition = -1};
+    if (!action_read(a, "{s?I, s?o, s?o, s?o}", "partition", &s->partition, "key", &key, "value", &value,
+                     "headers", &list))
+        return;
+    s->headers = read_headers(a, list);
+    s->headers_count = json_array_size(list);
+    if (!s->headers || !read_part(a, key, &s->parts[DECODER_KEY]) ||
+        !read_part(a, value, &s->parts[DECODER_VALUE])) {
+        action_refuse(
+            a, 400, "malformed",
+            "A key or a value is a string, {\"base64\": TEXT}, {\"json\": TEXT, \"schema\": TEXT} or "
+            "null, and headers is a list of objects with a key and a value.");
+        return;
+    }
+    encode_and_send(&s->waiter);
 }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Runs one job at a time that loads the schemas which pages have missed.
+// Runs one job at a time that loads the schemas which pages and actions have missed.
 #include "core/monitor/schemas.h"
 
-#include "core/base/list.h"
 #include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/config/pools.h"
@@ -13,6 +12,7 @@ struct schemas {
     struct registry *registry;
     struct node_pool *pool;
     struct node_job job;
+    struct list waiters;
     bool loading, stopped;
 };
 
@@ -31,6 +31,7 @@ int schemas_create(const struct monitor_opts *opts, struct schemas **out, struct
         return ERR_INVALID;
     }
     *out = mem_dup(&(struct schemas){registry, .pool = pool_create(opts->node, POOL_SCHEMAS)}, sizeof **out);
+    list_init(&(*out)->waiters);
     return 0;
 }
 
@@ -47,17 +48,38 @@ static void load_work(struct node_job *job)
 static void loaded_cb(struct node_job *job)
 {
     struct schemas *s = LIST_ENTRY(job, struct schemas, job);
+    struct node_loop *loop = job->loop;
+    struct list woken; // a waiter may wait again
+    list_init(&woken);
+    for (struct list_node *n; !s->stopped && (n = list_pop(&s->waiters));)
+        list_add_tail(&woken, n);
     s->loading = false;
-    schemas_load_wanted(s, job->loop);
+    for (struct list_node *n; (n = list_pop(&woken));) {
+        struct schemas_waiter *w = LIST_ENTRY(n, struct schemas_waiter, link);
+        w->loaded(w);
+    }
+    schemas_load_wanted(s, loop);
 }
 
-void schemas_load_wanted(struct schemas *s, struct node_loop *loop)
+static void start_loading(struct schemas *s, struct node_loop *loop)
 {
-    if (!s || s->loading || s->stopped || !registry_has_wanted(s->registry))
+    if (s->loading || s->stopped)
         return;
     s->loading = true;
     s->job = (struct node_job){.work = load_work, .done = loaded_cb, .loop = loop};
     node_pool_run(s->pool, &s->job);
+}
+
+void schemas_load_wanted(struct schemas *s, struct node_loop *loop)
+{
+    if (s && registry_has_wanted(s->registry))
+        start_loading(s, loop);
+}
+
+void schemas_await(struct schemas *s, struct node_loop *loop, struct schemas_waiter *w)
+{
+    list_add_tail(&s->waiters, &w->link);
+    start_loading(s, loop);
 }
 
 void schemas_stop(struct schemas *s)

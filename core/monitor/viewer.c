@@ -122,9 +122,10 @@ void viewer_describe(struct monitor *m, struct http_call *call)
             *(k == SASL_OAUTHBEARER ? &token : &password) |= policy->enabled[k] && k != SASL_GSSAPI;
     }
     reply_json(call, 200,
-               json_pack("{s:b, s:b, s:b, s:b, s:b, s:o}", "records", m->config->http.records, "actions",
-                         m->config->http.actions, "acls", m->config->authorizer, "password_login", password,
-                         "token_login", token, "user", s ? reply_string(s->user) : json_null()));
+               json_pack("{s:b, s:b, s:b, s:b, s:b, s:b, s:o}", "records", m->config->http.records, "actions",
+                         m->config->http.actions, "schemas", m->schemas != NULL, "acls",
+                         m->config->authorizer, "password_login", password, "token_login", token, "user",
+                         s ? reply_string(s->user) : json_null()));
 }
 
 static bool is_audit_due(struct monitor *m, const struct request_context *ctx, struct slice resource)

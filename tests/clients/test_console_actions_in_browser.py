@@ -18,6 +18,7 @@ import viewing
 import wire
 from browser import ENTER, ESCAPE, Browser
 from monitoring import AWKWARD, until
+from schema_registry import Registry
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(600),
               pytest.mark.skipif(not shutil.which('chromedriver'), reason='chromedriver is not installed; run deploy/setup.sh extended')]
@@ -251,3 +252,36 @@ def test_logins_and_acls(cluster, background):
             page.shell(command)
             until(command, lambda expected=expected: acls() == expected)
         assert page.errors() == []
+
+
+def test_records_are_sent_and_edited_by_their_schema(cluster, background):
+    with Registry() as registry:
+        node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'kraft.schema.registry.url': registry.url})
+        registry.avro(viewing.ORDER_SCHEMA, subject='orders-value')
+        registry.add('orders-key', {'schemaType': 'PROTOBUF', 'schema': 'syntax = "proto3"; message Other {} message Key { int64 id = 1; }'})
+        kraft.admin(node.address, 'topics', 'create', 'orders', '-p', '1')
+
+        def send_and_run(picture):
+            page.shell(f'{page.submit("Send", picture)} --schema-registry {registry.url}')
+            *_, sent, piped = records(node, 'orders')
+            assert sent == piped
+            return kraft.admin(node.address, 'consume', 'orders', '--from-beginning', '-e', '--schema-registry', registry.url, '-f', '%k %v').stdout
+
+        with Console(background, node) as page:
+            page.visit('topic=orders&tab=records')
+            page.open('Send a record')
+            for field, text in (('[aria-label="Format of Key"]', 'schema'), ('[name=key]', '{"id": 7}'), ('[name=key_message]', 'Key'),
+                                ('[aria-label="Format of Value"]', 'schema'), ('[name=value]', '{"status": "paid", "total": "<img src=x>"}')):
+                page.enter(field, text)
+            page.submit('Send')
+            assert page.problem() == 'value.total: expected an integer, not the text "<img src=x>".'
+            page.picture('does-not-fit')
+            page.enter('[name=value]', '{"status": "paid",\n "total": 9007199254740993, "customer": "Ada L"}')
+            assert send_and_run(None) == '{"id":7} {"status":"paid","total":9007199254740993,"customer":"Ada L"}\n' * 2
+
+            page.emulate(375, 'dark')
+            page.visit('topic=orders&tab=records&partition=0&from=offset&at=0&open=1')
+            page.open('Edit and send again')
+            shown = page.evaluate('document.querySelector("dialog [name=value]").value')
+            page.enter('[name=value]', shown.replace('paid', 'failed'))
+            assert send_and_run('resend-by-schema').endswith('{"id":7} {"status":"failed","total":9007199254740993,"customer":"Ada L"}\n' * 2)

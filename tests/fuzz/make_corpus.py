@@ -245,8 +245,26 @@ def decode(v):
             yield struct.pack(">BH", kind, len(schema)) + schema + bytes([len(text)]) + text + value
 
 
-TARGETS = (decode, jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, legacy_message, storage_files, storage_log,
-           properties, remote_formats, journal)
+def encode(v):
+    """Avro or Protobuf, a schema, which may be empty, and JSON."""
+    twins = [{"type": "record", "name": name, "fields": [{"name": "x", "type": ["float", "long", "bytes"], "default": 1}]} for name in "AB"]
+    logical = [{"type": "int", "logicalType": "time-millis"}, {"type": "long", "logicalType": "local-timestamp-nanos"},
+               {"type": "fixed", "name": "D", "size": 9, "logicalType": "decimal", "precision": 20, "scale": 3}, {"type": "string", "logicalType": "uuid"}]
+    cases = [(0, "", '{"a":-9223372036854775808,"b":{"b":"\\u00e9","g":"00112233-4455-6677-8899-aabbccddeeff"},"c":{"k":[0.1,"NaN",-0]},"d":-1.5e3,'
+                     '"e":"2025-03-31T14:00:05.25+02:00","f":"B","h":"0001-01-01"}'),
+             (1, "", '{"a":"5","b":{"s":""},"c":{"-1":{"i":0}},"d":"/w==","e":"1969-12-31T23:59:59.5Z","f":["B",7],"g":[1e308,Infinity],"h":1,"j":-0}'),
+             (0, json.dumps({"type": "array", "items": [*twins, *logical, "boolean"]}), '[{"B":{"x":"AA=="}},"14:00","2025-03-31T14:00",1.125,true,{"A":{}}]'),
+             (1, "message M { required uint32 my_id = 1; repeated group G = 2 { optional M m = 3; }"
+                 "repeated bool p = 4 [packed = true]; map<bool, x.Y> q = 5; }",
+              '{"myId":1,"g":[{"m":{"my_id":2}}],"p":[true],"q":{}}'),
+             (1, 'edition = "2023"; option features.message_encoding = DELIMITED; message M { M m = 1; map<string, M> n = 2; }', '{"m":{"n":{"":{}}}}')]
+    for kind, schema, value in cases:
+        for text in (value, value.replace("1", "[]")):
+            yield bytes([kind]) + schema.encode() + b"\0" + text.encode()
+
+
+TARGETS = (decode, encode, jaas, keystore, mapping_rules, sasl, raft_messages, requests, responses, metadata_records, batch, legacy_message, storage_files,
+           storage_log, properties, remote_formats, journal)
 
 
 def main():

@@ -7,6 +7,7 @@
 targets = {
   'batch': [record_dep],
   'decode': [decode_dep],
+  'encode': [decode_dep],
   'jaas': [security_dep],
   'journal': [storage_dep],
   'keystore': [tls_dep],

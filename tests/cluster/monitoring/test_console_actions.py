@@ -185,6 +185,7 @@ def test_an_acl_that_can_match_nothing_is_named_before_and_after_it_is_added(sit
 
 CHANGES = [('create_topic', {'topic': 'new'}), ('alter_topic', {'topic': 'kept', 'configs': {'retention.ms': '1'}}),
            ('add_partitions', {'topic': 'kept', 'partitions': 9}), ('empty_topic', {'topic': 'kept'}), ('delete_topic', {'topic': 'kept'}),
+           ('send_record', {'topic': 'kept', 'value': {'json': '1'}}),
            *(('send_record', {'topic': 'kept', 'partition': n, 'value': 'v'}) for n in range(3)),
            ('reset_group', {'group': 'kept', 'to': 'latest'}), ('delete_group', {'group': 'kept'}), ('add_acl', ACL), ('remove_acl', ACL)]
 

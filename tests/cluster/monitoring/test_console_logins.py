@@ -65,7 +65,8 @@ def refusals(viewer):
 def test_nothing_is_shown_without_a_session(site, identity):
     viewer = Viewer(site.node, identity)
     assert refusals(viewer) == {viewer.refusal('acls')} == {'login_required'} and viewer.status == 403
-    assert viewer.ask('viewer') == {'records': True, 'actions': False, 'acls': True, 'password_login': True, 'token_login': True, 'user': None}
+    assert viewer.ask('viewer') == {'records': True, 'actions': False, 'schemas': False, 'acls': True, 'password_login': True, 'token_login': True,
+                                    'user': None}
 
 
 def test_a_login_gives_the_rights_of_that_user_until_the_logout(site):

@@ -260,7 +260,8 @@ def samples_of(descriptor):
             yield message
 
 
-def test_built_in_types_agree_with_their_descriptors(site):
+def built_in_types(site):
+    """A message with samples of them all, and its value for a schema that has no references."""
     files = [importlib.import_module(f'{package}.{name}_pb2').DESCRIPTOR for package, names in BUILT_IN_MODULES.items() for name in names.split()]
     types_of_files = [kind for file in files for kind in (*file.message_types_by_name.values(), *file.enum_types_by_name.values())]
     holder = descriptor_pb2.FileDescriptorProto(name='built_in.proto', syntax='proto3', dependency=[file.name for file in files])
@@ -273,7 +274,12 @@ def test_built_in_types_agree_with_their_descriptors(site):
     imports = ''.join(f'import "{file.name}";' for file in files)
     text = ''.join(f'repeated {field.type_name} {field.name} = {field.number};' for field in fields)
     number = site.client.register_schema('built-in-value', Schema(f'syntax = "proto3"; {imports} message BuiltIn {{ {text} }}', 'PROTOBUF'))
-    assert_same(decode(site, 'built-in', [number.to_bytes(5, 'big') + b'\0' + message.SerializeToString()]), [plain(message)])
+    return message, number.to_bytes(5, 'big') + b'\0' + message.SerializeToString()
+
+
+def test_built_in_types_agree_with_their_descriptors(site):
+    message, value = built_in_types(site)
+    assert_same(decode(site, 'built-in', [value]), [plain(message)])
 
 
 # ---- JSON Schema

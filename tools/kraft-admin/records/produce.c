@@ -9,7 +9,9 @@
 #include "tools/kraft-admin/text/json_stream.h"
 #include "tools/kraft-admin/text/lines.h"
 #include "tools/kraft-admin/session/profile.h"
+#include "tools/kraft-admin/records/record_encoding.h"
 #include "tools/kraft-admin/records/record_text.h"
+#include "tools/kraft-admin/records/registry_properties.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define IDLE_MS 20       // a pause in the input after which collected records are sent
@@ -22,7 +24,8 @@ struct produce {
     const char *separator;                                 // between key and value; NULL if there are no keys
     struct producer_record common;                         // the key and headers of --key and --header
     struct json_stream objects;                            // of JSON input
-    struct arena decoded;                                  // the current one
+    struct record_encoding encoding;                       // by schemas
+    struct arena decoded;                                  // the current record
     int64_t early_count;                                   // of those whose timestamp seems to be in seconds
     bool quiet, skip_blank, json, tombstones, repartition; // options
     int64_t blank_count, first_blank;                      // blank lines that were sent as records
@@ -63,10 +66,10 @@ static bool is_blank(struct slice line)
 }
 
 // Stores the records before the bad one first.
-static int refuse_json(struct produce *c, const char *why)
+static int refuse_line(struct produce *c, int64_t number, const char *why)
 {
     int status = producer_flush(&c->producer);
-    return status ? status : admin_refused(c->producer.a, "line %lld: %s", (long long)c->objects.line, why);
+    return status ? status : admin_refused(c->producer.a, "line %lld: %s", (long long)number, why);
 }
 
 static int add_json(struct produce *c, struct slice line, const struct producer_record *common)
@@ -76,8 +79,11 @@ static int add_json(struct produce *c, struct slice line, const struct producer_
         struct producer_record r = *common;
         struct errmsg why;
         arena_reset(&c->decoded);
-        if (record_from_json(strbuf_slice(&c->objects.text), &c->decoded, &r, &why) != 0)
-            return refuse_json(c, why.text);
+        struct slice text = strbuf_slice(&c->objects.text);
+        int err = c->encoding.registry ? record_encode_line(&c->encoding, text, &c->decoded, &r, &why)
+                                       : record_from_json(text, &c->decoded, &r, &why);
+        if (err != 0)
+            return refuse_line(c, c->objects.line, why.text);
         if (time_text_looks_like_seconds(r.timestamp) && c->early_count++ == 0)
             (void)admin_refused(c->producer.a,
                                 "warning: line %lld: timestamps are milliseconds, so %lld is before 1974, "
@@ -91,7 +97,8 @@ static int add_json(struct produce *c, struct slice line, const struct producer_
 
 static int add_line(struct produce *c, struct slice line)
 {
-    if ((c->skip_blank || c->json) && is_blank(line))
+    bool needs_json = c->json || (c->encoding.parts[DECODER_VALUE].choice && !c->tombstones);
+    if ((c->skip_blank || needs_json) && is_blank(line))
         return ADMIN_OK;
     struct producer_record r = c->common;
     r.timestamp = group_wall_ms();
@@ -110,6 +117,10 @@ static int add_line(struct produce *c, struct slice line)
         r.value = SLICE_NULL;
     else if (line.len == 0 && c->blank_count++ == 0)
         c->first_blank = c->lines.number;
+    struct errmsg why;
+    arena_reset(&c->decoded);
+    if (record_encode(&c->encoding, &c->decoded, &r, &why) != 0)
+        return refuse_line(c, c->lines.number, why.text);
     return producer_add(&c->producer, &r, c->lines.number);
 }
 
@@ -135,7 +146,8 @@ static int produce_lines(struct produce *c)
         return admin_refused(p->a, "the input cannot be read after line %lld: %s", (long long)c->lines.number,
                              strerror(c->lines.failed));
     if (json_stream_is_open(&c->objects))
-        return refuse_json(c, "the input ends inside the JSON that begins or continues here");
+        return refuse_line(c, c->objects.line,
+                           "the input ends inside the JSON that begins or continues here");
     if (c->blank_count > 0 && !c->lines.binary)
         fprintf(stderr,
                 "kraft-admin produce: blank lines were sent as empty records (%lld, the first at line %lld); "
@@ -202,6 +214,9 @@ static int read_record_options(struct produce *c, struct record_header *headers)
 #define PLAIN_SERIALIZERS                                                                                    \
     "org.apache.kafka.common.serialization.StringSerializer|org.apache.kafka.common.serialization."          \
     "ByteArraySerializer"
+#define OF_CONSUMERS                                                                                         \
+    "auto.offset.reset", "enable.auto.*", "group.*", "isolation.level", "partition.assignment.*",            \
+        "*.deserializer"
 // clang-format off
 #define ACKS(key) {key, "0", "acks", "0", "acks|idempotent"}, {key, "1", "acks", "1", NULL}, {key, "all|-1", NULL, NULL, NULL}
 #define CODEC(key, name) {key, name, "compression", name, "compression"}
@@ -220,10 +235,9 @@ static void apply_properties(struct admin *a)
                                                   {"key.serializer", PLAIN_SERIALIZERS, NULL, NULL, NULL},
                                                   {"value.serializer", PLAIN_SERIALIZERS, NULL, NULL, NULL},
                                                   {0}};
-    static const char *const of_consumers[] = {
-        "auto.offset.reset",      "enable.auto.*",  "group.*", "isolation.level",
-        "partition.assignment.*", "*.deserializer", NULL};
-    profile_apply(a, table, of_consumers);
+    static const char *const of_consumers[] = {OF_CONSUMERS, NULL};
+    static const char *const with_schemas[] = {OF_CONSUMERS, REGISTRY_PROPERTIES, NULL};
+    profile_apply(a, table, record_encoding_is_wanted(a) ? with_schemas : of_consumers);
 }
 
 static int produce(struct admin *a)
@@ -249,7 +263,8 @@ static int produce(struct admin *a)
     lines_init(&c.lines, fd);
     c.lines.binary = args_flag(&a->args, "binary");
     c.lines.keep_cr = c.lines.binary || args_flag(&a->args, "keep-cr");
-    status = producer_open(p);
+    status = record_encoding_open(&c.encoding, a, p->topic, c.json);
+    status = status ? status : producer_open(p);
     c.started_ms = c.shown_ms = kclient_now_ms();
     if (status == ADMIN_OK && isatty(fd) && !c.quiet)
         (void)admin_refused(a, "waiting for input: type records for %s, one per line; Ctrl-D ends it",
@@ -262,6 +277,7 @@ static int produce(struct admin *a)
                                          (json_int_t)p->records, "bytes", (json_int_t)p->bytes,
                                          "milliseconds", (json_int_t)(kclient_now_ms() - c.started_ms)));
     producer_close(p);
+    record_encoding_close(&c.encoding);
     lines_fini(&c.lines);
     arena_fini(&c.decoded);
     strbuf_fini(&c.objects.text);
@@ -278,6 +294,14 @@ static const struct args_option produce_options[] = {
     {"key-separator", "TEXT", "split each line into key and value at the first TEXT"},
     {"header", "KEY=VALUE", "add a header to every record; repeatable"},
     {"tombstones", NULL, "send empty values as null, which deletes the key from a compacted topic"},
+    {"schema-registry", "URL",
+     "values are JSON, to be written as Avro or Protobuf by a schema of this registry (default for the next "
+     "four options: the client property schema.registry.url)"},
+    {"value-schema", "SCHEMA",
+     "an id, a GUID, a subject, none, or latest (default) for the newest version of TOPIC-value"},
+    {"key-schema", "SCHEMA", "the same for keys, with TOPIC-key (default: none)"},
+    {"value-message", "NAME", "the Protobuf message of the values (default: the schema's first)"},
+    {"key-message", "NAME", "the same for keys"},
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
     {"repartition", NULL, "ignore the partitions that JSON input names"},
     {"auto-create", NULL, "let the broker create the topic if auto.create.topics.enable allows it"},
@@ -298,6 +322,7 @@ const struct admin_verb produce_verbs[] = {
       .purpose = "send each input line as a record",
       .options = produce_options,
       .example = "seq 1000 | kraft-admin produce numbers --compression lz4\n"
+                 "echo '{\"id\": 7}' | kraft-admin produce orders --schema-registry http://localhost:8081\n"
                  "kraft-admin consume orders --from-beginning -e -f json | kraft-admin produce copy -f json"},
      produce},
     {.run = NULL},

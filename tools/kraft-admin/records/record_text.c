@@ -3,7 +3,8 @@
 //
 // In JSON, a key, a value and both parts of a header are null, a string if they are UTF-8, or else
 // {"base64": TEXT}. Every byte survives the way there and back. A key or value that is decoded is JSON
-// itself, and has fields such as "value_format" beside it, so that produce refuses the line.
+// itself, and has fields such as "value_format" beside it, so that produce takes the line only with a
+// schema registry.
 #include "tools/kraft-admin/records/record_text.h"
 
 #include "core/base/base64.h"
@@ -78,6 +79,8 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
     (void)schema_id_format(d->schema_id, id);
     if (d->schema)
         print_member(name, "_schema_id", json_string(id), out);
+    if (d->format == FORMAT_PROTOBUF && d->type_name.len > 0)
+        print_member(name, "_message", data_json(d->type_name), out);
     if (d->note)
         print_member(name, "_note", data_json(slice_str(d->note)), out);
 }
@@ -335,6 +338,8 @@ int record_from_json(struct slice line, struct arena *arena, struct producer_rec
         is_record(record)
             ? 0
             : err_set(msg, ERR_INVALID, "a record needs \"value\"; to send JSON as the value, omit --format");
+    if (json_object_get(record, "key_format") || json_object_get(record, "value_format"))
+        rc = err_set(msg, ERR_INVALID, "the record is decoded: give --schema-registry to write it again");
     for (void *it = json_object_iter(record); it && rc == 0; it = json_object_iter_next(record, it))
         rc = read_field(json_object_iter_key(it), json_object_iter_value(it), arena, out, msg);
     json_decref(record);

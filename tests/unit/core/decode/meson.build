@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-groups = ['decode', 'filter_types', 'proto_files']
+groups = ['decode', 'encode', 'filter_types', 'proto_files']
 sources = []
 foreach group : groups
   sources += f'test_@group@.c'

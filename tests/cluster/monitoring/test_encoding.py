@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Records that kraft-admin and the console write from JSON, against confluent-kafka's serializers and deserializers."""
+import base64
+import json
+import random
+import types
+import uuid
+
+import kraft
+import monitoring
+import pytest
+import replicated
+import viewing
+from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegistryClient
+from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
+from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
+from schema_registry import Registry
+from test_decoding_serializers import MONEY, ORDER, PROTO_FILES, built_in_types, context, message_classes, named_by, random_fields, random_order
+from viewing import ORDER_SCHEMA, Viewer, avro_order, avro_text
+
+ORDER_JSON = '{"status": "paid", "total": 9007199254740993, "customer": "ada"}'
+ORDER_AVRO = avro_order('paid', 2 ** 53 + 1, 'ada')
+
+
+@pytest.fixture(scope='module')
+def site():
+    with kraft.Cluster() as cluster, Registry() as registry:
+        node = monitoring.single(cluster, {**viewing.ACTIONS_ON, 'log.retention.ms': -1, 'kraft.schema.registry.url': registry.url})
+        yield types.SimpleNamespace(node=node, registry=registry, client=SchemaRegistryClient({'url': registry.url}), viewer=Viewer(node))
+        node.stop()
+
+
+def create(site, topic, *records):
+    brokers = replicated.Brokers([site.node])
+    brokers.create_topic(topic, [[1]])
+    if records:
+        brokers.produce(topic, viewing.batch(records))
+
+
+def produce(site, topic, text, *options, **how):
+    return kraft.admin(site.node.address, 'produce', topic, '--quiet', '--schema-registry', site.registry.url, *options, input=text, **how)
+
+
+def consume(site, topic, *options):
+    return kraft.admin(site.node.address, 'consume', topic, '--from-beginning', '--exit-eof', '-f', 'json', *options).stdout
+
+
+def stored(site, topic):
+    """Each record as the bytes of its key, its value and its headers."""
+    def raw(data):
+        return base64.b64decode(data['base64']) if isinstance(data, dict) else data if data is None else data.encode()
+    lines = map(json.loads, consume(site, topic).split('\n')[:-1])
+    return [(raw(line['key']), raw(line['value']), [(raw(h['key']), raw(h['value'])) for h in line['headers']]) for line in lines]
+
+
+def written_again(site, topic, values):
+    """What kraft-admin writes from the JSON that it prints for these values. The console must write the same from its own."""
+    create(site, topic, *((None, value, []) for value in values))
+    page = site.viewer.decoded_page(topic, preview=1 << 16)
+    produce(site, topic, consume(site, topic, '--schema-registry', site.registry.url), '-f', 'json')
+    for shown in (record['value']['decoded'] for record in page['records']):
+        message = {'message': shown['type']} if shown['format'] == 'protobuf' else {}
+        site.viewer.do('send_record', topic=topic, value={'json': shown['text'], 'schema': shown['schema_id'], **message})
+    copies = [value for _, value, _ in stored(site, topic)[len(values):]]
+    assert copies[:len(values)] == copies[len(values):]
+    return copies[:len(values)]
+
+
+def test_avro_reads_back_equal(site):
+    site.client.register_schema('money', Schema(json.dumps(MONEY), 'AVRO'))
+    serialize = AvroSerializer(site.client, Schema(json.dumps(ORDER), 'AVRO', [SchemaReference('common.Money', 'money', 1)]))
+    values = [serialize(random_order(random.Random(seed)), context('avro')) for seed in range(40)]
+    deserialize = AvroDeserializer(site.client)
+    copies = written_again(site, 'avro', values)
+    assert [deserialize(copy, context('avro')) for copy in copies] == [deserialize(value, context('avro')) for value in values]
+
+
+@pytest.mark.parametrize('as_text', [False, True], ids=['descriptor', 'text'])
+def test_protobuf_reads_back_equal(site, tmp_path, as_text):
+    topic = f'protobuf-{as_text}'
+    order, line, first, old = message_classes(tmp_path, 'shop.Order', 'shop.Order.Line', 'shop.First', 'Old')
+    messages = [order(), line(sku='nested'), first(name='first'), *(order(**random_fields(random.Random(seed))) for seed in range(20)),
+                old(id=0, part=[{'done': False}, {}])]
+    serializers = {kind: ProtobufSerializer(kind, site.client) for kind in (order, line, first, old)}
+    values = [serializers[type(message)](message, context('protobuf')) for message in messages]
+    if as_text:
+        site.client.register_schema('money-text', Schema(PROTO_FILES['money.proto'], 'PROTOBUF'))
+        site.client.register_schema('new-value', Schema(PROTO_FILES['order.proto'], 'PROTOBUF', [SchemaReference('money.proto', 'money-text', 1)]))
+        site.client.register_schema('old-value', Schema(PROTO_FILES['old.proto'], 'PROTOBUF'))
+        values = [*(named_by(site, 'new', value) for value in values[:-1]), named_by(site, 'old', values[-1])]
+    copies = written_again(site, topic, values)
+    assert [ProtobufDeserializer(type(message))(copy, context(topic)) for message, copy in zip(messages, copies, strict=True)] == messages
+    assert copies == values  # equal keys have equal bytes
+
+
+def test_built_in_types_read_back_equal(site):
+    message, value = built_in_types(site)
+    copy, = written_again(site, 'built-in', [value])
+    assert ProtobufDeserializer(type(message))(copy, context('built-in')) == message
+
+
+def test_lines_are_written_by_the_latest_schema_until_one_does_not_fit(site):
+    site.registry.avro('long', subject='orders-value')
+    value, key = site.registry.avro(ORDER_SCHEMA, subject='orders-value'), site.registry.avro('string', subject='orders-key')
+    create(site, 'orders')
+    done = produce(site, 'orders', f'{ORDER_JSON}\n\n{{"status": "paid", "total": 1.5}}\n{ORDER_JSON}\n', '--key', 'plain', check=False)
+    assert (done.returncode, done.stderr) == (1, 'kraft-admin produce: line 3: value.total: expected an integer, not a fraction\n')
+    produce(site, 'orders', f'"k"|{ORDER_JSON}\n"k"|\n', '--key-separator', '|', '--key-schema', 'latest', '--tombstones')
+    produce(site, 'orders', f'{{"key": "k", "value": {ORDER_JSON}}}\n{{"value": null}}', '-f', 'json', '--key-schema', 'orders-key', '--key', '"k"')
+    keyed = [(key + avro_text('k'), value + ORDER_AVRO, []), (key + avro_text('k'), None, [])]
+    assert stored(site, 'orders') == [(b'plain', value + ORDER_AVRO, []), *keyed, *keyed]
+
+
+def test_a_copy_keeps_ids_in_headers_and_what_stayed_hex(site):
+    guid = uuid.uuid4()
+    site.registry.avro('long', guid=str(guid), subject='by-guid')
+    records = [(b'\xff\xfe', b'A', [(b'__value_schema_id', b'\1' + guid.bytes)]), (b'text', None, []), (None, site.registry.avro('null'), [])]
+    create(site, 'headers', *records, (bytes(7) + b'\7', None, []))
+    done = produce(site, 'headers', consume(site, 'headers', '--schema-registry', site.registry.url), '-f', 'json', check=False)
+    assert done.returncode == 1 and 'line 4: the key is decoded' in done.stderr and '--key-format hex' in done.stderr
+    assert stored(site, 'headers')[4:] == records
+
+
+def test_without_a_schema_nothing_is_sent(site):
+    create(site, 'bare')
+    done = produce(site, 'bare', ORDER_JSON, check=False)
+    assert done.returncode == 1 and 'subject bare-value: the registry does not have it' in done.stderr
+    done = kraft.admin(site.node.address, 'produce', 'bare', '--value-schema', '1', input=ORDER_JSON, check=False)
+    assert done.returncode == 2 and 'needs --schema-registry' in done.stderr
+    site.registry.avro(ORDER_SCHEMA, subject='shop.Order')
+    answers = [site.viewer.act('send_record', topic='bare', value=value) for value in (
+        {'json': ORDER_JSON}, {'json': ORDER_JSON, 'schema': '..'}, {'json': {}}, {'json': '{"status": "paid", "total": 1}', 'schema': 'shop.Order'})]
+    assert [answer['error'] for answer in answers] == ['no_schema', 'malformed', 'malformed', 'does_not_fit']
+    assert answers[-1]['message'] == 'value.customer: the field is missing, and has no default.'
+    assert stored(site, 'bare') == []
+
+
+def test_json_schema_is_named_with_a_warning(site):
+    number = site.registry.add('readings-value', {'schemaType': 'JSON', 'schema': '{"type": "object"}'})['id']
+    create(site, 'readings')
+    assert 'does not check' in produce(site, 'readings', '{"id": 18446744073709551616}').stderr
+    assert 'does not check' in site.viewer.do('send_record', topic='readings', value={'json': '{"id": 18446744073709551616}'})['warnings'][0]
+    assert stored(site, 'readings') == [(None, number.to_bytes(5, 'big') + b'{"id":18446744073709551616}', [])] * 2
