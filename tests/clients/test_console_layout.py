@@ -21,7 +21,7 @@ pytestmark = [
 
 TOPIC = "payments.eu-central-1.card-authorizations.dead-letters.v2"
 PHONE, LAPTOP, HEIGHT = 375, 1024, 700
-CUT = '[...document.querySelectorAll("#cards .name")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.textContent)'
+CUT = '[...document.querySelectorAll("#cards .name, #actions, .detail pre")].filter(e => e.scrollWidth > e.clientWidth + 1).map(e => e.textContent)'
 
 
 @pytest.fixture(scope="module")
@@ -30,6 +30,7 @@ def node():
         node = monitoring.single(cluster, viewing.ACTIONS_ON)
         kraft.admin(node.address, "topics", "create", TOPIC, "-p", "24")
         kraft.admin(node.address, "produce", TOPIC, input="a\nb\nc\n")
+        viewing.Viewer(node).do("send_record", topic=TOPIC, partition=23, key="long" * 40, value={"base64": "/+7d" * 16})
         monitoring.commit([node], "billing", TOPIC, 0, 24)
         monitoring.add_awkward_group([node], TOPIC)
         with wire.Client(node.port) as client:
@@ -57,6 +58,8 @@ def test_every_page_fits(node, background, width):
         "records": (f"topic={TOPIC}&tab=records", ".record"),
         "group": ("group=billing", "#table-offsets td"),
         "config": ("broker=1&tab=config", "td .long"),
+        "topic-config": (f"topic={TOPIC}&tab=config", "td .long"),
+        "record": (f"topic={TOPIC}&tab=records&partition=23&from=offset&at=0&open=1", ".detail pre.hex"),
     }
     with Browser(background) as page:
         page.emulate(width, "light", HEIGHT)
@@ -70,6 +73,38 @@ def test_every_page_fits(node, background, width):
                 assert page.evaluate('document.querySelector(".record").getBoundingClientRect().bottom') < HEIGHT
             if name == "topic" and width == PHONE:
                 assert page.evaluate("document.body.scrollHeight") < 5 * HEIGHT
+
+
+def test_a_phone_can_sort_and_reaches_the_buttons_of_dialogs(node, background):
+    def in_sight(selector):
+        box = page.evaluate("document.querySelector(arguments[0]).getBoundingClientRect().toJSON()", selector)
+        return box["top"] > 0 and box["bottom"] <= HEIGHT and box["right"] <= PHONE
+
+    pictures = Path(kraft.BUILD, "test-logs")
+    pictures.mkdir(exist_ok=True)
+    with Browser(background) as page:
+        page.emulate(PHONE, "light", HEIGHT)
+        show(page, node, "topics", "td")
+        page.evaluate('Object.assign(document.querySelector(".order"), {value: "-partitions"}).dispatchEvent(new Event("change"))')
+        assert in_sight(".order")
+        until("the order", lambda: page.texts('td[data-label="Partitions"]') == ["24", "3", "1"])
+
+        show(page, node, "group=billing", "#table-offsets td")
+        page.click("#actions .button")
+        until("the preview", lambda: page.texts("dialog .preview td"))
+        page.screenshot(pictures / f"console-reset-{PHONE}.png")
+        assert page.fits()
+
+        show(page, node, "topic=__consumer_offsets", "#table-partitions td")
+        page.evaluate('void sendRecord("__consumer_offsets")')
+        until("the dialog", lambda: page.texts("dialog"))
+        page.evaluate('[1, 2, 3, 4, 5].forEach(() => document.querySelector("dialog .add").click())')
+        page.evaluate('document.querySelector("dialog").scrollTo(0, 0)')
+        assert in_sight("dialog .primary")
+        page.click("dialog .primary")
+        until("the refusal", lambda: page.texts("dialog [role=alert]:not([hidden])"))
+        page.screenshot(pictures / f"console-refused-{PHONE}.png")
+        assert in_sight("dialog [role=alert]")
 
 
 def test_a_group_has_facts_and_plain_hosts_and_units_are_words(node, background):

@@ -37,12 +37,12 @@ function oneLine(field, search, characters = LINE_CHARACTERS) {
 }
 
 function hexDump(data) {
-  const lines = [];
-  for (let at = 0; at < data.length; at += 16) {
-    const row = [...data.subarray(at, at + 16)];
+  const lines = [], [width, places, columns] = isPhone() ? [8, 4, 23] : [16, 8, 48];
+  for (let at = 0; at < data.length; at += width) {
+    const row = [...data.subarray(at, at + width)];
     const digits = row.map((byte, i) => (i === 8 ? ' ' : '') + byte.toString(16).padStart(2, '0')).join(' ');
     const letters = String.fromCharCode(...row.map(byte => byte >= 32 && byte < 127 ? byte : 46));
-    lines.push(`${at.toString(16).padStart(8, '0')}  ${digits.padEnd(48)}  ${letters}`);
+    lines.push(`${at.toString(16).padStart(places, '0')}  ${digits.padEnd(columns)}  ${letters}`);
   }
   return lines.join('\n');
 }

@@ -130,6 +130,7 @@ class ActionDialog {
 
   fail(error, text = explain(error)) {
     Object.assign(this.problem, {hidden: false, textContent: text});
+    if (this.busy) this.problem.scrollIntoView({block: 'nearest'}); // but not while the viewer types
     if (error.code !== 'login_required') return;
     viewer.remember(null);
     viewer.withLogin(() => this.update());

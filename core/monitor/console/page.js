@@ -4,6 +4,7 @@
 
 const TIMEOUT_MS = 15000;
 const byId = id => document.getElementById(id);
+const isPhone = () => matchMedia('(max-width: 640px)').matches;
 
 function fill(node, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) node.setAttribute(name, value);

@@ -219,7 +219,7 @@ const alignment = format => NUMERIC.includes(format) ? 'number' : '';
 
 // On a phone, a long table must not bury those below it.
 function pageRows(name, brief, alone) {
-  if (!alone && !name.endsWith('configs') && matchMedia('(max-width: 640px)').matches) return PHONE_ROWS;
+  if (!alone && !name.endsWith('configs') && isPhone()) return PHONE_ROWS;
   return brief ? OVERVIEW_ROWS : PAGE_ROWS;
 }
 
@@ -242,7 +242,8 @@ class Card {
     this.note = span('soft');
     this.headers = this.columns.map(column => this.header(column));
     this.body = el('tbody');
-    this.table = el('div', {class: 'scroll', hidden: ''}, el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
+    this.order = this.orderChoice();
+    this.table = el('div', {class: 'scroll', hidden: ''}, ...brief ? [] : [this.order], el('table', {}, el('thead', {}, el('tr', {}, ...this.headers)), this.body));
     this.empty = el('p', {class: 'empty', hidden: ''});
     this.partial = el('p', {class: 'notice warning', hidden: ''}, this.type.partial ?? '');
     this.pager = el('div', {class: 'foot', hidden: ''}, el('span'), this.turner('Previous', -1), this.turner('Next', 1));
@@ -258,6 +259,15 @@ class Card {
     const button = el('button', {}, label), orders = alignment(format) ? [`-${field}`, field, ''] : [field, `-${field}`, ''];
     button.onclick = () => this.change({sort: orders[(orders.indexOf(this.query.sort) + 1) % orders.length]});
     return el('th', {class: alignment(format)}, format === trend || !label ? label : button);
+  }
+
+  // Stands in for the headers while the table is a list.
+  orderChoice() {
+    const orders = this.columns.filter(([label, , format]) => label && format !== trend)
+      .flatMap(([label, field]) => [[field, `${label} ↑`], [`-${field}`, `${label} ↓`]]);
+    const select = fill(choice('order', [['', 'Sort by…'], ...orders], this.query.sort), {class: 'field order', 'aria-label': `Sort ${this.type.title}`}, []);
+    select.onchange = () => this.change({sort: select.value});
+    return select;
   }
 
   turner(label, direction) {
@@ -310,6 +320,8 @@ class Card {
     if (this.optional) this.node.hidden = total === 0 && !search;
     this.partial.hidden = complete;
     this.table.hidden = total === 0;
+    this.order.hidden = total < 2;
+    if (this.order.value !== sort) this.order.value = sort;
     this.pager.hidden = total <= limit;
     range.textContent = `${count(offset + 1)}–${count(offset + rows.length)} of ${count(total)}`;
     previous.disabled = offset === 0;

@@ -33,7 +33,7 @@ const viewer = {
 
   draw() {
     byId('viewer').hidden = !this.login && !this.canLogIn();
-    byId('viewer').replaceChildren(span('name', this.login?.user ?? ''),
+    byId('viewer').replaceChildren(el('span', {class: 'name', title: this.login?.user ?? ''}, this.login?.user ?? ''),
       this.login ? button('Log out', () => this.logOut(), {class: 'button small'}) : this.logInButton());
   },
 
