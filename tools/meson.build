@@ -58,7 +58,7 @@ admin_sources = files(
   'kraft-admin/records/consume.c', 'kraft-admin/records/consumer.c', 'kraft-admin/records/consumer_seek.c',
   'kraft-admin/records/filter_warnings.c',
   'kraft-admin/records/group_member.c', 'kraft-admin/records/produce.c', 'kraft-admin/records/producer.c',
-  'kraft-admin/records/record_decoding.c', 'kraft-admin/records/record_text.c',
+  'kraft-admin/records/record_decoding.c', 'kraft-admin/records/record_encoding.c', 'kraft-admin/records/record_text.c',
     'kraft-admin/records/registry_properties.c', 'kraft-admin/records/share_consumer.c',
   'kraft-admin/apply/acls.c', 'kraft-admin/apply/command.c', 'kraft-admin/apply/document.c',
   'kraft-admin/apply/entries.c', 'kraft-admin/apply/files.c', 'kraft-admin/apply/quotas.c',
@@ -85,6 +85,7 @@ admin_sources = files(
   'kraft-admin/storage/tier_check.c', 'kraft-admin/storage/tier_restore.c', 'kraft-admin/storage/tier_status.c',
   'kraft-admin/mirror/mirror.c', 'kraft-admin/mirror/mirror_promote.c', 'kraft-admin/mirror/mirror_reverse.c',
   'kraft-admin/mirror/mirror_status.c', 'kraft-admin/mirror/mirror_survey.c',
+  'kraft-admin/mirror/mirror_recopy.c',
   'kraft-admin/controllers/features.c', 'kraft-admin/controllers/migrate.c', 'kraft-admin/controllers/migrate_steps.c',
   'kraft-admin/controllers/migrate_survey.c', 'kraft-admin/controllers/quorum.c',
   'kraft-admin/controllers/quorum_backup.c', 'kraft-admin/controllers/quorum_describe.c',
@@ -100,13 +101,6 @@ kraft_admin = executable('kraft-admin', admin_sources,
                  impact_dep, replica_dep, schema_registry_dep, dependency('yaml-0.1')],
   install: true)
 
-kraft_server = executable('kraft-server',
-  files('kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
-  include_directories: root_inc,
-  implicit_include_directories: false,
-  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, schema_registry_dep, monitor_dep, server_dep, base_dep],
-  install: true)
-
 kraft_format = executable('kraft-format',
   files('kraft-format/adopt.c', 'kraft-format/adopt_directories.c',
         'kraft-format/files.c', 'kraft-format/info.c', 'kraft-format/main.c', 'kraft-format/new_quorum.c', 'kraft-format/records.c', 'kraft-format/run.c',
@@ -115,6 +109,15 @@ kraft_format = executable('kraft-format',
   include_directories: root_inc,
   implicit_include_directories: false,
   dependencies: [cli_dep, kclient_dep, migration_dep, raft_room_dep, storage_dep, metadata_dep, security_dep, config_dep, record_dep, protocol_dep, base_dep],
+  install: true)
+
+kraft_server = executable('kraft-server',
+  files('kraft-server/dev.c', 'kraft-server/dev_data.c', 'kraft-server/dev_nodes.c',
+        'kraft-server/health.c', 'kraft-server/health_http.c', 'kraft-server/http.c', 'kraft-server/join.c', 'kraft-server/listener_names.c', 'kraft-server/log_lines.c', 'kraft-server/main.c', 'kraft-server/next_start.c', 'kraft-server/options.c', 'kraft-server/permissions.c', 'kraft-server/start_checks.c', 'kraft-server/systemd.c', 'kraft-server/tiering.c', 'kraft-server/unformatted.c'),
+  objects: kraft_format.extract_objects('kraft-format/files.c', 'kraft-format/records.c', 'kraft-format/run.c'), # for --dev
+  include_directories: root_inc,
+  implicit_include_directories: false,
+  dependencies: [cli_dep, kclient_dep, net_dep, store_dep, schema_registry_dep, monitor_dep, server_dep, base_dep, jansson_dep],
   install: true)
 
 # Only the image installs it.
