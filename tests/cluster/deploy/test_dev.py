@@ -136,7 +136,7 @@ def test_three_nodes_outlive_one(temporary):
 
 
 def test_the_fixture_of_the_manual_works(temporary):
-    example, = re.findall(r'```python\n(.*?)```', Path(kraft.TOP, 'docs/development.md').read_text(), re.S)
+    example, = re.findall(r'## In pytest\n.*?```python\n(.*?)```', Path(kraft.TOP, 'docs/development.md').read_text(), re.S)
     Path('test_example.py').write_text(example)
     environment = {**os.environ, 'PATH': f'{Path(COMMAND[0]).parent}:{os.environ["PATH"]}', 'PYTEST_DISABLE_PLUGIN_AUTOLOAD': '1'}
     done = subprocess.run([sys.executable, '-m', 'pytest', 'test_example.py'], env=environment, stdout=subprocess.PIPE, text=True, timeout=100, check=False)

@@ -18,8 +18,9 @@ PAGE = Path(kraft.TOP, 'docs/development.md')
 PROGRAMS = Path(__file__).parent / 'testcontainers'
 INSTALLED = Path(kraft.BUILD, 'testcontainers')
 IMAGE = 'kraft:0.4.0'
-NO_HELPER_IMAGES = {'TESTCONTAINERS_RYUK_DISABLED': 'true', 'TESTCONTAINERS_CHECKS_DISABLE': 'true',
-                    'TESTCONTAINERS_HOST_OVERRIDE': '127.0.0.1', 'TC_HOST': '127.0.0.1'}
+# The modules pull no helper images, and connect over loopback even if this machine looks like a container.
+ENVIRONMENT = {'TESTCONTAINERS_RYUK_DISABLED': 'true', 'TESTCONTAINERS_CHECKS_DISABLE': 'true',
+               'TESTCONTAINERS_HOST_OVERRIDE': '127.0.0.1', 'TESTCONTAINERS_CONNECTION_MODE': 'docker_host'}
 pytestmark = pytest.mark.timeout(1800)
 
 
@@ -122,9 +123,9 @@ def test_the_program_has_the_lines_of_the_manual(module):
 @pytest.mark.parametrize('module', MODULES)
 def test_the_module_starts_the_image(tagged, module):
     source, prepare = MODULES[module]
-    with subprocess.Popen(prepare(source), stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | NO_HELPER_IMAGES, text=True) as program:
-        servers = next((line.split()[1] for line in program.stdout if line.startswith('servers ')), None)
-        assert servers, 'the program ended without an address'
+    with subprocess.Popen(prepare(source), stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=os.environ | ENVIRONMENT, text=True) as program:
+        servers = next((line.split()[1] for line in program.stdout if line.startswith('servers ')), 'no address')
+        assert re.fullmatch(r'(127\.0\.0\.1|localhost):\d+', servers)
         published = f'127.0.0.1:{servers.rpartition(":")[2]}->'
         assert re.search(rf'^{IMAGE} .*{published}', docker('ps', '--format', '{{.Image}} {{.Ports}}'), re.M)
         pass_a_record(servers)
