@@ -112,20 +112,27 @@ become_single_node() { # become_single_node ZOOKEEPER
 }
 
 join_voters() { # join_voters ZOOKEEPER
-    local voter protocol
+    local voter address protocol
     has node.id || die "KAFKA_CONTROLLER_QUORUM_VOTERS is set, so each broker needs its own KAFKA_BROKER_ID. $MANUAL"
     voter=$(items controller.quorum.voters | sed -n "s/^$(get node.id)@//p")
+    address=$(listener_address CONTROLLER)
+    if [[ -n $voter && $address == *":${voter##*:}" ]] && ! items advertised.listeners | grep -qi ^CONTROLLER:; then
+        # Testcontainers for .NET has the controller's listener in both of its modes. It is added again below.
+        force listeners "$(items listeners | grep -vi ^CONTROLLER: | tr '\n' , | sed 's/,$//')"
+    else
+        address=${voter:+:${voter##*:}}
+    fi
     [[ -z $voter || $(get listeners), != *":${voter##*:},"* ]] || die "port ${voter##*:} of KAFKA_CONTROLLER_QUORUM_VOTERS is taken by a listener; choose another"
     protocol=$(protocol_of CONTROLLER)
     force process.roles "broker${voter:+,controller}"
     if [[ $protocol == PLAINTEXT && -n ${KAFKA_CONTROLLER_PASSWORD:-} ]]; then
-        add_controller_listener SASL_PLAINTEXT "${voter:+:${voter##*:}}"
+        add_controller_listener SASL_PLAINTEXT "$address"
         add_controller_login "$KAFKA_CONTROLLER_PASSWORD"
         unset KAFKA_CONTROLLER_PASSWORD
     elif [[ $protocol == PLAINTEXT && $(get super.users) != *User:ANONYMOUS* ]] && has authorizer.class.name; then
         die "this cluster has ACLs, so its nodes must log in to the controllers. Give every broker the same KAFKA_CONTROLLER_PASSWORD. $MANUAL"
     else
-        add_controller_listener "$protocol" "${voter:+:${voter##*:}}"
+        add_controller_listener "$protocol" "$address"
     fi
     warn "Kraft needs no ZooKeeper and does not use $1. This node runs as $(get process.roles) with the voters $(get controller.quorum.voters)."
 }

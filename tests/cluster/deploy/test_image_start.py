@@ -102,6 +102,17 @@ def test_voters_make_zookeeper_brokers_one_cluster(cluster, acls):
     assert sorted(described(nodes[1].address)['both']['partitions'][0]['replicas']) == [1, 2]
 
 
+def test_a_zookeeper_broker_may_already_have_the_listener_of_its_voter(cluster):
+    """As with Testcontainers for .NET. A listener that clients are sent to is never taken for the controller."""
+    node = cluster.add(1)
+    env = with_zookeeper(node, KAFKA_CONTROLLER_QUORUM_VOTERS=f'1@{node.bootstrap}',
+                         KAFKA_LISTENERS=f'PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}',
+                         KAFKA_ADVERTISED_LISTENERS=f'PLAINTEXT://{node.address},',
+                         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP='PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT')
+    assert 'is taken by a listener' in image.refusal(node, **env | {'KAFKA_ADVERTISED_LISTENERS': env['KAFKA_LISTENERS']})
+    image.start_like_a_container(node, **env)
+
+
 def test_a_lone_broker_with_acls_gives_anonymous_clients_no_rights(cluster, tmp_path):
     node, (port,) = cluster.add(1), kraft.free_ports(1)
     image.start_like_a_container(node, **with_zookeeper(
