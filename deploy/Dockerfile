@@ -21,9 +21,11 @@ COPY deploy/systemd deploy/systemd
 RUN eval "$(DEB_BUILD_MAINT_OPTIONS=hardening=+all DEB_CFLAGS_MAINT_STRIP=-g dpkg-buildflags --export=sh)" && \
     meson setup build $MESON_OPTIONS -Dtests=false -Ddebug=false -Dwerror=false --prefix=/usr --strip && \
     meson install -C build --tags runtime --destdir /image
+# Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
+RUN apt-get install -y --no-install-recommends busybox netcat-openbsd jq
 COPY deploy/libraries.sh deploy/
 COPY deploy/image deploy/image
-RUN deploy/image/assemble.sh /image
+RUN bash -ec '. deploy/libraries.sh; install_stripped build/tools/kraft-peers /image/usr/bin/' && deploy/image/assemble.sh /image
 
 FROM scratch
 COPY --from=build /image /

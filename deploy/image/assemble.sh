@@ -8,7 +8,6 @@ mkdir -p "$root"/{usr/lib,usr/lib64,etc/kafka/secrets,mnt/shared/config,opt/kafk
 for dir in bin lib lib64; do ln -s "usr/$dir" "$root/$dir"; done
 
 . "$here/../libraries.sh"
-install_stripped build/tools/kraft-peers "$root/usr/bin/"
 
 # Each file comes with its package's licence and version, which vulnerability scanners read.
 describe() { # describe PACKAGE [ROOT], with its control fields on standard input
@@ -16,24 +15,33 @@ describe() { # describe PACKAGE [ROOT], with its control fields on standard inpu
     install -D -m 644 "${2:-}/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
 }
 
-# The programs are unpacked, because those of another architecture cannot be installed. Their libraries can.
-# Many health checks use `nc -z`, which Debian's BusyBox lacks. jq prints the output of Kafka's scripts.
-work=$(mktemp -d) dependencies=()
-for entry in bash:bash busybox:busybox netcat-openbsd:nc.openbsd libc-bin:getent jq:jq; do
-    package=${entry%:*} program=${entry#*:}
-    (cd "$work" && apt-get download -qq -o APT::Sandbox::User=root "$package:$arch")
-    deb=$(echo "$work/$package"_*.deb)
-    dpkg-deb -x "$deb" "$work"
-    install "$(find "$work" -type f -path "*/bin/$program")" "$root/usr/bin/${program%.*}"
-    dpkg-deb -f "$deb" | sed '1a Status: install ok installed' | describe "$package" "$work"
-    for library in $(dpkg-deb -f "$deb" Pre-Depends Depends | grep -oE ' lib[^ ,]+'); do dependencies+=("$library:$arch"); done
-done
-apt-get install -y -qq --no-install-recommends "${dependencies[@]}"
-rm -r "$work"
+# Another architecture's build of a program cannot be installed beside this machine's, so it is unpacked. Its libraries can.
+foreign_packages=(openssl-provider-legacy) # apt would let this machine's stand in for it
+add_foreign_program() { # add_foreign_program FILE PACKAGE
+    local work library
+    work=$(mktemp -d)
+    (cd "$work" && apt-get download -qq -o APT::Sandbox::User=root "$2:$arch")
+    dpkg-deb -x "$work"/*.deb "$work"
+    install -D "$work$(realpath "$1")" "$root$1"
+    dpkg-deb -f "$work"/*.deb | sed '1a Status: install ok installed' | describe "$2" "$work"
+    for library in $(dpkg-deb -f "$work"/*.deb Pre-Depends Depends | grep -oE ' lib[^ ,]+'); do foreign_packages+=("$library"); done
+    rm -r "$work"
+}
 
+shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent /usr/bin/jq /usr/bin/openssl)
+for file in "${shell[@]}"; do
+    package=$(packages_of "$file")
+    if [ ${#emulator[@]} = 0 ]; then
+        install -D "$file" "$root$file"
+        dpkg -s "$package" | describe "$package"
+    else
+        add_foreign_program "$file" "$package"
+    fi
+done
+[ ${#emulator[@]} = 0 ] || apt-get install -y -qq --no-install-recommends "${foreign_packages[@]/%/:$arch}"
 libraries=$(needed_libraries "$root"/usr/bin/*)
 # shellcheck disable=SC2086
-packages=$(packages_of $libraries "${static_libraries[@]}")
+packages=$(packages_of $libraries "/usr/lib/$multiarch/ossl-modules/legacy.so" "${static_libraries[@]}")
 for file in $libraries; do install -D "$file" "$root$file"; done
 for package in $packages; do dpkg -s "$package" | describe "${package%:*}"; done
 applets=$("${emulator[@]}" "$root/usr/bin/busybox" --list)
