@@ -14,7 +14,6 @@
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 
 #define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 500) // leaves room for the configs and state of one topic
-#define CLUSTER_ID_BYTES_MAX 255
 
 typedef struct kp_commit_mirror_request request;
 typedef struct kp_commit_mirror_request_topic source_topic;
@@ -118,6 +117,29 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
     }
 }
 
+// Adoption voids a promotion, so each of its forks must be stored, and written to the log.
+static bool has_all_forks(struct controller *c, const struct image_topic *t,
+                          const struct mirrored_topic *origin)
+{
+    for (partition_id i = 0; i < topic_partition_count(t); i++) {
+        struct mirrored_partition p = mirrored_partition_of(c->image, topic_id(t), origin, i);
+        if (p.mode == MIRROR_MODE_PROMOTED && p.fork_offset < 0)
+            return false;
+    }
+    return true;
+}
+
+// Makes the topic wait for its cuts. A round is left out if the forks so far are of another source topic.
+static void adopt(struct controller *c, const struct mirror *m, const struct image_topic *t,
+                  const source_topic *in, struct mirrored_topic *origin, struct record_list *records)
+{
+    int32_t round = origin->round + (uuid_equal(origin->source_id, in->source_topic_id) ? 1 : 2);
+    *origin = origin_of(m, in);
+    origin->round = round;
+    origin->adopted = topic_partition_count(t);
+    mirrored_topic_write(records, topic_id(t), origin);
+}
+
 static struct refusal commit_topic(struct controller *c, const struct mirror *m, const source_topic *in,
                                    struct record_list *records)
 {
@@ -134,12 +156,17 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
         (void)mirrored_topic_of(c->image, topic_id(t), &origin);
     // The source may have made its copy anew while this topic waited.
     bool replaced = slice_equal(origin.mirror, m->name) && !uuid_equal(origin.source_id, in->source_topic_id);
-    if (t && in->adopt && m->failback && (origin.promoted || replaced)) {
-        int32_t round = origin.round + 1;
-        origin = origin_of(m, in);
-        origin.round = round;
-        origin.adopted = topic_partition_count(t);
-        mirrored_topic_write(records, topic_id(t), &origin);
+    struct mirror_switch s = mirror_switch_of(c->image, m);
+    bool is_given = s.kind == SWITCH_GIVE && mirror_switch_is_open(&s) && mirror_switch_covers(&s, in->name);
+    if (t && in->adopt && origin.promoted && (m->failback || (is_given && s.phase != SWITCH_UNDOING))) {
+        if (origin.promotion == PROMOTION_DRILL || !has_all_forks(c, t, &origin))
+            return controller__refuse(c, KE_POLICY_VIOLATION,
+                                      "It is in a drill here, or still being promoted.");
+        if (is_given)
+            mirrored_topic_save(records, c->image, topic_id(t), s.id);
+        adopt(c, m, t, in, &origin, records);
+    } else if (t && in->adopt && replaced && !origin.promoted && origin.adopted > 0) {
+        adopt(c, m, t, in, &origin, records);
     }
     if (origin.promoted || !slice_equal(origin.mirror, m->name))
         return controller__refuse(c, KE_TOPIC_ALREADY_EXISTS,
@@ -147,6 +174,8 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
     if (!uuid_is_zero(origin.source_id) && !uuid_equal(origin.source_id, in->source_topic_id))
         return controller__refuse(c, KE_INCONSISTENT_TOPIC_ID,
                                   "The source's topic was created again" MIRROR_ADVICE_ANEW ".");
+    if (is_given && mirrored_partition_of(c->image, topic_id(t), &origin, 0).mode == MIRROR_MODE_WAITING)
+        return NO_REFUSAL; // nothing may change that undoing the switch would leave
     cut(c, t, &origin, in, records);
     struct refusal no = in->partitions > topic_partition_count(t)
                             ? controller__grow_topic(c, in->name, in->partitions, records)
@@ -177,12 +206,14 @@ static struct refusal commit(struct controller *c, const request *in, struct kp_
                              struct record_list *records)
 {
     struct mirror m;
+    int step = in->promote ? SWITCH_APPLYING : in->switch_phase;
     if (!mirror_find(c->image, in->name, &m) || m.version != in->version ||
-        (m.state != MIRROR_MIRRORING && m.state != MIRROR_DRAINING))
+        (step == 0 && m.state != MIRROR_MIRRORING && m.state != MIRROR_DRAINING))
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "The mirror has changed.");
-    if (in->reports_count > 0 || (in->promote && (in->topics_count > 0 || m.state != MIRROR_DRAINING)) ||
-        in->source_cluster_id.len > CLUSTER_ID_BYTES_MAX)
-        return controller__refuse(c, KE_INVALID_REQUEST, "Send topics, a promotion and reports separately.");
+    if (in->reports_count > 0 || (step != 0 && in->topics_count > 0) ||
+        in->source_cluster_id.len > MIRROR_CLUSTER_ID_BYTES_MAX)
+        return controller__refuse(c, KE_INVALID_REQUEST,
+                                  "Send topics, the step of a switch and reports separately.");
     if (slice_equal(in->source_cluster_id, c->opts->cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID, "The source has this cluster's own id.");
     if (in->source_cluster_id.len > 0 && m.source_cluster.len == 0) {
@@ -193,12 +224,10 @@ static struct refusal commit(struct controller *c, const request *in, struct kp_
     if (in->source_cluster_id.len > 0 && !slice_equal(m.source_cluster, in->source_cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
                                   "The source's address leads to another cluster.");
-    struct refusal no = in->promote ? mirrors__check_promotion(c, &m) : NO_REFUSAL;
-    if (!in->promote)
-        commit_topics(c, &m, in, out, records);
-    else if (no.code == KE_NONE)
-        mirrors__promote(c, m, records);
-    return no;
+    if (step != 0)
+        return mirrors__advance(c, m, step, records);
+    commit_topics(c, &m, in, out, records);
+    return NO_REFUSAL;
 }
 
 // After an unclean election the fork may be lower. A failback may cut too early, but never too late.

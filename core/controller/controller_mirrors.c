@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// AlterMirror: the life of a mirror, from its creation to its promotion and deletion.
+// AlterMirror: the life of a mirror, from its creation to its deletion.
 #include "core/controller/controller_mirrors.h"
 
 #include "core/controller/controller_priv.h"
@@ -7,9 +7,8 @@
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/security/authorize.h"
 
-#define SETTINGS_MAX 100 // of one request
-#define RECORDS_MAX                                                                                          \
-    (CONTROLLER_RECORDS_MAX - 10) // leaves room to finish a partition, its topic and the mirror
+#define SETTINGS_MAX 100                          // of one request
+#define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 10) // leaves room for the mirror
 
 typedef struct kp_alter_mirror_request request;
 
@@ -39,75 +38,6 @@ static void walk_write(const struct walk *w, struct record_list *records)
     mirrored_partition_write(records, topic_id(w->topic), &w->origin, w->index, &w->state);
 }
 
-// ---- promotion
-
-leader_epoch mirrors__next_epoch(struct controller *c, const struct image_topic *t, partition_id index,
-                                 struct record_list *records)
-{
-    const struct image_partition *p = topic_partition(t, index);
-    if (p->leader != LEADER_NONE)
-        partition_change__set_leader(c, partition_change__add_record(c, t, index, records), p->leader);
-    return p->epoch + 1;
-}
-
-struct refusal mirrors__check_promotion(struct controller *c, const struct mirror *m)
-{
-    for (struct walk w = {0}; walk_next(c->image, m, &w);)
-        if (w.state.stop.len > 0 || w.state.mode == MIRROR_MODE_WAITING)
-            return controller__refuse(
-                c, KE_POLICY_VIOLATION,
-                "Partition " SLICE_FMT "-%d cannot catch up: " SLICE_FMT
-                ". Force the promotion to do without.",
-                SLICE_ARG(topic_name(w.topic)), w.index,
-                SLICE_ARG(w.state.stop.len > 0 ? w.state.stop : SLICE_LIT("the source is not promoted")));
-    return NO_REFUSAL;
-}
-
-void mirrors__promote(struct controller *c, struct mirror m, struct record_list *records)
-{
-    m.state = MIRROR_PROMOTED;
-    for (struct walk w = {0}; walk_next(c->image, &m, &w);) {
-        if (records->count >= RECORDS_MAX) {
-            m.state = MIRROR_PROMOTING;
-            break;
-        }
-        if (w.state.fork_epoch < 0) { // one that still waits has nothing of the source, and needs no fork
-            w.state.fork_epoch =
-                w.state.mode == MIRROR_MODE_COPY ? mirrors__next_epoch(c, w.topic, w.index, records) : 0;
-            w.state.stop.len = 0;
-            walk_write(&w, records);
-        }
-        if (w.index + 1 == topic_partition_count(w.topic)) {
-            w.origin.promoted = true;
-            mirrored_topic_write(records, topic_id(w.topic), &w.origin);
-        }
-    }
-    mirror_write(records, &m);
-}
-
-static bool find_promoting(const struct image *image, struct mirror *out)
-{
-    for (int32_t i = 0; i < mirror_count(image); i++) {
-        *out = mirror_at(image, i);
-        if (out->state == MIRROR_PROMOTING)
-            return true;
-    }
-    return false;
-}
-
-bool controller_mirrors_promoting(const struct image *image)
-{
-    struct mirror m;
-    return find_promoting(image, &m);
-}
-
-void controller_step_mirrors(struct controller *c, struct record_list *records)
-{
-    struct mirror m;
-    if (find_promoting(c->image, &m))
-        mirrors__promote(c, m, records);
-}
-
 // ---- settings
 
 static struct refusal write_settings(struct controller *c, const request *in, struct record_list *records)
@@ -121,8 +51,13 @@ static struct refusal write_settings(struct controller *c, const request *in, st
         struct errmsg why;
         if (mirror_check_setting(key, value, &why) != 0)
             return controller__refuse(c, KE_INVALID_CONFIG, "%s", why.text);
-        if (in->action == MIRROR_CHANGE && slice_equal_str(key, MIRROR_FAILBACK))
+        if (in->action != MIRROR_CREATE && slice_equal_str(key, MIRROR_FAILBACK))
             return controller__refuse(c, KE_INVALID_CONFIG, "Only a new mirror can be a failback.");
+        struct refusal no = mirror_foreign_key(key).len > 0
+                                ? controller__require(c, CAPABILITY_MIRROR_SWITCHES, KE_UNSUPPORTED_VERSION)
+                                : NO_REFUSAL;
+        if (no.code != KE_NONE)
+            return no;
         if (mirror_config_key(key).len > 0 && !slice_is_null(value))
             configs[count++] = (struct image_config_entry){mirror_config_key(key), value};
         mirror_write_setting(records, in->name, key, value);
@@ -141,24 +76,108 @@ static bool names(const request *in, const char *key)
 
 // ---- actions
 
-static struct refusal create(struct controller *c, const request *in, struct record_list *records)
+static struct refusal check_room(struct controller *c, const request *in, bool exists)
 {
-    struct mirror old;
-    bool exists = mirror_find(c->image, in->name, &old);
-    if (exists && old.state != MIRROR_PROMOTED)
-        return controller__refuse(c, KE_DUPLICATE_RESOURCE, "Mirror '" SLICE_FMT "' already exists.",
-                                  SLICE_ARG(in->name));
     if (!exists && mirror_count(c->image) >= MIRRORS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION, "A cluster can have at most %d mirrors.",
                                   MIRRORS_MAX);
     if (!names(in, MIRROR_SOURCE) || !names(in, MIRROR_TOPICS))
         return controller__refuse(c, KE_INVALID_CONFIG, "A mirror needs a source and a pattern of topics.");
-    if (exists)
-        mirror_write_removal(records, &old);
+    return NO_REFUSAL;
+}
+
+// Nothing else would end a switch or a drill.
+static struct refusal check_at_rest(struct controller *c, const struct mirror *m)
+{
+    struct mirror_switch s = mirror_switch_of(c->image, m);
+    if (mirror_switch_is_open(&s) && s.phase != SWITCH_REWINDING)
+        return mirrors__refuse_for_switch(c, m, &s);
+    return mirrors__check_topics(c, m, &(struct mirror_switch){.kind = SWITCH_FORCE});
+}
+
+static struct refusal create(struct controller *c, const request *in, struct record_list *records)
+{
+    struct mirror old = {.name = in->name, .settings = mirror_settings_of(c->image, in->name)};
+    bool exists = mirror_find(c->image, in->name, &old);
+    if (exists && old.state != MIRROR_PROMOTED)
+        return controller__refuse(c, KE_DUPLICATE_RESOURCE, "Mirror '" SLICE_FMT "' already exists.",
+                                  SLICE_ARG(in->name));
+    struct refusal no = check_room(c, in, exists);
+    if (no.code != KE_NONE || (exists && (no = check_at_rest(c, &old)).code != KE_NONE))
+        return no;
+    if (old.settings->entries_count > 0) // also those of a retired mirror
+        mirror_write_removal(records, &old, false);
+    mirror_switch_write_removal(records, c->image, in->name);
     mirror_write(records,
                  &(struct mirror){.name = in->name, .version = c->next_offset, .id = c->next_offset});
-    struct refusal no = controller__require(c, CAPABILITY_MIRRORING, KE_UNSUPPORTED_VERSION);
+    no = controller__require(c, CAPABILITY_MIRRORING, KE_UNSUPPORTED_VERSION);
     return no.code != KE_NONE ? no : write_settings(c, in, records);
+}
+
+// A mirror of the same standby is taken up, so that undoing the switch leaves it as it was.
+static struct refusal give(struct controller *c, const request *in, const struct mirror_switch *s,
+                           struct record_list *records)
+{
+    struct mirror m;
+    if (in->source_cluster_id.len == 0 || in->source_cluster_id.len > MIRROR_CLUSTER_ID_BYTES_MAX ||
+        slice_equal(in->source_cluster_id, c->opts->cluster_id))
+        return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID, "The switch must name the other cluster.");
+    bool exists = mirror_find(c->image, in->name, &m);
+    bool fits = exists && (m.source_cluster.len == 0 || slice_equal(m.source_cluster, in->source_cluster_id));
+    if (exists && !fits && m.state != MIRROR_PROMOTED)
+        return controller__refuse(c, KE_DUPLICATE_RESOURCE, "Mirror '" SLICE_FMT "' follows another cluster.",
+                                  SLICE_ARG(in->name));
+    struct refusal no = fits ? NO_REFUSAL : check_room(c, in, exists);
+    if (no.code != KE_NONE)
+        return no;
+    if (exists && !fits)
+        mirror_write_removal(records, &m, false);
+    if (!fits)
+        m = (struct mirror){.name = in->name, .id = c->next_offset};
+    m.source_cluster = in->source_cluster_id;
+    for (int32_t i = 0; fits && i < m.settings->entries_count; i++)
+        if (mirror_foreign_key(m.settings->entries[i].key).len > 0)
+            mirror_write_setting(records, m.name, m.settings->entries[i].key, SLICE_NULL);
+    if ((no = write_settings(c, in, records)).code != KE_NONE)
+        return no;
+    struct mirror_switch old = mirror_switch_of(c->image, &m);
+    if (!fits || !mirrors__repeats(&old, s))
+        return mirrors__begin(c, m, *s, !fits, records);
+    m.version = c->next_offset;
+    mirror_write(records, &m);
+    return NO_REFUSAL;
+}
+
+static struct refusal refuse_missing(struct controller *c, const request *in)
+{
+    return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "There is no mirror '" SLICE_FMT "'.",
+                              SLICE_ARG(in->name));
+}
+
+static struct refusal begin_switch(struct controller *c, const request *in, int64_t *id,
+                                   struct record_list *records)
+{
+    struct mirror m;
+    struct mirror_switch s;
+    struct refusal no = mirrors__read_switch(c, in, &s);
+    if (no.code != KE_NONE)
+        return no;
+    *id = s.id;
+    if (s.kind == SWITCH_GIVE)
+        return give(c, in, &s, records);
+    if (!mirror_find(c->image, in->name, &m))
+        return refuse_missing(c, in);
+    struct mirror_switch old = mirror_switch_of(c->image, &m);
+    bool is_promoted =
+        m.state == MIRROR_PROMOTED || (m.state == MIRROR_PROMOTING && mirror_switch_promotes_all(&old));
+    if (mirrors__repeats(&old, &s) || (is_promoted && s.kind <= SWITCH_FORCE)) {
+        *id = old.id;
+        return NO_REFUSAL;
+    }
+    // A promotion that 0.3.0 has begun gives way to the switch that is to finish it.
+    if (old.id < 0 && m.state == MIRROR_DRAINING && s.kind == SWITCH_TAKE)
+        m.state = MIRROR_MIRRORING;
+    return mirrors__begin(c, m, s, false, records);
 }
 
 // What does not fit the batch is left to the next request.
@@ -172,7 +191,8 @@ static void clear_stops(struct controller *c, const struct mirror *m, struct rec
     }
 }
 
-static struct refusal delete_mirror(struct controller *c, const struct mirror *m, struct record_list *records)
+static struct refusal delete_mirror(struct controller *c, const struct mirror *m, bool retires,
+                                    struct record_list *records)
 {
     struct walk w = {0};
     if (walk_next(c->image, m, &w))
@@ -180,7 +200,31 @@ static struct refusal delete_mirror(struct controller *c, const struct mirror *m
                                   "Topic '" SLICE_FMT "' is still read-only. Promote the mirror to keep its "
                                   "topics, or pause it and delete them.",
                                   SLICE_ARG(topic_name(w.topic)));
-    mirror_write_removal(records, m);
+    mirror_write_removal(records, m, retires);
+    mirror_switch_write_removal(records, c->image, m->name);
+    return check_at_rest(c, m);
+}
+
+// Either undoes an open switch.
+static struct refusal pause_or_resume(struct controller *c, struct mirror m, enum mirror_state state,
+                                      struct record_list *records)
+{
+    struct mirror_switch s = mirror_switch_of(c->image, &m);
+    bool undoes = mirror_switch_can_be_undone(&s);
+    if (!undoes && mirror_switch_is_open(&s) && s.phase != SWITCH_REWINDING)
+        return mirrors__refuse_for_switch(c, &m, &s);
+    if (!undoes && m.state == MIRROR_PROMOTED)
+        return controller__refuse(c, KE_POLICY_VIOLATION, "Mirror '" SLICE_FMT "' has been promoted.",
+                                  SLICE_ARG(m.name));
+    m.state = state;
+    if (s.before == MIRROR_MIRRORING || s.before == MIRROR_PAUSED)
+        s.before = (int)state;
+    if (undoes)
+        mirrors__undo(c, m, s, "an operator has canceled it", records);
+    else
+        mirror_write(records, &m);
+    if (state == MIRROR_MIRRORING)
+        clear_stops(c, &m, records);
     return NO_REFUSAL;
 }
 
@@ -188,7 +232,8 @@ static struct refusal delete_mirror(struct controller *c, const struct mirror *m
 static bool directs_stored_login(const struct controller *c, const request *in)
 {
     struct mirror m;
-    if (in->action == MIRROR_CHANGE && mirror_find(c->image, in->name, &m) && m.credentials.len > 0)
+    bool changes = in->action == MIRROR_CHANGE || in->action == MIRROR_GIVE;
+    if (changes && mirror_find(c->image, in->name, &m) && m.credentials.len > 0)
         return true;
     for (int32_t i = 0; i < in->settings_count; i++)
         if (slice_equal_str(in->settings[i].name, MIRROR_CREDENTIALS) && in->settings[i].value.len > 0)
@@ -196,51 +241,45 @@ static bool directs_stored_login(const struct controller *c, const request *in)
     return false;
 }
 
-static struct refusal alter(struct controller *c, const request *in, struct record_list *records)
+static struct refusal alter(struct controller *c, const request *in, int64_t *switch_id,
+                            struct record_list *records)
 {
     struct mirror m;
     if (!mirror_name_is_valid(in->name))
         return controller__refuse(c, KE_INVALID_REQUEST,
                                   "A mirror's name has 1 to %d letters, digits, '.', '_' or '-'.",
                                   MIRROR_NAME_BYTES_MAX);
-    if (in->action < MIRROR_CREATE || in->action > MIRROR_DELETE ||
-        (in->action > MIRROR_CHANGE && in->settings_count > 0))
+    if (in->action < MIRROR_CREATE || in->action >= MIRROR_ACTIONS ||
+        (in->action > MIRROR_CHANGE && in->action != MIRROR_GIVE && in->settings_count > 0))
         return controller__refuse(c, KE_INVALID_REQUEST, "The action is unknown or takes no settings.");
     if (directs_stored_login(c, in) && !authorize_explicit(c->caller, ACL_ALTER))
         return (struct refusal){KE_CLUSTER_AUTHORIZATION_FAILED,
                                 authorize_explicit_advice("A mirror with credentials", ACL_ALTER, c->arena)};
     if (in->action == MIRROR_CREATE)
         return create(c, in, records);
+    bool deletes = in->action == MIRROR_DELETE || in->action == MIRROR_RETIRE;
+    if (in->action >= MIRROR_PROMOTE && !deletes)
+        return begin_switch(c, in, switch_id, records);
     if (!mirror_find(c->image, in->name, &m))
-        return controller__refuse(c, KE_RESOURCE_NOT_FOUND, "There is no mirror '" SLICE_FMT "'.",
-                                  SLICE_ARG(in->name));
-    if (in->action == MIRROR_DELETE)
-        return delete_mirror(c, &m, records);
-    if (m.state >= MIRROR_PROMOTING && in->action >= MIRROR_PROMOTE)
-        return NO_REFUSAL;
+        return refuse_missing(c, in);
+    if (deletes)
+        return delete_mirror(c, &m, in->action == MIRROR_RETIRE, records);
+    m.version = c->next_offset;
+    if (in->action != MIRROR_CHANGE)
+        return pause_or_resume(c, m, in->action == MIRROR_PAUSE ? MIRROR_PAUSED : MIRROR_MIRRORING, records);
     if (m.state >= MIRROR_PROMOTING)
         return controller__refuse(c, KE_POLICY_VIOLATION, "Mirror '" SLICE_FMT "' has been promoted.",
                                   SLICE_ARG(in->name));
-    m.version = c->next_offset;
-    if (in->action == MIRROR_FORCE) {
-        mirrors__promote(c, m, records);
-        return NO_REFUSAL;
-    }
-    if (in->action == MIRROR_RESUME)
-        clear_stops(c, &m, records);
-    if (in->action != MIRROR_CHANGE)
-        m.state = in->action == MIRROR_PAUSE    ? MIRROR_PAUSED
-                  : in->action == MIRROR_RESUME ? MIRROR_MIRRORING
-                                                : MIRROR_DRAINING;
     mirror_write(records, &m);
-    return in->action == MIRROR_PROMOTE ? mirrors__check_promotion(c, &m) : write_settings(c, in, records);
+    return write_settings(c, in, records);
 }
 
 void controller_alter_mirror(struct controller *c, const struct kp_alter_mirror_request *in,
                              struct kp_alter_mirror_response *out, struct record_list *records)
 {
     uint32_t before = records->count;
-    struct refusal no = alter(c, in, records);
+    out->switch_id = -1;
+    struct refusal no = alter(c, in, &out->switch_id, records);
     if (no.code != KE_NONE)
         record_list_cut(records, before);
     out->error_code = (int16_t)no.code;
@@ -249,9 +288,26 @@ void controller_alter_mirror(struct controller *c, const struct kp_alter_mirror_
 
 // ---- for other decisions
 
-// An older leader would accept writes to a copy, and ignore the fork of a promoted one.
+static bool has_switch_or_drill(struct controller *c)
+{
+    for (int32_t i = 0; i < mirror_count(c->image); i++) {
+        struct mirror m = mirror_at(c->image, i);
+        struct mirror_switch s = mirror_switch_of(c->image, &m);
+        if (s.id >= 0 && check_at_rest(c, &m).code != KE_NONE)
+            return true;
+    }
+    return false;
+}
+
+// An older leader would accept writes to a copy, ignore the fork of a promoted one, or compact during a
+// drill.
 struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t release_level)
 {
+    if (!release_can(release_level, CAPABILITY_MIRROR_SWITCHES) && has_switch_or_drill(c))
+        return controller__refuse(c, KE_UNSUPPORTED_VERSION,
+                                  "Broker %d cannot join during a mirror's switch or drill: run Kraft 0.4 or "
+                                  "later on it, or end that first.",
+                                  id);
     if (release_can(release_level, CAPABILITY_MIRRORING) || !mirror_in_use(c->image))
         return NO_REFUSAL;
     return controller__refuse(
@@ -264,7 +320,7 @@ struct refusal mirrors__check_broker(struct controller *c, broker_id id, int16_t
 struct refusal mirrors__check_writable(struct controller *c, const struct image_topic *t)
 {
     struct errmsg why;
-    return mirror_explain_read_only(c->image, t, 0, &why)
+    return mirror_explain_fixed(c->image, t, 0, &why)
                ? controller__refuse(c, KE_POLICY_VIOLATION, "%s", why.text)
                : NO_REFUSAL;
 }

@@ -110,6 +110,16 @@ PROBLEM(TRANSACTION_HANGING, "transaction_hanging", CRITICAL, "transactions",
     "a transaction has outlived every timeout and blocks readers of 1 partition",
     "transactions have outlived every timeout and block readers of {count} partitions",
     "abort the producer that 'kraft-admin txn blockers --topic {topic}:{partition}' shows as Hanging")
+PROBLEM(MIRROR_WRITABLE_TWICE, "mirror_writable_twice", CRITICAL, "mirrors",
+    "1 topic can be written both here and at its old source",
+    "{count} topics can be written both here and at their old source",
+    "send all clients to one cluster; 'kraft-admin mirror reverse {mirror} --dry-run' shows what the old source "
+    "would set aside to follow this one")
+PROBLEM(MIRROR_WRITABLE_NOWHERE, "mirror_writable_nowhere", CRITICAL, "mirrors",
+    "1 topic is read-only here, and the other cluster is not known to take its writes",
+    "{count} topics are read-only here, and the other cluster is not known to take their writes",
+    "remove the cause that 'kraft-admin mirror status {mirror}' names; if the other cluster is lost, promote "
+    "the mirror by force")
 PROBLEM(DEAD_LETTERS_BLOCKED, "dead_letters_blocked", CRITICAL, "shares",
     "the dead letters of a share partition cannot be written",
     "the dead letters of {count} share partitions cannot be written",
@@ -258,6 +268,9 @@ PROBLEM(MIRROR_SOURCE_AHEAD, "mirror_source_ahead", WARNING, "mirrors",
     "the old source has {detail} that this cluster lacks",
     "the old sources of {count} promoted mirrors have records that this cluster lacks",
     "stop the producers of the old source, then see 'kraft-admin mirror reverse --help'")
+PROBLEM(MIRROR_DRILL, "mirror_drill", WARNING, "mirrors",
+    "1 topic is in a drill, and is not copied meanwhile", "{count} topics are in a drill, and are not copied meanwhile",
+    "end the drill soon; 'kraft-admin mirror discard {mirror} --dry-run' shows what that drops")
 PROBLEM(MIRROR_RETRYING, "mirror_retrying", WARNING, "mirrors",
     "1 partition cannot be copied from its source", "{count} partitions cannot be copied from their sources",
     "remove the cause that 'kraft-admin mirror status {mirror} {topic}' names; the mirror keeps trying")

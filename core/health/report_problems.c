@@ -136,6 +136,27 @@ static void examine_mirrored_partition(struct problems *list, struct problem_sub
                  p->reason.len > 0 ? ": " : "", SLICE_ARG(p->reason));
 }
 
+static void add_topics(struct problems *list, enum problem problem, const mirror_report *m,
+                       const struct slice *topics, int32_t count)
+{
+    for (int32_t i = 0; i < count; i++)
+        problems_add(list, problem, (struct problem_subject){-1, m->name, topics[i], 0}, SLICE_FMT,
+                     SLICE_ARG(topics[i]));
+}
+
+// No round looks at the source of a paused mirror.
+static void examine_writers(struct problems *list, const mirror_report *m)
+{
+    add_topics(list, PROBLEM_MIRROR_WRITABLE_TWICE, m, m->writable_twice, m->writable_twice_count);
+    add_topics(list, PROBLEM_MIRROR_WRITABLE_NOWHERE, m, m->writable_nowhere, m->writable_nowhere_count);
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        if (slice_equal_str(t->promotion, "drill"))
+            add_topics(list, PROBLEM_MIRROR_DRILL, m, &t->name, 1);
+        else if (slice_equal_str(m->state, "paused") && mirror_sum_of_topic(t).waiting > 0)
+            add_topics(list, PROBLEM_MIRROR_WRITABLE_NOWHERE, m, &t->name, 1);
+    }
+}
+
 void problems_of_mirror(struct problems *list, const mirror_report *m, bool merged)
 {
     struct problem_subject mirror = {.node = -1, .mirror = m->name};
@@ -146,6 +167,7 @@ void problems_of_mirror(struct problems *list, const mirror_report *m, bool merg
     }
     for (int32_t i = 0; i < m->problems_count; i++)
         problems_add(list, PROBLEM_MIRROR_SYNC, mirror, SLICE_FMT, SLICE_ARG(m->problems[i]));
+    examine_writers(list, m);
     if (m->source_ahead > 0)
         problems_add(list, PROBLEM_MIRROR_SOURCE_AHEAD, mirror, "%lld record%s", (long long)m->source_ahead,
                      m->source_ahead == 1 ? "" : "s");

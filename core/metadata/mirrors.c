@@ -4,6 +4,11 @@
 //   mirror     STATE VERSION ID SOURCE-CLUSTER
 //   topic      MIRROR MIRROR-ID SOURCE-TOPIC-ID PROMOTED ROUND ADOPTED CREATED SOURCE-CLUSTER
 //   partition  ROUND CUT-EPOCH CUT-OFFSET CUT-DONE FORK-EPOCH FORK-OFFSET STOP
+//
+// 0.3.0 reads these rows too, so what came later has keys of its own beside them:
+//
+//   topic      promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
+//   partition  discard: CUT-EPOCH
 #include "core/metadata/mirrors.h"
 
 #include <ctype.h>
@@ -13,12 +18,16 @@
 #include "core/config/check.h"
 #include "core/config/endpoint.h"
 #include "core/metadata/delta.h"
-#include "core/metadata/record_list.h"
+#include "core/metadata/mirror_configs.h"
+#include "core/metadata/mirror_rows.h"
 
 #define LIST SLICE_LIT("mirrors")
 #define SETTINGS_PREFIX "mirror/"
 #define TOPIC_PREFIX "mirrored/"
-#define ROW SLICE_LIT("state") // the only key of a topic or partition
+#define ROW SLICE_LIT("state")
+#define PROMOTION SLICE_LIT("promotion")
+#define BEFORE SLICE_LIT("before")
+#define DISCARD SLICE_LIT("discard")
 #define SETTING_BYTES_MAX 8192
 
 static const char *const state_names[] = {"mirroring", "paused", "draining", "promoting", "promoted"};
@@ -28,19 +37,10 @@ const char *mirror_state_name(enum mirror_state state)
     return state_names[state];
 }
 
-static struct slice take_word(struct slice *row)
+const char *promotion_name(enum promotion promotion)
 {
-    const uint8_t *space = row->len > 0 ? memchr(row->data, ' ', row->len) : NULL;
-    struct slice word = slice_of(row->data, space ? (size_t)(space - row->data) : row->len);
-    size_t taken = word.len + (space != NULL);
-    *row = slice_of(row->data + taken, row->len - taken);
-    return word;
-}
-
-static int64_t take_number(struct slice *row)
-{
-    int64_t number;
-    return config_read_long(take_word(row), &number) ? number : -1;
+    static const char *const names[] = {NULL, "planned", "forced", "drill"};
+    return names[promotion];
 }
 
 static bool take_prefix(struct slice *text, struct slice prefix)
@@ -83,9 +83,16 @@ static struct mirror parse_mirror(struct slice name, struct slice row)
     return m;
 }
 
-static struct mirror with_settings(const struct image *image, struct mirror m)
+const struct image_config *mirror_settings_of(const struct image *image, struct slice name)
 {
     static const struct image_config none;
+    char buffer[MIRROR_SECTION_BYTES];
+    const struct image_config *all = image_config(image, MIRROR_RESOURCE, settings_section(name, buffer));
+    return all ? all : &none;
+}
+
+static struct mirror with_settings(const struct image *image, struct mirror m)
+{
     char buffer[MIRROR_SECTION_BYTES];
     struct slice section = settings_section(m.name, buffer);
 #define SETTING(key) image_config_value(image, MIRROR_RESOURCE, section, SLICE_LIT(key))
@@ -103,8 +110,9 @@ static struct mirror with_settings(const struct image *image, struct mirror m)
         m.throttle = take_number(&throttle);
     if (factor.len > 0)
         m.replication_factor = (int16_t)take_number(&factor);
-    m.settings = image_config(image, MIRROR_RESOURCE, section);
-    m.settings = m.settings ? m.settings : &none;
+    m.settings = mirror_settings_of(image, m.name);
+    for (int32_t i = 0; i < m.settings->entries_count; i++)
+        m.keep |= mirror_config_cleans_up(mirror_foreign_key(m.settings->entries[i].key));
     return m;
 }
 
@@ -152,6 +160,11 @@ bool mirror_name_is_valid(struct slice name)
 struct slice mirror_config_key(struct slice setting)
 {
     return take_prefix(&setting, SLICE_LIT(MIRROR_CONFIG_PREFIX)) ? setting : SLICE_NULL;
+}
+
+struct slice mirror_foreign_key(struct slice setting)
+{
+    return take_prefix(&setting, SLICE_LIT(MIRROR_FOREIGN_PREFIX)) ? setting : SLICE_NULL;
 }
 
 static bool is_address_list(struct slice list)
@@ -203,7 +216,7 @@ int mirror_check_setting(struct slice key, struct slice value, struct errmsg *wh
                                        MIRROR_GROUPS,   MIRROR_ACLS,   MIRROR_CREDENTIALS,
                                        MIRROR_THROTTLE, MIRROR_KEEP,   MIRROR_REPLICATION_FACTOR,
                                        MIRROR_FAILBACK};
-    bool known = mirror_config_key(key).len > 0;
+    bool known = mirror_config_key(key).len > 0 || mirror_foreign_key(key).len > 0;
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
         known = known || slice_equal_str(key, keys[i]);
     if (!known)
@@ -229,6 +242,11 @@ bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirr
     out->adopted = (int32_t)take_number(&row);
     out->created = take_number(&row);
     out->source_cluster = row;
+    row = image_config_value(image, MIRROR_RESOURCE, slice_str(section), PROMOTION);
+    if (!slice_is_null(row) && take_number(&row) == out->round)
+        for (enum promotion kind = PROMOTION_PLANNED; kind <= PROMOTION_DRILL; kind++)
+            if (slice_equal_str(row, promotion_name(kind)))
+                out->promotion = kind;
     struct slice owner = image_config_value(image, MIRROR_RESOURCE, LIST, out->mirror);
     if (slice_is_null(owner) || parse_mirror(out->mirror, owner).id != out->mirror_id)
         out->mirror.len = 0;
@@ -244,27 +262,61 @@ const struct image_topic *mirrored_topic_next(const struct image *image, struct 
     return after;
 }
 
+#define UNTOUCHED_PARTITION                                                                                  \
+    {                                                                                                        \
+        .cut_epoch = -1, .cut_offset = -1, .fork_epoch = -1, .fork_offset = -1, .stop = SLICE_LIT("")        \
+    }
+
+static void parse_partition(struct slice row, struct mirrored_partition *p)
+{
+    p->cut_epoch = (leader_epoch)take_number(&row);
+    p->cut_offset = take_number(&row);
+    p->cut_done = take_number(&row) > 0;
+    p->fork_epoch = (leader_epoch)take_number(&row);
+    p->fork_offset = take_number(&row);
+    p->stop = row;
+}
+
+// Of the round before, the topic's row is gone, and with it how many partitions had been adopted.
+static struct mirror_fork earlier_fork(struct slice row)
+{
+    struct mirrored_partition p = UNTOUCHED_PARTITION;
+    parse_partition(row, &p);
+    p.waited = p.fork_epoch == 0 || (p.cut_epoch < 0 && p.cut_done);
+    return mirrored_partition_fork(&p);
+}
+
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index)
 {
-    char section[MIRROR_SECTION_BYTES];
-    struct mirrored_partition p = {
-        .cut_epoch = -1, .cut_offset = -1, .fork_epoch = -1, .fork_offset = -1, .stop = SLICE_LIT("")};
-    struct slice row =
-        image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, index, section), ROW);
-    if (!slice_is_null(row) && take_number(&row) == t->round) {
-        p.cut_epoch = (leader_epoch)take_number(&row);
-        p.cut_offset = take_number(&row);
-        p.cut_done = take_number(&row) > 0;
-        p.fork_epoch = (leader_epoch)take_number(&row);
-        p.fork_offset = take_number(&row);
-        p.stop = row;
-    }
+    char buffer[MIRROR_SECTION_BYTES];
+    struct slice section = mirrored_section(topic, index, buffer);
+    struct mirrored_partition p = UNTOUCHED_PARTITION;
+    p.earlier = MIRROR_FORK_NONE;
+    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, ROW);
+    int64_t round = slice_is_null(row) ? -1 : take_number(&row);
+    if (round == t->round)
+        parse_partition(row, &p);
+    else if (round >= 0 && round == t->round - 1)
+        p.earlier = earlier_fork(row);
     if (p.fork_epoch > 0)
         p.mode = MIRROR_MODE_PROMOTED;
     else if (p.fork_epoch < 0 && !t->promoted)
         p.mode = index < t->adopted && p.cut_epoch < 0 ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
+    p.waited = p.fork_epoch >= 0 && index < t->adopted && p.cut_epoch < 0;
+    p.drill = p.mode == MIRROR_MODE_PROMOTED && t->promotion == PROMOTION_DRILL;
+    row = p.cut_epoch >= 0 ? image_config_value(image, MIRROR_RESOURCE, section, DISCARD) : SLICE_NULL;
+    p.discards = !slice_is_null(row) && take_number(&row) == p.cut_epoch;
     return p;
+}
+
+// If no leader has confirmed the cut, the log may still have older records beyond it.
+struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p)
+{
+    if (p->waited)
+        return (struct mirror_fork){.shared = p->cut_offset, .cut = -1, .waited = true};
+    bool uncut = p->cut_epoch >= 0 && !p->cut_done && p->cut_offset < p->fork_offset;
+    return (struct mirror_fork){.shared = uncut ? p->cut_offset : p->fork_offset, .cut = p->cut_offset};
 }
 
 bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
@@ -288,6 +340,19 @@ bool mirror_explain_read_only(const struct image *image, const struct image_topi
     return true;
 }
 
+bool mirror_explain_fixed(const struct image *image, const struct image_topic *t, partition_id index,
+                          struct errmsg *why)
+{
+    struct mirrored_topic origin;
+    if (!t || !mirrored_topic_of(image, topic_id(t), &origin) || origin.promotion != PROMOTION_DRILL)
+        return mirror_explain_read_only(image, t, index, why);
+    (void)err_set(why, ERR_STATE,
+                  "The topic is in a drill of mirror '" SLICE_FMT "', and 'kraft-admin mirror discard' "
+                  "could not undo this.",
+                  SLICE_ARG(origin.mirror));
+    return true;
+}
+
 bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index)
 {
     *topic = UUID_ZERO;
@@ -295,7 +360,8 @@ bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, pa
     if (type != MIRROR_RESOURCE)
         return false;
     if (!take_prefix(&name, SLICE_LIT(TOPIC_PREFIX)))
-        return slice_equal(name, LIST) || take_prefix(&name, SLICE_LIT(SETTINGS_PREFIX));
+        return slice_equal(name, LIST) || take_prefix(&name, SLICE_LIT(SETTINGS_PREFIX)) ||
+               take_prefix(&name, SLICE_LIT(MIRROR_SWITCH_PREFIX));
     if (name.len > UUID_TEXT_BYTES) {
         struct slice number = slice_of(name.data + UUID_TEXT_BYTES, name.len - UUID_TEXT_BYTES);
         *index = (partition_id)take_number(&number);
@@ -324,15 +390,6 @@ bool mirror_in_use(const struct image *image)
 
 // ---- records
 
-static void put(struct record_list *records, struct slice section, struct slice key, struct slice value)
-{
-    struct kp_config_record *r = &record_list_add(records, METADATA_CONFIG, 0)->body.config;
-    r->resource_type = MIRROR_RESOURCE;
-    r->resource_name = arena_dup_slice(records->arena, section);
-    r->name = arena_dup_slice(records->arena, key);
-    r->value = arena_dup_slice(records->arena, value);
-}
-
 void mirror_write(struct record_list *records, const struct mirror *m)
 {
     put(records, LIST, m->name,
@@ -347,11 +404,18 @@ void mirror_write_setting(struct record_list *records, struct slice name, struct
     put(records, settings_section(name, section), key, value);
 }
 
-void mirror_write_removal(struct record_list *records, const struct mirror *m)
+static bool is_sites_own(struct slice setting)
+{
+    return mirror_config_key(setting).len > 0 || slice_equal_str(setting, MIRROR_THROTTLE) ||
+           slice_equal_str(setting, MIRROR_REPLICATION_FACTOR);
+}
+
+void mirror_write_removal(struct record_list *records, const struct mirror *m, bool retires)
 {
     put(records, LIST, m->name, SLICE_NULL);
     for (int32_t i = 0; i < m->settings->entries_count; i++)
-        mirror_write_setting(records, m->name, m->settings->entries[i].key, SLICE_NULL);
+        if (!retires || !is_sites_own(m->settings->entries[i].key))
+            mirror_write_setting(records, m->name, m->settings->entries[i].key, SLICE_NULL);
 }
 
 void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t)
@@ -372,4 +436,45 @@ void mirrored_partition_write(struct record_list *records, struct uuid topic, co
         slice_str(arena_printf(records->arena, "%d %d %" PRId64 " %d %d %" PRId64 " " SLICE_FMT, t->round,
                                p->cut_epoch, p->cut_offset, p->cut_done, p->fork_epoch, p->fork_offset,
                                SLICE_ARG(p->stop))));
+}
+
+void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
+                                    const struct mirrored_topic *t)
+{
+    char section[MIRROR_SECTION_BYTES];
+    const char *kind = promotion_name(t->promotion);
+    put(records, mirrored_section(topic, -1, section), PROMOTION,
+        kind ? slice_str(arena_printf(records->arena, "%d %s", t->round, kind)) : SLICE_NULL);
+}
+
+void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
+                                      leader_epoch cut_epoch)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, mirrored_section(topic, index, section), DISCARD,
+        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
+}
+
+void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,
+                         int64_t switch_id)
+{
+    char buffer[MIRROR_SECTION_BYTES];
+    struct slice section = mirrored_section(topic, -1, buffer);
+    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, ROW);
+    put(records, section, BEFORE,
+        slice_str(arena_printf(records->arena, "%" PRId64 " " SLICE_FMT, switch_id, SLICE_ARG(row))));
+}
+
+// The rows of its partitions are those of the round before, since a partition that waits gets none.
+bool mirrored_topic_restore(struct record_list *records, const struct image *image, struct uuid topic,
+                            int64_t switch_id)
+{
+    char buffer[MIRROR_SECTION_BYTES];
+    struct slice section = mirrored_section(topic, -1, buffer);
+    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, BEFORE);
+    if (slice_is_null(row) || take_number(&row) != switch_id)
+        return false;
+    put(records, section, ROW, row.len > 0 ? row : SLICE_NULL);
+    put(records, section, BEFORE, SLICE_NULL);
+    return true;
 }

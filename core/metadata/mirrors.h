@@ -4,7 +4,8 @@
 // They are private state (core/controller/private_state.h) in these sections:
 //
 //   mirrors                  for each mirror: its state, version and source cluster
-//   mirror/NAME              its settings
+//   mirror/NAME              its settings. The site's own ones outlast a reversal
+//   switch/NAME              its last switch (mirror_switches.h)
 //   mirrored/TOPIC-ID        where a topic comes from. It stays after a promotion, and goes with the topic
 //   mirrored/TOPIC-ID/INDEX  a partition's stop, cut and fork
 //
@@ -14,14 +15,17 @@
 
 #include "core/base/err.h"
 #include "core/metadata/image.h"
+#include "core/metadata/mirror_fork.h"
 
 struct image_delta;
 struct record_list;
 
 #define MIRROR_RESOURCE 127 // the resource type of private state
 #define MIRROR_SECTION_BYTES 80
+#define MIRROR_SWITCH_PREFIX "switch/"
 #define MIRRORS_MAX 32
-#define MIRROR_NAME_BYTES_MAX 64    // of letters, digits, '.', '_' and '-'
+#define MIRROR_NAME_BYTES_MAX 64 // of letters, digits, '.', '_' and '-'
+#define MIRROR_CLUSTER_ID_BYTES_MAX 255
 #define MIRROR_REASON_BYTES_MAX 240 // of a stop
 // Ends the reason for which a copy cannot follow its source, which may have lost what the copy still has.
 #define MIRROR_ADVICE_ANEW                                                                                   \
@@ -39,15 +43,24 @@ struct record_list;
 #define MIRROR_FAILBACK "failback"                     // true: adopt topics that the source has mirrored
 #define MIRROR_REPLICATION_FACTOR "replication.factor" // of new topics; by default the cluster's
 #define MIRROR_CONFIG_PREFIX "config."                 // and a topic config, which overrides the source's
+#define MIRROR_FOREIGN_PREFIX "foreign." // and an override of the source's, which is not followed
 
 enum mirror_action { // of AlterMirror
     MIRROR_CREATE,
     MIRROR_CHANGE,
     MIRROR_PAUSE,
-    MIRROR_RESUME, // also ends draining, and lets stopped partitions try again
+    MIRROR_RESUME, // also undoes a switch, and lets stopped partitions try again
     MIRROR_PROMOTE,
     MIRROR_FORCE,
     MIRROR_DELETE,
+    MIRROR_PROMOTE_TOPICS, // 0.3.0 refuses this and what follows, where it would ignore a list of topics
+    MIRROR_FORCE_TOPICS,
+    MIRROR_DRILL,
+    MIRROR_DISCARD,
+    MIRROR_TAKE,   // the standby's half of a reversal
+    MIRROR_GIVE,   // the source's half, which creates the mirror if there is none
+    MIRROR_RETIRE, // deletes it, but for the site's own settings
+    MIRROR_ACTIONS
 };
 
 enum mirror_state {
@@ -68,7 +81,8 @@ struct mirror {
     struct slice source, topics, exclude, groups, credentials; // null if not set
     int64_t throttle;
     int16_t replication_factor; // -1 if not set
-    bool acls, keep, failback;
+    bool acls, failback;
+    bool keep;                           // also if the source cleans up by an override of its own
     const struct image_config *settings; // all that are set, as text; never NULL
 };
 
@@ -78,9 +92,19 @@ bool mirror_find(const struct image *image, struct slice name, struct mirror *ou
 // The broker that follows the topics and groups of all sources: the lowest active one. -1 none.
 broker_id mirror_sync_broker(const struct image *image);
 bool mirror_name_is_valid(struct slice name);
-struct slice mirror_config_key(struct slice setting); // what follows MIRROR_CONFIG_PREFIX; else null
+struct slice mirror_config_key(struct slice setting);  // what follows MIRROR_CONFIG_PREFIX; else null
+struct slice mirror_foreign_key(struct slice setting); // the same for MIRROR_FOREIGN_PREFIX
+const struct image_config *mirror_settings_of(const struct image *image, struct slice name); // never NULL
 // Checks a setting, except the syntax of a pattern and the value of a topic config. ERR_INVALID.
 int mirror_check_setting(struct slice key, struct slice value, struct errmsg *why);
+
+enum promotion {
+    PROMOTION_NONE, // or one of 0.3.0
+    PROMOTION_PLANNED,
+    PROMOTION_FORCED,
+    PROMOTION_DRILL,
+};
+const char *promotion_name(enum promotion promotion); // NULL for none
 
 struct mirrored_topic {
     struct slice mirror; // its name; empty once that mirror is deleted
@@ -91,6 +115,7 @@ struct mirrored_topic {
     int32_t round;               // rises with every failback, which voids what its partitions had
     int32_t adopted;             // partitions that it had at the failback; else 0
     time_ms created;             // as an empty copy; 0 after a failback
+    enum promotion promotion;    // set before the first partition is promoted
 };
 // False: the topic has never been mirrored.
 bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirrored_topic *out);
@@ -107,20 +132,28 @@ enum mirror_mode {
 
 struct mirrored_partition {
     enum mirror_mode mode;
-    leader_epoch cut_epoch;  // records of earlier epochs end at `cut_offset`; -1 none
-    log_offset cut_offset;   // -1 none
-    bool cut_done;           // a leader has made that cut
-    leader_epoch fork_epoch; // the first epoch without copied records; -1 none, 0 if there were never any
-    log_offset fork_offset;  // where it began; -1 until a leader has reported that
-    struct slice stop;       // why it copies no more; empty if it is not stopped
+    leader_epoch cut_epoch;     // records of earlier epochs end at `cut_offset`; -1 none
+    log_offset cut_offset;      // -1 none. With `waited`, the fork of the round before
+    bool cut_done;              // a leader has made that cut. With `waited`, none is needed
+    leader_epoch fork_epoch;    // the first epoch without copied records; -1 none, 0 if there were never any
+    log_offset fork_offset;     // where it began; -1 until a leader has reported that
+    struct slice stop;          // why it copies no more; empty if it is not stopped
+    bool waited;                // it was promoted while it waited, so its log and its producers are its own
+    bool drill;                 // it is promoted for a drill
+    bool discards;              // the cut takes the writes of a drill
+    struct mirror_fork earlier; // while it waits: its fork in the round before
 };
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index);
+struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p);
 
 // Whether a mirror keeps clients from changing the partition. If so, `why` names the mirror and the step that
 // ends this in its present state.
 bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
                               struct errmsg *why);
+// The same for what a discard could not undo, which a drill forbids too: trims and new partitions.
+bool mirror_explain_fixed(const struct image *image, const struct image_topic *t, partition_id index,
+                          struct errmsg *why);
 
 // The section of a partition, or for the index -1 of its topic.
 struct slice mirrored_section(struct uuid topic, partition_id index, char out[MIRROR_SECTION_BYTES]);
@@ -135,9 +168,20 @@ void mirror_write(struct record_list *records, const struct mirror *m); // state
 // A null value deletes the setting.
 void mirror_write_setting(struct record_list *records, struct slice name, struct slice key,
                           struct slice value);
-void mirror_write_removal(struct record_list *records, const struct mirror *m);
+// `retires`: the site's own settings stay, for the mirror that a later reversal creates.
+void mirror_write_removal(struct record_list *records, const struct mirror *m, bool retires);
 void mirrored_topic_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t);
 void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,
                               partition_id index, const struct mirrored_partition *p);
+void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
+                                    const struct mirrored_topic *t);
+// Says that the cut of this epoch takes the writes of a drill.
+void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
+                                      leader_epoch cut_epoch);
+// Notes what the topic is before a switch adopts it, and makes it that again. False: that switch has not.
+void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,
+                         int64_t switch_id);
+bool mirrored_topic_restore(struct record_list *records, const struct image *image, struct uuid topic,
+                            int64_t switch_id);
 
 #endif

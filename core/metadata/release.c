@@ -32,6 +32,8 @@ static const struct {
     [CAPABILITY_TIERING] = {RELEASE_REPAIR, false, "use Kraft's tiered storage", NULL, NULL},
     [CAPABILITY_AUTOPILOT] = {RELEASE_HAND_OVER, false, "work with the autopilot", NULL, NULL},
     [CAPABILITY_STREAMS_GROUPS] = {RELEASE_HAND_OVER, true, "serve streams groups", "streams.version", NULL},
+    [CAPABILITY_MIRROR_SWITCHES] = {RELEASE_0_4, false,
+                                    "reverse a mirror, promote a part of it or run a drill", NULL, NULL},
     [CAPABILITY_MIRRORING] = {RELEASE_HAND_OVER, false, "mirror topics", NULL, NULL},
     [CAPABILITY_COPIED_STATE] = {RELEASE_0_4, false, "store what a mirror has copied", NULL, NULL},
     [CAPABILITY_STEADY_MIN_ISR] = {RELEASE_0_4, false, "keep the minimum ISR during a move", NULL, NULL},

@@ -82,7 +82,7 @@ void action_empty_topic(struct action *a)
     if (!t)
         return;
     struct errmsg why;
-    if (mirror_explain_read_only(a->image, t, 0, &why)) {
+    if (mirror_explain_fixed(a->image, t, 0, &why)) {
         action_refuse(a, 409, kafka_error_name(KE_POLICY_VIOLATION), "%s", why.text);
         return;
     }

@@ -51,4 +51,14 @@ void metrics_mirrors(struct exposition *e)
     for (const mirror_report *m = all->mirrors; m < end; m++)
         if (m->sync_broker == e->monitor->config->id)
             exposition_sample(e, exposition_label(e, NO_LABELS, "mirror", m->name), m->source_ahead);
+    exposition_family(e, "kraft_mirror_writable_twice_topics", "Topics that both clusters take writes to.");
+    for (const mirror_report *m = all->mirrors; m < end; m++)
+        if (m->sync_broker == e->monitor->config->id)
+            exposition_sample(e, exposition_label(e, NO_LABELS, "mirror", m->name), m->writable_twice_count);
+    exposition_family(e, "kraft_mirror_writable_nowhere_topics",
+                      "Topics that neither cluster is known to take writes to.");
+    for (const mirror_report *m = all->mirrors; m < end; m++)
+        if (m->sync_broker == e->monitor->config->id)
+            exposition_sample(e, exposition_label(e, NO_LABELS, "mirror", m->name),
+                              m->writable_nowhere_count);
 }

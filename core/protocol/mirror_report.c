@@ -18,6 +18,23 @@ struct slice mirror_report_setting(const mirror_report *m, const char *name)
     return SLICE_NULL;
 }
 
+// 0.3.0 promotes only whole mirrors, and does not say how.
+bool mirror_report_is_promoted(const mirror_report *m, const mirror_topic_report *t)
+{
+    if (t->promotion.len > 0 || slice_equal_str(m->state, "promoted"))
+        return true;
+    for (int32_t i = 0; i < t->partitions_count; i++)
+        if (t->partitions[i].fork_offset < 0 && !t->partitions[i].waited)
+            return false;
+    return true;
+}
+
+bool mirror_report_is_switching(const mirror_report *m)
+{
+    return m->switch_id >= 0 && !slice_equal_str(m->switch_phase, "done") &&
+           !slice_equal_str(m->switch_phase, "undone");
+}
+
 // Brokers list topics in the same order, so the search begins behind the last match.
 static const mirror_topic_report *find_topic(const mirror_report *m, struct uuid id, int32_t *next)
 {
@@ -42,6 +59,10 @@ static void merge_mirror(mirror_report *into, int32_t broker, const mirror_repor
         into->missing_users = from->missing_users;
         into->missing_users_count = from->missing_users_count;
         into->source_ahead = from->source_ahead;
+        into->writable_twice = from->writable_twice;
+        into->writable_twice_count = from->writable_twice_count;
+        into->writable_nowhere = from->writable_nowhere;
+        into->writable_nowhere_count = from->writable_nowhere_count;
     }
     for (int32_t t = 0, next = 0; t < into->topics_count; t++) {
         const mirror_topic_report *own = &into->topics[t], *other = find_topic(from, own->topic_id, &next);

@@ -14,8 +14,10 @@ typedef struct kp_describe_mirrors_response_mirror mirror_report;
 typedef struct kp_describe_mirrors_response_topic mirror_topic_report;
 typedef struct kp_describe_mirrors_response_partition mirror_partition_report;
 
-mirror_report *mirror_report_find(const mirrors_report *r, struct slice name); // NULL: none
-struct slice mirror_report_setting(const mirror_report *m, const char *name);  // null if it is not set
+mirror_report *mirror_report_find(const mirrors_report *r, struct slice name);        // NULL: none
+struct slice mirror_report_setting(const mirror_report *m, const char *name);         // null if it is not set
+bool mirror_report_is_promoted(const mirror_report *m, const mirror_topic_report *t); // also for a drill
+bool mirror_report_is_switching(const mirror_report *m);                              // its switch is open
 // Takes from the response of `broker` what only it knows. `into` then borrows from `from`.
 void mirror_report_merge(mirrors_report *into, int32_t broker, const mirrors_report *from);
 

@@ -325,6 +325,22 @@ groups:
           description: The source has records beyond a promotion.
           runbook: Stop its producers, then run `kraft-admin mirror reverse`.
 
+      - alert: KraftMirrorWritableTwice
+        expr: kraft_mirror_writable_twice_topics > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} topics of mirror {{ $labels.mirror }} can be written in both clusters'
+          description: A promoted topic and its original both take writes, so they drift apart.
+          runbook: Send all clients to one cluster, and read `kraft-admin mirror reverse --dry-run` there.
+
+      - alert: KraftMirrorWritableNowhere
+        expr: kraft_mirror_writable_nowhere_topics > 0
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $value }} topics of mirror {{ $labels.mirror }} may be read-only in both clusters'
+          description: A switch has made topics read-only, and the other cluster has not taken them over or does not answer.
+          runbook: Run `kraft-admin mirror status` in both clusters. If the other one is lost, run `kraft-admin mirror promote --force`.
+
       - alert: KraftTopicNeedUnmet
         expr: kraft_log_unmet_topics > 0
         for: 5m

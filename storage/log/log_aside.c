@@ -79,6 +79,20 @@ static int note_folder(void *data, const char *name, bool is_dir)
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
+static int find_tail(void *data, const char *file, bool is_dir)
+{
+    struct cutoff_name parsed;
+    return cutoff_name_parse(file, &parsed) && parsed.reason == ASIDE_TAIL ? ERR_EXISTS : 0;
+}
+
+bool log_aside_has_tail(struct partition_log *log)
+{
+    char path[LAYOUT_PATH_BYTES];
+    plog__dir(log, path);
+    int rc = log->on_disk ? log->dir->fs->ops->list(log->dir->fs, path, find_tail, NULL) : 0;
+    return rc != 0 && rc != ERR_NOTFOUND;
+}
+
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(((const struct aside_item *)a)->name, ((const struct aside_item *)b)->name);

@@ -33,6 +33,9 @@ void aside_list_fini(struct aside_list *list);
 struct aside_item *aside_list_find(const struct aside_list *list, struct slice name);
 int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *msg);
 
+// Whether the log's directory has the tail of a failback, or cannot be listed.
+struct partition_log;
+bool log_aside_has_tail(struct partition_log *log);
 bool log_aside_is_kept(const struct aside_item *stray);
 // The leader epoch of a stray's last batch, and the offset after it. ERR_NOTFOUND: it has no records.
 // ERR_CORRUPT and ERR_AGAIN: its last segment does not end with a good batch.

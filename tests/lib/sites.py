@@ -100,7 +100,7 @@ class Site(replicated.Brokers):
         return until(wanted, lambda: next((row for row in self.status(name)['partitions'] if row.items() >= wanted.items()), None))
 
     def promote(self, name, *options):
-        return json.loads(self.admin('mirror', 'promote', name, '-o', 'json', *options).stdout)
+        return json.loads(self.admin('mirror', 'promote', name, '-o', 'json', '--quiet-for', '0', *options).stdout)
 
     @contextlib.contextmanager
     def cut_off(self):

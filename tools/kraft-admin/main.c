@@ -19,7 +19,7 @@ extern const struct admin_verb log_dirs_drain_verbs[], log_dirs_retry_verbs[], l
     replay_verbs[], losses_verbs[], restores_verbs[];
 extern const struct admin_verb mirror_status_verbs[], mirror_verbs[], mirror_promote_verbs[],
     mirror_reverse_verbs[];
-extern const struct admin_verb mirror_recopy_verbs[];
+extern const struct admin_verb mirror_recopy_verbs[], mirror_drill_verbs[];
 extern const struct admin_verb features_verbs[], quorum_verbs[], quorum_backup_verbs[], migrate_verbs[];
 extern const struct admin_verb bench_verbs[];
 
@@ -60,6 +60,7 @@ static const struct admin_verb *const groups[] = {health_verbs,
                                                   mirror_recopy_verbs,
                                                   mirror_promote_verbs,
                                                   mirror_reverse_verbs,
+                                                  mirror_drill_verbs,
                                                   produce_verbs,
                                                   consume_verbs,
                                                   replay_verbs,

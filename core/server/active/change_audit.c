@@ -167,7 +167,8 @@ static struct audit_line request_line(struct controller_op *op)
     if (plan && (uint8_t)plan->action < sizeof actions / sizeof *actions)
         return LINE(op, "move plan changed", "action=%s goal=%s moves=%d", actions[(uint8_t)plan->action],
                     AUDIT_TEXT(plan->goal), plan->moves_count);
-    static const char *const steps[] = {"create", "alter", "pause", "resume", "promote", "force", "delete"};
+    static const char *const steps[] = {"create",  "alter", "pause", "resume",  "promote", "force", "delete",
+                                        "promote", "force", "drill", "discard", "take",    "give",  "retire"};
     const struct kp_alter_mirror_request *mirror = op->rq->api_key == KP_API_ALTER_MIRROR ? op->in : NULL;
     if (mirror) // one with an unknown action has no records
         return LINE(op, "mirror changed", "mirror=%s action=%s", AUDIT_TEXT(mirror->name),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Queues the steps of the move plan, of growing internal topics and of large promotions.
+// Queues the steps of the move plan, of growing internal topics and of the switches of mirrors.
 #include "core/base/mem.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_moves.h"
@@ -17,9 +17,9 @@ struct step {
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     struct step *step = (struct step *)op;
-    bool promotes = controller_mirrors_promoting(c->image);
-    step->of_plan = !promotes && controller_plan_active(c->image);
-    if (promotes)
+    bool switches = controller_mirrors_are_due(c->image, c->wall);
+    step->of_plan = !switches && controller_plan_active(c->image);
+    if (switches)
         controller_step_mirrors(c, records);
     else if (step->of_plan)
         controller_step_plan(c, &op->node->mover_cursor, records);
@@ -52,7 +52,7 @@ void controller_node_move_replicas(struct controller_node *cn)
         .name = "move replicas", .decide = decide, .fail = fail, .reply = reply};
     if (cn->state != CONTROLLER_SERVING || cn->stopping || cn->mover_queued ||
         !(controller_plan_active(cn->committed) || controller_topics_growing(cn->committed) ||
-          controller_mirrors_promoting(cn->committed)))
+          controller_mirrors_are_due(cn->committed, node_wall(cn->opts.node))))
         return;
     struct step *step = mem_zalloc(sizeof *step);
     arena_init(&step->arena);

@@ -15,8 +15,11 @@ server_sources += files(
   'mirror_sync_groups.c',
   'mirror_sync_offsets.c',
   'mirror_sync_owners.c',
+  'mirror_sync_peer.c',
   'mirror_sync_snapshot.c',
   'mirror_sync_rules.c',
+  'mirror_sync_steps.c',
   'mirror_sync_switch.c',
   'mirror_sync_topics.c',
+  'mirror_sync_writers.c',
 )

@@ -3,6 +3,8 @@
 #include "core/server/mirror/mirror_priv.h"
 
 #include "core/metadata/copied.h"
+#include "core/metadata/mirror_switches.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/partition/partition_query.h"
@@ -40,6 +42,19 @@ static void name_full_follower(struct partition *p, struct arena *arena, partiti
                 followers[i].progress.id));
 }
 
+// A failback of 0.3.0 would cut the source's records at the fork of a drill.
+static void add_fork(const struct mirrored_partition *state, partition_answer *out)
+{
+    bool added_later = state->mode == MIRROR_MODE_NONE && state->fork_epoch < 0; // so nothing in it is a copy
+    struct mirror_fork fork = mirrored_partition_fork(state);
+    out->fork_offset = state->drill ? -1 : state->fork_offset;
+    out->shared_offset = fork.shared;
+    out->cut_offset = fork.cut;
+    out->waited = fork.waited;
+    if (added_later)
+        out->fork_offset = out->shared_offset = 0;
+}
+
 static void describe_partition(struct mirror_service *s, struct uuid topic,
                                const struct mirrored_partition *state, struct arena *arena,
                                partition_answer *out)
@@ -57,9 +72,7 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
             name_full_follower(p, arena, out);
     }
     partition_unref(p);
-    bool added_later = state->mode == MIRROR_MODE_NONE && state->fork_epoch < 0; // so nothing in it is a copy
-    out->fork_offset = added_later ? 0 : state->fork_offset;
-    out->cut_offset = state->cut_offset;
+    add_fork(state, out);
     out->cut_epoch = state->cut_epoch;
     if (state->stop.len > 0) {
         status.phase = MIRROR_PHASE_STOPPED;
@@ -82,16 +95,33 @@ static void describe_topic(struct mirror_service *s, const struct image *image, 
         .topic_id = topic_id(t),
         .source_cluster_id = origin->source_cluster,
         .source_topic_id = origin->source_id,
+        .promotion = slice_str(origin->promotion != PROMOTION_NONE ? promotion_name(origin->promotion) : ""),
         .partitions = arena_alloc(arena, (size_t)topic_partition_count(t) * sizeof *out->partitions + 1),
         .partitions_count = topic_partition_count(t)};
     for (partition_id i = 0; i < out->partitions_count; i++) {
         struct mirrored_partition state = mirrored_partition_of(image, out->topic_id, origin, i);
+        out->waits |= state.mode == MIRROR_MODE_WAITING;
         kp_describe_mirrors_response_partition_init(&out->partitions[i]);
         out->partitions[i].partition_index = i;
         out->partitions[i].leader_id = topic_partition(t, i)->leader;
         out->partitions[i].skipped_records = copied_skips_of(image, out->topic_id, i).offsets;
         describe_partition(s, out->topic_id, &state, arena, &out->partitions[i]);
     }
+}
+
+static void add_switch(struct mirror_switch sw, time_ms now, struct arena *arena,
+                       struct kp_describe_mirrors_response_mirror *out)
+{
+    if (sw.id < 0)
+        return;
+    out->switch_id = sw.id;
+    out->switch_kind = slice_str(switch_kind_name(sw.kind));
+    out->switch_phase = slice_str(switch_phase_name(sw.phase));
+    out->switch_left_ms = mirror_switch_can_be_undone(&sw) ? mirror_switch_left_ms(&sw, now) : -1;
+    out->switch_reason = sw.reason;
+    out->switch_topics = arena_alloc(arena, (size_t)sw.topics_count * sizeof *out->switch_topics + 1);
+    for (int32_t i = 0; i < sw.topics_count; i++)
+        out->switch_topics[out->switch_topics_count++] = sw.topics[i].key;
 }
 
 static void describe_mirror(struct mirror_service *s, const struct image *image, const struct mirror *m,
@@ -113,6 +143,7 @@ static void describe_mirror(struct mirror_service *s, const struct image *image,
     out->topics = arena_alloc(arena, count * sizeof *out->topics + 1);
     for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin)) != NULL;)
         describe_topic(s, image, t, &origin, arena, &out->topics[out->topics_count++]);
+    add_switch(mirror_switch_of(image, m), mirror__now(s), arena, out);
     out->sync_broker = mirror_sync_broker(image);
     if (s->sync && out->sync_broker == s->broker->settings.id)
         mirror_sync_describe(s->sync, out, arena);
@@ -122,6 +153,7 @@ void mirror_service_describe(struct mirror_service *s, const struct image *image
                              struct arena *arena, struct kp_describe_mirrors_response *out)
 {
     kp_describe_mirrors_response_init(out);
+    out->stores_switches = release_cluster_can(image, CAPABILITY_MIRROR_SWITCHES, NULL);
     out->mirrors = arena_alloc(arena, (size_t)mirror_count(image) * sizeof *out->mirrors + 1);
     for (int32_t i = 0; i < mirror_count(image); i++) {
         struct mirror m = mirror_at(image, i);

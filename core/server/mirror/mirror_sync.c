@@ -149,6 +149,7 @@ static void end_round(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     mono_us now = node_now(loop_of(t));
+    sync__judge_writers(t);
     if (r->thorough) {
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
@@ -159,7 +160,7 @@ static void end_round(struct sync_task *t)
     if (r->aborted)
         t->level = 0;
     uint64_t pause_ms = t->thorough_due > now ? (t->thorough_due - now) / 1000 + 1 : 0;
-    if (!r->aborted && (r->changed || r->waiting || t->state == MIRROR_DRAINING))
+    if (!r->aborted && (r->changed || r->waiting || mirror_switch_is_open(&r->sw)))
         pause_ms = r->changed || now < t->urgent_until ? URGENT_PAUSE_MS : PAUSE_US_MIN / 1000;
     if (r->changed)
         t->urgent_until = now + URGENT_US;
@@ -200,6 +201,7 @@ static void start_round(struct node_timer *timer)
         node_timer_start(loop_of(t), timer, URGENT_PAUSE_MS); // mirror_sync_apply is on its way
         return;
     }
+    r->sw = mirror_switch_of(r->image, &r->mirror);
     r->started = node_now(loop_of(t));
     r->thorough = r->started >= t->thorough_due || t->level > 0;
     t->stage = 0;
@@ -282,6 +284,10 @@ static void stop_task(struct sync_task *t)
     t->topics = t->exclude = t->groups = NULL;
     free_round(t);
     t->pending = t->level = 0;
+    t->level_since = 0;
+    hmap_fini(&t->transactions);
+    hmap_init(&t->transactions, HMAP_U64);
+    t->knows_transactions = false;
     t->thorough_due = 0;
     t->source_ahead = 0;
     t->users_refused = false;
@@ -320,8 +326,10 @@ static void restart_task(struct sync_task *t, const struct mirror *m)
     if (m->source_cluster.len == 0 || m->id != t->mirror_id)
         forget_source(t);
     t->mirror_id = m->id;
-    if (m->state == MIRROR_PAUSED || m->state == MIRROR_PROMOTING)
+    if (m->state == MIRROR_PAUSED || m->state == MIRROR_PROMOTING) {
+        sync__forget_writers(t);
         return;
+    }
     if (!compile(t, MIRROR_TOPICS, m->topics, &t->topics) ||
         !compile(t, MIRROR_EXCLUDE, m->exclude, &t->exclude) ||
         !compile(t, MIRROR_GROUPS, slice_is_null(m->groups) ? SLICE_LIT("(?s).*") : m->groups, &t->groups)) {
@@ -342,6 +350,7 @@ static void free_task(struct sync_task *t)
     stop_task(t);
     forget_source(t);
     sync__free_users(t);
+    sync__forget_writers(t);
     list_remove(&t->link);
     mem_free(t->name);
     mem_free(t);
@@ -416,6 +425,7 @@ void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_resp
         return;
     out->sync_age_ms = t->completed ? (int64_t)((node_now(loop_of(t)) - t->completed) / 1000) : -1;
     out->source_ahead = t->source_ahead;
+    sync__describe_writers(t, out, arena);
     out->problems_count = list_lines(t->problems, arena, &out->problems);
     if (t->state != MIRROR_PROMOTED) {
         out->offsets_age_ms =

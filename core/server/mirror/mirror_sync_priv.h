@@ -4,6 +4,7 @@
 #define KRAFT_SERVER_MIRROR_SYNC_PRIV_H
 
 #include "core/base/hmap.h"
+#include "core/metadata/mirror_switches.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/errors.h"
@@ -25,11 +26,32 @@ struct sync_problems {
     size_t count; // may be more than it lists
 };
 
+// What the source says of its own mirrors.
+struct sync_peer {
+    bool answered;
+    bool tells_waits;        // 0.3.0 does not
+    int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
+    bool in_switch;          // that one has the other half of this one's switch,
+    enum switch_phase phase; // in this phase
+    bool busy;               // or it is writing the records of another switch
+    bool may_lift_fence;     // some switch there has made topics read-only, but not for this one
+};
+
+// Topics that are not writable in exactly one cluster.
+struct sync_alarm {
+    char **topics;
+    size_t count;
+    mono_us since; // every round has found some
+    bool sounds;   // that is long enough
+};
+
 // Lasts for one round.
 struct sync_round {
     struct arena arena;
     const struct image *image; // one reference; NULL between rounds
     struct mirror mirror;      // in it
+    struct mirror_switch sw;   // the mirror's last one
+    struct sync_peer peer;
     mono_us started;
     struct slice cluster; // the source's id
     broker_id *brokers;   // of the source
@@ -47,7 +69,7 @@ struct sync_round {
     struct acl_set *acls;                 // of mirror_sync_access.c
     bool thorough;                        // also does configs, groups and ACLs
     bool waiting;                         // a partition waits for its cut
-    bool switching;                       // the source waits for this mirror's promotion
+    bool switching;                       // the source has fenced a topic that is being promoted
     bool mutual;                          // a failback of the source would adopt what this mirror creates
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
@@ -76,6 +98,10 @@ struct sync_task {
     mono_us completed; // when the last complete round began; 0: none
     unsigned level;    // rounds in a row in which a draining mirror had the same, equal ends
     uint64_t level_sum;
+    mono_us level_since;      // the source's ends have had that sum
+    struct hmap transactions; // that were open when the checks of a switch began
+    bool knows_transactions;
+    struct sync_alarm twice, nowhere;
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;
@@ -114,6 +140,8 @@ bool sync__matches(struct pattern *p, struct slice name);
 
 // NULL unless the topic is this mirror's and has that partition.
 struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t index);
+// The same for a topic that it has promoted too.
+struct sync_partition *sync__watched_partition(const struct sync_topic *topic, int32_t index);
 bool sync__follows(const struct sync_task *t, const struct sync_topic *topic);
 // Fills in what names the mirror, and sends it.
 void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request);
@@ -123,6 +151,26 @@ sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync_
 sync_step sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls, sync__list_users,
     sync__compare_ends;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
+
+// ---- switches
+struct kp_describe_mirrors_response_mirror;
+struct kp_describe_mirrors_response_partition;
+
+// mirror_sync_peer.c. False: the rules of a mirror without a switch decide about the topic.
+bool sync__plan_for_switch(struct sync_task *t, const struct sync_topic *topic, enum sync_action *action);
+
+// mirror_sync_steps.c
+bool sync__is_promoting(const struct sync_task *t, const struct sync_topic *topic); // it is being drained
+void sync__note_progress(struct sync_task *t, const struct sync_topic *topic,
+                         const struct kp_describe_mirrors_response_partition *in);
+void sync__mark_discarded(struct sync_task *t); // their partitions then wait, so that groups are lowered
+sync_step sync__step_give, sync__step;
+
+// mirror_sync_writers.c
+void sync__judge_writers(struct sync_task *t); // at the end of every round
+void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
+                            struct arena *arena);
+void sync__forget_writers(struct sync_task *t);
 
 void sync__free_offsets(struct sync_task *t);
 void sync__free_users(struct sync_task *t);

@@ -5,6 +5,7 @@
 #include "core/config/check.h"
 #include "core/config/normalize.h"
 #include "core/metadata/acl_index.h"
+#include "core/metadata/mirror_configs.h"
 #include "core/metadata/topic_name.h"
 #include "core/security/acl.h"
 
@@ -60,19 +61,6 @@ enum sync_action sync_topic_action(const struct sync_topic *t, bool failback, co
 
 // ---- configs
 
-static bool starts_with(struct slice text, struct slice prefix)
-{
-    return text.len >= prefix.len && memcmp(text.data, prefix.data, prefix.len) == 0;
-}
-
-static bool starts_with_any(struct slice name, const char *const *prefixes)
-{
-    for (; *prefixes; prefixes++)
-        if (starts_with(name, slice_str(*prefixes)))
-            return true;
-    return false;
-}
-
 // Null if the mirror has no such setting.
 static struct slice override_of(const struct mirror *m, struct slice name)
 {
@@ -106,25 +94,17 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
                                          const struct sync_config *source, int32_t replicas,
                                          struct arena *arena)
 {
-    static const char *const transient[] = {"leader.", "follower.", "internal.", NULL};
-    static const char *const never[] = {"unclean.", "remote.", "local.", NULL};
-    // These decide which records exist, so they follow even where the source's topic only inherits them.
-    static const char *const effective[] = {"cleanup.policy",      "retention.",
-                                            "delete.retention.ms", "min.compaction.",
-                                            "max.compaction.",     "max.message.bytes",
-                                            "compression.type",    "message.",
-                                            SYNC_MIN_ISR,          NULL};
     const struct config_key *key = config_find(CONFIG_KIND_TOPIC, source->name);
-    if (slice_is_null(source->value) || starts_with_any(source->name, transient))
+    if (slice_is_null(source->value) || mirror_config_is_transient(source->name))
         return (struct sync_config_plan){.change = SYNC_KEEP};
     struct slice own =
         local->resource.get ? local->resource.get(local->resource.data, source->name) : SLICE_NULL;
     struct slice override = override_of(m, source->name);
-    if (!key || starts_with_any(source->name, never))
+    if (!key || mirror_config_is_sites_own(source->name))
         return (struct sync_config_plan){
             .change = slice_is_null(own) && slice_is_null(override) ? SYNC_UNFOLLOWED : SYNC_KEEP};
 
-    bool is_effective = starts_with_any(source->name, effective),
+    bool is_effective = mirror_config_is_always_copied(source->name),
          is_min_isr = slice_equal_str(source->name, SYNC_MIN_ISR);
     struct seen_value inherited = seen_as(
         SEEN_INHERITED, is_effective ? inherited_value(*local, key, source->name, arena) : SLICE_NULL);
@@ -137,12 +117,13 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
         .now = {seen_as(source->on_topic ? SEEN_OWN : SEEN_INHERITED, value),
                 slice_is_null(own) ? inherited : seen_as(SEEN_OWN, config_normalize(key, own, arena))},
         .after = seen_as(SEEN_OWN, value)};
-    bool is_kept = m->keep && starts_with(source->name, SLICE_LIT("retention."));
+    bool is_kept = m->keep && mirror_config_is_retention(source->name);
     if (!slice_is_null(override)) {
         plan.now.local = seen_as(SEEN_OVERRIDE, config_normalize(key, override, arena));
     } else if (!slice_is_null(value) && config_check(key, value, NULL) != 0) {
         plan.change = SYNC_INVALID;
-    } else if (is_kept && limit_of(plan.now.local.text) >= limit_of(value)) {
+    } else if ((is_kept && limit_of(plan.now.local.text) >= limit_of(value)) ||
+               mirror_ignores_config(m, source->name, source->value)) {
         plan.now.local = seen_as(SEEN_OVERRIDE, plan.now.local.text);
     } else {
         // A copy is never less safe than this cluster's other topics.

@@ -14,8 +14,10 @@ struct sync_partition {
     log_offset high_watermark, log_end; // here
     struct slice state;                 // that its leader here gave; null if it did not answer
     bool open_transaction;
-    bool source_fenced; // its leader there refuses writes and has committed all that it took
-    bool waiting;       // for a failback's cut
+    bool source_fenced;   // its leader there refuses writes and has committed all that it took
+    bool waiting;         // for a failback's cut
+    bool lags;            // before a fence: by seconds
+    bool old_transaction; // the same: one is open since the checks began
 };
 
 // A topic of the source that matches, or one that the mirror has here.
@@ -27,18 +29,23 @@ struct sync_topic {
         int16_t error;
         int16_t replicas; // the fewest that a partition has
         bool matches;
-        bool mirrors;   // the topic is a copy there, and not promoted
-        bool from_here; // it is or was a copy of the local topic
+        bool mirrors;    // the topic is a copy there, and not promoted
+        bool from_here;  // it is or was a copy of the local topic
+        bool copies_us;  // it has been filled from a topic of this cluster, and is not promoted
+        bool drill;      // it is promoted there for a drill, and counts as a copy
+        bool taken_back; // it was promoted there while it waited for this cluster's promotion
+        bool offered;    // the switch that makes this cluster follow covers it
     } source;
     struct {
         int32_t partitions; // 0: there is none
         struct uuid id;
         bool read_only;        // a copy of any mirror, and not promoted
         bool ours;             // a topic of this mirror
-        struct uuid source_id; // if it is ours
+        bool promoted;         // this mirror has promoted it, so it is not ours any more
+        struct uuid source_id; // if it is either
         int32_t waiting;       // partitions
     } local;
-    struct sync_partition *partitions; // local.partitions of them if it is ours
+    struct sync_partition *partitions; // local.partitions of them if it is ours or promoted
     struct slice seen;                 // its configs, to remember once they are copied; null: as before
 };
 

@@ -38,7 +38,7 @@ static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
 {
     if (s->lowering)
         return topic->local.ours;
-    return sync__follows(t, topic);
+    return sync__follows(t, topic) && (t->state != MIRROR_DRAINING || sync__is_promoting(t, topic));
 }
 
 static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)

@@ -1,111 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-// Compares the ends of both clusters' partitions: to promote a mirror, to watch its source afterwards, and to
-// cut the logs at a failback.
+// Reads the ends of both clusters' partitions, by which switches go on, and commits the cuts of a failback.
 #include "core/protocol/gen/describe_mirrors_request.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
-#include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
-#define CUTS_MAX 4000  // of one commit
-#define LEVEL_ROUNDS 2 // with equal ends, before a promotion
-#define LATEST (-1)    // the timestamp that asks for the high watermark
-#define AHEAD_MAX (INT64_MAX / 2)
+#define CUTS_MAX 4000 // of one commit
+#define LATEST (-1)   // the timestamp that asks for the high watermark
 
 typedef struct kp_describe_mirrors_response_topic described_topic;
 typedef struct kp_describe_mirrors_response_partition described_partition;
-
-// ---- the source's own mirrors
-
-static void take_source_topic(struct sync_task *t, const described_topic *in, bool promoted)
-{
-    struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
-    if (!topic || !uuid_equal(in->topic_id, topic->source.id))
-        return;
-    topic->source.from_here = slice_equal_str(in->source_cluster_id, t->home->broker->settings.cluster_id) &&
-                              topic->local.partitions > 0 && uuid_equal(in->source_topic_id, topic->local.id);
-    for (int32_t i = 0; i < in->partitions_count; i++) {
-        const described_partition *from = &in->partitions[i];
-        struct sync_partition *p = sync__partition(topic, from->partition_index);
-        topic->source.mirrors |= !promoted && from->fork_offset < 0;
-        if (p && topic->source.from_here)
-            p->source_fork = from->fork_offset;
-    }
-}
-
-static void fail_source_mirrors(struct sync_task *t, const char *why)
-{
-    if (t->state == MIRROR_PROMOTED)
-        return; // it need not be Kraft
-    sync__fail(t, "a failback needs the source's list of mirrors: %s", why);
-    t->round.aborted = true;
-}
-
-static bool is_open_failback(const struct kp_describe_mirrors_response_mirror *m)
-{
-    return slice_equal_str(mirror_report_setting(m, MIRROR_FAILBACK), "true") &&
-           !slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED));
-}
-
-// One that has not reached its source yet does not know which cluster that is.
-static bool may_adopt_from_here(const struct sync_task *t,
-                                const struct kp_describe_mirrors_response_mirror *m)
-{
-    return is_open_failback(m) &&
-           slice_equal(mirror_report_setting(m, MIRROR_TOPICS), t->round.mirror.topics) &&
-           (m->source_cluster_id.len == 0 ||
-            slice_equal_str(m->source_cluster_id, t->home->broker->settings.cluster_id));
-}
-
-static void take_source_mirrors(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_describe_mirrors_response *in = response;
-    if (in->error_code != KE_NONE) {
-        fail_source_mirrors(t, sync__error(t, in->error_code, in->error_message));
-        return;
-    }
-    for (int32_t i = 0; i < in->mirrors_count; i++) {
-        t->round.mutual |= may_adopt_from_here(t, &in->mirrors[i]);
-        for (int32_t j = 0; j < in->mirrors[i].topics_count; j++)
-            take_source_topic(t, &in->mirrors[i].topics[j],
-                              slice_equal_str(in->mirrors[i].state, mirror_state_name(MIRROR_PROMOTED)));
-    }
-}
-
-// In a planned switch, the source has a mirror of this cluster that makes its topics read-only.
-static void take_fences(struct sync_task *t, void *data, const void *response, int16_t version)
-{
-    const struct kp_describe_mirrors_response *in = response;
-    for (const struct kp_describe_mirrors_response_mirror *m = in->mirrors;
-         m < in->mirrors + in->mirrors_count; m++) {
-        if (!slice_equal_str(m->source_cluster_id, t->home->broker->settings.cluster_id) ||
-            !is_open_failback(m))
-            continue;
-        t->round.switching = true;
-        for (const described_topic *d = m->topics; d < m->topics + m->topics_count; d++) {
-            const struct sync_topic *topic = hmap_get(&t->round.by_name, d->name);
-            for (const described_partition *from = d->partitions; from < d->partitions + d->partitions_count;
-                 from++) {
-                struct sync_partition *p = sync__partition(topic, from->partition_index);
-                if (p && p->source_leader == *(const broker_id *)data)
-                    p->source_fenced =
-                        slice_equal_str(from->state, "waiting") && from->high_watermark == from->log_end;
-            }
-        }
-    }
-}
-
-void sync__read_source_mirrors(struct sync_task *t)
-{
-    static const struct sync_api fences = {.key = KP_API_DESCRIBE_MIRRORS, .take = take_fences};
-    for (size_t i = 0; t->state == MIRROR_DRAINING && i < t->round.brokers_count; i++)
-        sync__send(t, t->source, t->round.brokers[i], &fences, &t->round.brokers[i]);
-    static const struct sync_api api = {
-        .key = KP_API_DESCRIBE_MIRRORS, .take = take_source_mirrors, .fail = fail_source_mirrors};
-    if (t->round.mirror.failback || t->state == MIRROR_PROMOTED)
-        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
-}
 
 // ---- the leaders here
 
@@ -129,6 +34,7 @@ static void take_led_partitions(struct sync_task *t, broker_id broker, const des
         p->high_watermark = from->high_watermark;
         p->log_end = from->log_end;
         p->open_transaction = from->transactions_count > 0;
+        sync__note_progress(t, topic, from);
     }
 }
 
@@ -160,7 +66,11 @@ void sync__read_status(struct sync_task *t)
                                         .build = build_status,
                                         .take = take_status};
     struct sync_round *r = &t->round;
-    bool needed = t->state == MIRROR_DRAINING || (r->thorough && t->groups) || has_cut_due(r);
+    if (r->sw.phase == SWITCH_REWINDING) {
+        sync__mark_discarded(t);
+        return;
+    }
+    bool needed = r->sw.phase <= SWITCH_READY || (r->thorough && t->groups) || has_cut_due(r);
     if (!needed || t->state == MIRROR_PROMOTED)
         return;
     for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
@@ -190,7 +100,7 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
 void sync__cut(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
-    if (!r->waiting)
+    if (!r->waiting || r->sw.phase == SWITCH_REWINDING)
         return;
     arena_reset(&t->batch);
     struct kp_commit_mirror_request commit = {0};
@@ -219,9 +129,12 @@ void sync__cut(struct sync_task *t)
 
 static bool is_compared(const struct sync_task *t, const struct sync_topic *topic)
 {
-    return topic->local.ours && topic->source.partitions > 0 &&
-           (t->state != MIRROR_PROMOTED || uuid_is_zero(topic->local.source_id) ||
-            !sync_topic_is_recreated(topic));
+    const struct mirror_switch *s = &t->round.sw;
+    if (topic->source.partitions == 0)
+        return false;
+    if (topic->local.promoted)
+        return !topic->source.mirrors;
+    return topic->local.ours && s->phase <= SWITCH_READY && mirror_switch_covers(s, topic->name);
 }
 
 static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
@@ -259,59 +172,11 @@ static void take_ends(struct sync_task *t, void *data, const void *response, int
         for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
             const struct kp_list_offsets_response_list_offsets_partition_response *from =
                 &in->topics[i].partitions[j];
-            struct sync_partition *p = sync__partition(topic, from->partition_index);
+            struct sync_partition *p = sync__watched_partition(topic, from->partition_index);
             if (p && from->error_code == KE_NONE && p->source_leader == *(const broker_id *)data)
                 p->source_end = from->offset;
         }
     }
-}
-
-// The ends are read last, so the groups of this round were copied with all records in place.
-static void promote_if_level(struct sync_task *t)
-{
-    const struct sync_round *r = &t->round;
-    uint64_t sum = 0;
-    bool level = !r->changed;
-    for (size_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = r->topics[i];
-        for (int32_t j = 0; topic->local.ours && j < topic->local.partitions; j++) {
-            const char *wait = sync_partition_wait(&topic->partitions[j], r->switching, &t->batch);
-            sum += (uint64_t)topic->partitions[j].source_end;
-            if (wait)
-                sync__note(t, "partition " SLICE_FMT "-%d %s", SLICE_ARG(topic->name), j, wait);
-            level &= !wait;
-        }
-    }
-    t->level = !level ? 0 : sum == t->level_sum ? t->level + 1 : 1;
-    t->level_sum = sum;
-    if (t->level >= LEVEL_ROUNDS && !r->failed)
-        sync__commit(t, &(struct kp_commit_mirror_request){.promote = true});
-    else if (r->failed && t->level >= LEVEL_ROUNDS)
-        t->level = 0; // a lasting problem must not make every round a thorough one
-}
-
-static void count_source_ahead(struct sync_task *t)
-{
-    const struct sync_round *r = &t->round;
-    int64_t ahead = 0;
-    bool complete = true;
-    for (size_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = r->topics[i];
-        struct mirrored_topic copy;
-        // After a failback the source's records beyond the fork came from here.
-        if (!is_compared(t, topic) || topic->source.from_here || topic->source.mirrors ||
-            !mirrored_topic_of(r->image, topic->local.id, &copy))
-            continue;
-        for (int32_t j = 0; j < topic->local.partitions && j < topic->source.partitions; j++) {
-            log_offset fork = mirrored_partition_of(r->image, topic->local.id, &copy, j).fork_offset;
-            log_offset end = topic->partitions[j].source_end;
-            complete &= end >= 0;
-            if (fork >= 0 && end > fork)
-                ahead = end - fork < AHEAD_MAX - ahead ? ahead + (end - fork) : AHEAD_MAX;
-        }
-    }
-    if (complete || ahead > t->source_ahead)
-        t->source_ahead = ahead;
 }
 
 void sync__compare_ends(struct sync_task *t)
@@ -322,10 +187,11 @@ void sync__compare_ends(struct sync_task *t)
                                         .version_max = 7,
                                         .build = build_ends,
                                         .take = take_ends};
-    if (t->state != MIRROR_DRAINING && t->state != MIRROR_PROMOTED)
-        return;
+    bool needed = false;
+    for (size_t i = 0; i < t->round.topics_count; i++)
+        needed |= is_compared(t, t->round.topics[i]);
     arena_reset(&t->batch);
-    for (size_t i = 0; i < t->round.brokers_count; i++)
+    for (size_t i = 0; needed && i < t->round.brokers_count; i++)
         sync__send(t, t->source, t->round.brokers[i], &api, &t->round.brokers[i]);
-    t->next = t->state == MIRROR_DRAINING ? promote_if_level : count_source_ahead;
+    t->next = sync__step;
 }

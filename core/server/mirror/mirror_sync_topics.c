@@ -23,10 +23,17 @@ struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t i
     return known ? &topic->partitions[index] : NULL;
 }
 
+struct sync_partition *sync__watched_partition(const struct sync_topic *topic, int32_t index)
+{
+    bool known = topic && topic->partitions && index >= 0 && index < topic->local.partitions;
+    return known ? &topic->partitions[index] : NULL;
+}
+
 bool sync__follows(const struct sync_task *t, const struct sync_topic *topic)
 {
     const char *why;
-    return topic && sync_topic_action(topic, t->round.mirror.failback, &why) == SYNC_FOLLOW;
+    return topic && topic->local.ours &&
+           sync_topic_action(topic, t->round.mirror.failback, &why) == SYNC_FOLLOW;
 }
 
 // ---- the list
@@ -53,10 +60,9 @@ static void add_own_topics(struct sync_task *t)
     struct mirrored_topic copy;
     for (const struct image_topic *local = NULL;
          (local = mirrored_topic_next(r->image, r->mirror.name, local, &copy));) {
-        if (copy.promoted && t->state != MIRROR_PROMOTED) // by an earlier mirror of this name
-            continue;
         struct sync_topic *topic = add_topic(t, topic_name(local));
-        topic->local.ours = true;
+        topic->local.ours = !copy.promoted;
+        topic->local.promoted = copy.promoted;
         topic->local.source_id = copy.source_id;
         topic->partitions = SYNC_ARRAY(&r->arena, topic->partitions, topic->local.partitions);
         for (int32_t i = 0; i < topic->local.partitions; i++) {
@@ -81,19 +87,20 @@ static void add_source_topic(struct sync_task *t, const listed_topic *in)
         return;
     struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
     if (!topic) {
-        if (t->state == MIRROR_PROMOTED || !sync__matches(t->topics, in->name) ||
-            sync__matches(t->exclude, in->name)) {
+        bool matches = t->state != MIRROR_PROMOTED && sync__matches(t->topics, in->name) &&
+                       !sync__matches(t->exclude, in->name);
+        if (!matches)
             sync_names_add(&t->round.unmatched, in->name);
+        if (!matches && !(t->round.sw.kind == SWITCH_GIVE && mirror_switch_is_open(&t->round.sw)))
             return;
-        }
         topic = add_topic(t, in->name);
-        topic->source.matches = true;
+        topic->source.matches = matches;
     }
     topic->source.error = in->error_code;
     topic->source.id = in->topic_id;
     topic->source.partitions = in->error_code == KE_NONE ? in->partitions_count : 0;
     for (int32_t i = 0; i < topic->source.partitions; i++) {
-        struct sync_partition *p = sync__partition(topic, in->partitions[i].partition_index);
+        struct sync_partition *p = sync__watched_partition(topic, in->partitions[i].partition_index);
         if (p)
             p->source_leader = in->partitions[i].leader_id;
         int32_t replicas = in->partitions[i].replica_nodes_count; // more during a move
@@ -280,14 +287,18 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
 static enum sync_action plan(struct sync_task *t, const struct sync_topic *topic)
 {
     const char *why = NULL;
+    enum sync_action action;
+    if (sync__plan_for_switch(t, topic, &action))
+        return action;
     if (topic->source.error != KE_NONE) {
         sync__fail(t, "topic " SLICE_FMT ": the source says %s", SLICE_ARG(topic->name),
                    kafka_error_name(topic->source.error));
         return SYNC_IGNORE;
     }
-    enum sync_action action = sync_topic_action(topic, t->round.mirror.failback, &why);
+    action = sync_topic_action(topic, t->round.mirror.failback, &why);
     if (action == SYNC_REFUSE) {
-        t->round.failed |= topic->local.ours;
+        bool is_switched = mirror_switch_is_open(&t->round.sw) && t->round.sw.kind != SWITCH_GIVE;
+        t->round.failed |= is_switched ? mirror_switch_covers(&t->round.sw, topic->name) : topic->local.ours;
         sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(topic->name), why);
     }
     // The source would make its original read-only and wait for this mirror's promotion. So in a switch

@@ -580,7 +580,7 @@ int16_t partition_delete_records(struct partition *p, log_offset offset, log_off
         error = KE_POLICY_VIOLATION; // a compacted topic keeps the last value of every key
     }
     if (error == KE_NONE && p->mirror != NULL && !gives_up) {
-        error = partition_mirror_refusal(partition_mirror_admit_locked(p, false));
+        error = partition_mirror_check_trim_locked(p);
     }
     if (error == KE_NONE) {
         log_offset to = offset == -1 ? p->state.high_watermark : offset;

@@ -38,8 +38,8 @@ void partition_abort_void_transactions(struct partition *p, time_ms now);
 
 // Whether its records may be others than its leader's, so that clients must not read them.
 bool partition_is_apart_locked(const struct partition *p);
-// Whether its log is a copy, or gives way to one, and no hold covers it yet. Nothing may be cleaned from it.
-// Ask after any call that may load the log.
+// Whether its log is a copy, or gives way to one, and no hold covers it yet, or a mirror is to cut it.
+// Nothing may be cleaned from it. Ask after any call that may load the log.
 bool partition_is_unsettled_locked(struct partition *p);
 // Whether it is apart and has yet to set its log aside.
 bool partition_must_empty_locked(const struct partition *p);

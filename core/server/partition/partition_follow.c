@@ -7,6 +7,7 @@
 #include "core/server/partition/partition_adoption.h"
 #include "core/server/partition/partition_loss.h"
 #include "core/server/partition/partition_priv.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/traffic.h"
 #include "storage/log/log_damage.h"
@@ -172,7 +173,7 @@ void partition_report_kept_locked(const struct partition *p, const struct plog_k
     p->env->aside_dropped += (int64_t)keep->dropped_bytes;
     p->env->aside_changed = true;
     if (keep->kept_bytes > 0)
-        log_write(log, keep->reason == ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
+        log_write(log, keep->reason >= ASIDE_COMMITTED ? LOG_LEVEL_WARN : LOG_LEVEL_INFO, "replica",
                   "kept the removed records in cutoff files",
                   "log=%s-%d offset=%lld bytes=%llu reason=%s dir=%s", plog_topic(p->log), p->index,
                   (long long)keep->offset, (unsigned long long)keep->kept_bytes,
@@ -224,7 +225,8 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
     keep.whole = partition_is_apart_locked(p);
     keep.reason = ASIDE_COMMITTED;
     int err;
-    if (keep.whole || must_keep(&p->state, a, keep.offset, &keep.reason))
+    if (keep.whole || (p->mirror != NULL && partition_mirror_keeps_locked(p, &keep)) ||
+        must_keep(&p->state, a, keep.offset, &keep.reason))
         err = cut_and_keep(p, at, a, &keep, why);
     else if (keep.restart)
         err = plog_truncate_fully(p->log, keep.offset, why);

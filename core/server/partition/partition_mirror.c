@@ -221,36 +221,70 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
 
 // ---- the cut
 
-// Compaction may have removed records below the cut for the sake of those above it, so such a log goes whole.
+// Whether the log has records of older epochs beyond the cut, or starts beyond a cut that was never made.
+static bool is_cut_due(struct partition *p)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    log_offset old_end = role->cut_epoch >= 0 ? start_of_epoch(p, role->cut_epoch) : -1;
+    return old_end >= 0 && old_end > role->cut_offset && (old_end > p->state.log_start || !role->cut_done);
+}
+
+// The writes of a drill are the first to go when space is short.
+static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
+{
+    keep->reason = role->discards ? ASIDE_REPLACED : ASIDE_TAIL;
+    keep->fork = role->cut_offset;
+}
+
+bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
+{
+    MUST_HOLD(&p->lock);
+    bool cuts = is_cut_due(p) && (keep->restart || keep->offset <= p->mirror->role.cut_offset);
+    if (cuts)
+        name_cut(&p->mirror->role, keep);
+    return cuts;
+}
+
+bool partition_mirror_will_cut_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return p->mirror->role.drill || (p->mirror->role.mode == MIRROR_MODE_COPY && p->log != NULL &&
+                                     plog_is_loaded(p->log) && is_cut_due(p));
+}
+
+// Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
+// anew. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                       struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    const struct mirrored_partition role = p->mirror->role;
-    log_offset old_end = role.cut_epoch >= 0 ? start_of_epoch(p, role.cut_epoch) : -1;
-    if (old_end <= role.cut_offset || (old_end <= p->state.log_start && role.cut_done))
+    if (!is_cut_due(p))
         return 0;
+    const struct mirrored_partition role = p->mirror->role;
+    log_offset old_end = start_of_epoch(p, role.cut_epoch);
     const struct remote_head *head = partition_head_locked(p);
     if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
         return err_set(why, ERR_STATE,
                        "records from offset %lld on, which the source lacks, were uploaded; save them, and "
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
-    bool whole = p->rules->log->cleanup_compact || role.cut_offset < p->state.log_start;
+    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
     struct plog_keep keep = {
-        .reason = ASIDE_COMMITTED, .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole};
+        .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
+    name_cut(&role, &keep);
     int err = plog_keep_begin(p->log, &keep, why);
     mutex_unlock(&p->lock);
     if (err == 0)
         err = plog_keep_run(&keep, why);
     mutex_lock(&p->lock);
-    err = err ? err : check_locked(p, epoch, MIRROR_MODE_COPY, why);
+    err = err ? err : check_locked(p, epoch, role.mode, why);
     if (err == 0)
         err = plog_keep_cut(p->log, &keep, why);
     if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
         adopt_log_locked(p, now, wl);
     if (err == 0 && p->env != NULL)
-        log_warn(p->env->log, "mirror", "cut the log for a failback",
+        log_warn(p->env->log, "mirror",
+                 role.discards ? "cut the writes of a drill off the log" : "cut the log for a failback",
                  "log=%s-%d fork=%lld old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
                  (long long)role.cut_offset, (long long)old_end, (long long)p->state.log_end);
     partition_report_kept_locked(p, &keep);
@@ -276,6 +310,16 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
 }
 
+// At startup, a log that ends below its checkpoint would be reported as lost.
+static int end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl)
+{
+    struct log_dir *cut_in = was_cut ? partition_log_dir(p) : NULL;
+    err = end(p, err, wl);
+    if (cut_in != NULL)
+        (void)log_dir_checkpoint_hw(cut_in, NULL);
+    return err;
+}
+
 int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
                           struct errmsg *why)
 {
@@ -283,11 +327,8 @@ int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror
     int err = begin(p, epoch, MIRROR_MODE_COPY, why);
     log_offset before = p->state.log_end;
     err = err ? err : cut_locked(p, epoch, now, &wl, why);
-    struct log_dir *cut_in = p->state.log_end < before ? partition_log_dir(p) : NULL;
-    err = end(p, err ? err : read_last_locked(p, at, now, why), &wl);
-    if (cut_in != NULL) // at startup, a log that ends below its checkpoint would be reported as lost
-        (void)log_dir_checkpoint_hw(cut_in, NULL);
-    return err;
+    bool was_cut = p->state.log_end < before;
+    return end_after_cut(p, was_cut, err ? err : read_last_locked(p, at, now, why), &wl);
 }
 
 // ---- the fork
@@ -298,7 +339,7 @@ static log_offset fork_offset_of(struct partition *p)
     return own <= p->state.log_start && known >= 0 && known < own ? known : own;
 }
 
-// The reset comes first, and clients write only after the last abort.
+// The reset comes first, and clients write only after the last abort. A log that has waited needs neither.
 static bool has_fork_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
@@ -306,7 +347,7 @@ static bool has_fork_locked(struct partition *p)
     if (m->forked || p->state.epoch < m->role.fork_epoch || !plog_is_loaded(p->log))
         return m->forked;
     log_offset fork = fork_offset_of(p), open = producer_states_first_open(plog_producers(p->log));
-    m->forked = fork == 0 || (fork < p->state.log_end && (open < 0 || open >= fork));
+    m->forked = fork == 0 || m->role.waited || (fork < p->state.log_end && (open < 0 || open >= fork));
     return m->forked;
 }
 
@@ -360,6 +401,19 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
     return err;
 }
 
+// A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on.
+static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
+                                  struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    const struct mirrored_partition *role = &p->mirror->role;
+    if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
+        start_of_epoch(p, role->fork_epoch) < p->state.log_end)
+        return 0;
+    int err = cut_locked(p, epoch, now, wl, why);
+    return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;
+}
+
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *fork, time_ms now,
                           struct errmsg *why)
 {
@@ -367,13 +421,16 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *f
     int err = begin(p, epoch, MIRROR_MODE_PROMOTED, why);
     if (err == 0 && epoch < p->mirror->role.fork_epoch)
         err = err_set(why, ERR_NOTLEADER, "the epoch of the promotion has not begun");
+    log_offset before = p->state.log_end;
+    err = err ? err : cut_before_fork_locked(p, epoch, now, &wl, why);
+    bool was_cut = p->state.log_end < before;
     if (err == 0)
         *fork = fork_offset_of(p);
     if (err == 0 && !has_fork_locked(p))
         err = fork_locked(p, *fork, now, &wl, why);
     if (err == 0)
         p->mirror->forked = true;
-    return end(p, err, &wl);
+    return end_after_cut(p, was_cut, err, &wl);
 }
 
 // ---- for clients
@@ -391,6 +448,14 @@ enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_m
     default:
         return MIRROR_ADMIT;
     }
+}
+
+int16_t partition_mirror_check_trim_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    if (p->mirror->role.drill)
+        return KE_POLICY_VIOLATION;
+    return partition_mirror_refusal(partition_mirror_admit_locked(p, false));
 }
 
 // ---- status

@@ -82,6 +82,12 @@ static inline int16_t partition_mirror_refusal(enum mirror_verdict verdict)
 }
 // What becomes of a client's batch or a coordinator's marker. The replica leads.
 enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_marker);
+int16_t partition_mirror_check_trim_locked(struct partition *p);
+// Whether the end of the log is to be cut off, so that nothing may be compacted, uploaded or deleted for it.
+bool partition_mirror_will_cut_locked(struct partition *p);
+// Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
+struct plog_keep;
+bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);
 void partition_mirror_resign_locked(struct partition *p); // another replica may change the log from now on
 
 #endif

@@ -344,6 +344,10 @@ static void set_mirror(const struct image *image, struct partition *p)
     if (mirrored_topic_of(image, p->topic_id, &origin)) {
         struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
         partition_set_mirror(p, &role);
+    } else if (p->mirror != NULL) { // a switch was undone; only this thread sets the field
+        origin = (struct mirrored_topic){.promoted = true, .round = INT32_MAX};
+        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
+        partition_set_mirror(p, &role);
     }
 }
 
@@ -519,6 +523,10 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
     if (log != NULL) {
         char hex[33], topic[250];
         replica_random_hex(m, hex);
+        if (d->after != NULL && p->mirror != NULL && log_aside_has_tail(log)) {
+            keep = "log has moved away but has the tail of a failback, kept aside as stray";
+            memcpy(hex, STRAY_KEPT_PREFIX, sizeof STRAY_KEPT_PREFIX - 1);
+        }
         (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
         struct log_dir *dir = plog_dir(log);
         int64_t bytes = (int64_t)plog_size(log);

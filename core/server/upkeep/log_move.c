@@ -4,7 +4,9 @@
 
 #include "core/base/mem.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
+#include "storage/log/log_aside.h"
 #include "storage/log/log_future.h"
 #include "storage/repair/log_verify.h"
 #include "storage/log/log_write_back.h"
@@ -143,6 +145,7 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     struct partition_log *old = p->log, *fresh = move->future;
     struct log_dir *from = plog_dir(old), *to = plog_dir(fresh);
     bool start_moved = plog_start_offset(old) > plog_start_offset(fresh);
+    bool was_mirrored = p->mirror != NULL;
     plog_future_copy_state(fresh, old); // it may have changed during the syncs
     (void)plog_advance_start(fresh, plog_start_offset(old), NULL);
     p->log = fresh;
@@ -153,7 +156,10 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     replica_random_hex(m, suffix);
     if (start_moved) // a failure other than a full disk takes the directory offline
         (void)log_dir_checkpoint_now(to, NULL);
-    int err = plog_delete(old, suffix, why);
+    bool has_tail = was_mirrored && log_aside_has_tail(old);
+    if (has_tail)
+        memcpy(suffix, STRAY_KEPT_PREFIX, sizeof STRAY_KEPT_PREFIX - 1);
+    int err = has_tail ? plog_set_stray(old, suffix, why) : plog_delete(old, suffix, why);
     mutex_lock(&p->lock);
     plog_hold_appends(fresh, false);
     if (err != 0) {
@@ -169,8 +175,11 @@ static int replace_log_locked(struct log_move *move, struct wake_list *wl, struc
     struct uuid dir_id = log_dir_id(to);
     if (m->env->ops->assign_replica_dir)
         m->env->ops->assign_replica_dir(m->env->broker, &p->topic_id, p->index, &dir_id);
-    replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix, p->rules->log->file_delete_delay_ms,
-                           (int64_t)plog_size(p->log));
+    if (has_tail)
+        replica_aside_changed(m);
+    else
+        replica_doom_directory(m, from, plog_topic(p->log), p->index, suffix,
+                               p->rules->log->file_delete_delay_ms, (int64_t)plog_size(p->log));
     log_info(m->env->log, "log", "moved a replica to another log directory", "log=%s-%d from=%s to=%s",
              plog_topic(p->log), p->index, log_dir_path(from), log_dir_path(to));
     return 0;

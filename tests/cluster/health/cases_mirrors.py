@@ -38,14 +38,32 @@ def source_topic_that_was_created_again(cluster, operator, stack):
     west.wait_partition('m', 'm', state='copying')
 
 
-@case('mirror_source_ahead')
+@case('mirror_writable_twice', 'mirror_source_ahead')
 def producer_that_stayed_behind(cluster, operator, stack):
     east, west = mirrored_sites(cluster, stack)
     west.promote('m')
     east.write('m', b'stray')
-    assert operator.sees(west[1]) == 'mirror m: the old source has 1 record that this cluster lacks'
+    assert 'both here and at its old source' in operator.sees(west[1])
     operator.follows()
     west.admin('mirror', 'reverse', 'm')
+
+
+@case('mirror_writable_nowhere')
+def source_that_waits_for_a_promotion(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack)
+    east.mirror('m', west, '--failback')
+    assert 'read-only here' in operator.sees(west[1])
+    operator.follows()
+    west.promote('m', '--force')
+
+
+@case('mirror_drill')
+def drill_that_goes_on(cluster, operator, stack):
+    _, west = mirrored_sites(cluster, stack)
+    west.admin('mirror', 'drill', 'm')
+    operator.sees(west[1])
+    operator.follows()
+    west.admin('mirror', 'discard', 'm')
 
 
 @case('mirror_lagging')

@@ -75,7 +75,7 @@ def test_a_paused_mirror_copies_nothing_and_only_a_promoted_one_can_be_deleted(e
     assert west.wait_partition('pause', 'pause', state='paused')['end_offset'] == 0
     assert 'still read-only' in west.admin('mirror', 'delete', 'pause', check=False).stderr
     west.admin('mirror', 'resume', 'pause')
-    assert west.admin('mirror', 'promote', 'pause').stdout == 'promoted mirror pause: 1 of 1 partition can be written\n'
+    assert west.admin('mirror', 'promote', 'pause', '--quiet-for', '0').stdout == 'promoted mirror pause: 1 of 1 partition can be written\n'
     west.admin('mirror', 'delete', 'pause')
     west.write('pause', b'own')
     assert 'mirror=pause action=promote' in west[1].log_tail(1000)
@@ -92,7 +92,7 @@ def test_the_lag_shows_in_records_and_seconds(east, west):
     row = until('lag', lambda: next(filter(behind, west.status('lag')['partitions']), None))
     assert row['lag_records'] == 12 - row['end_offset'] and row['source_end_offset'] == 12
     assert 'TIME-LAG' in west.admin('mirror', 'status', 'lag', 'lag', check=False).stdout
-    assert any(behind(m) for m in json.loads(west.admin('health', '-o', 'json').stdout)['mirrors'] if m['mirror'] == 'lag')
+    assert any(behind(m) for m in json.loads(west.admin('health', '-o', 'json', check=False).stdout)['mirrors'] if m['mirror'] == 'lag')
     monitoring.until('lag in the console', lambda: any(map(behind, monitoring.rows(west[1], 'mirrored', topic='lag'))))
     assert any(behind(m) for m in monitoring.rows(west[1], 'mirrors') if m['mirror'] == 'lag')
     metrics = monitoring.Metrics(west[1])
@@ -121,9 +121,10 @@ def test_writes_to_the_source_after_a_promotion_are_reported(east, west):
     west.mirror('ahead', east)
     west.promote('ahead')
     east.write('ahead', b'stray', b'stray')
-    until('the warning', lambda: 'mirror ahead: the old source has 2 records' in west.admin('health').stdout)
+    until('the warning', lambda: 'mirror ahead: the old source has 2 records' in west.admin('health', check=False).stdout)
     monitoring.until('the problem', lambda: any('old source' in problem for problem in monitoring.problems(west[1])))
     monitoring.until('the metric', lambda: monitoring.Metrics(west[1]).values('kraft_mirror_source_ahead_records', mirror='ahead') == [2])
+    monitoring.until('the alert', lambda: monitoring.Metrics(west[1]).values('kraft_mirror_writable_twice_topics', mirror='ahead') == [1])
     assert west.offset('ahead', sites.LATEST) == 0
 
 

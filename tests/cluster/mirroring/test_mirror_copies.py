@@ -53,7 +53,7 @@ def test_a_refused_change_of_a_copy_names_the_mirror_and_a_promotion_that_works(
     for command in ('produce', topic), ('topics', 'trim', topic, '-p', '0', '--before', '1'), ('topics', 'alter', topic, '--partitions', '2'):
         refusal = west.admin(*command, input='b\n', check=False).stderr
         assert f"mirror '{name}'" in refusal and f"run 'kraft-admin mirror promote {operand}'" in refusal
-    west.admin('mirror', 'promote', operand)
+    west.admin('mirror', 'promote', operand, '--quiet-for', '0')
     west.admin('produce', topic, input='b\n')
 
 

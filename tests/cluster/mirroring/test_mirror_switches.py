@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Promotion, planned switches and failback between two sites."""
+import contextlib
 import itertools
 import json
 import struct
+import subprocess
 import threading
 import time
 from pathlib import Path
@@ -14,7 +16,7 @@ import pytest
 import remote_wire
 import txn_wire
 import wire
-from sites import until, wait_equal
+from sites import keyed, until, wait_equal
 
 
 class Writer(threading.Thread):
@@ -87,25 +89,85 @@ def test_reverse_changes_nothing_unless_it_reaches_the_source_and_the_mirror_run
     assert east.try_to_write('careful') == wire.NONE
 
 
-def test_an_interrupted_switch_can_be_finished_or_canceled(east, west):
-    for name in ('finish', 'cancel'):
-        east.create_topic(name, [[1]])
-        east.write(name, b'before')
-        west.mirror(name, east)
-        producer = txn_wire.Producer(east.nodes, name)
-        assert producer.send(name, 'open') == 0  # which keeps the switch from finishing
-        until('draining', lambda name=name: 'Run this command again' in west.admin('mirror', 'reverse', name, '--wait', '1', check=False).stderr
-              and west.status(name)['state'] == 'draining')
+def in_background(site, *args):
+    return subprocess.Popen([kraft.tool('kraft-admin'), '-b', site.bootstrap, *args], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                            stderr=subprocess.DEVNULL)
+
+
+def phase(site, name):
+    return (site.status(name).get('switch') or {}).get('phase')
+
+
+@contextlib.contextmanager
+def held_after_the_fence(east, west, name):
+    """A switch without its command. The transaction of the producer that it yields began too late for the checks, and keeps it from ending."""
+    early, late = (txn_wire.Producer(east.nodes, f'{name}-{which}') for which in ('early', 'late'))
+    assert early.send(name, 'aborted') == 0
+    wait_equal(east, west, name)
+    with in_background(west, 'mirror', 'reverse', name, '--deadline', '600') as command:
+        until('the checks', lambda: 'stays open' in str(west.status(name)['problems']) and phase(east, name))
+        command.kill()
+    assert late.send(name, 'open') == early.end(commit=False) == 0
+    until('the fence', lambda: (rows := east.status(name)['partitions']) and rows[0]['state'] == 'waiting' and rows[0]['end_offset'] == 4)
+    west.wait_partition(name, name, end_offset=4)
+    yield late
+
+
+def test_a_transaction_that_stays_open_keeps_a_switch_from_fencing_until_it_is_undone(east, west):
+    east.create_topic('stuck', [[1]])
+    assert txn_wire.Producer(east.nodes, 'stuck').send('stuck', 'open') == 0
+    west.mirror('stuck', east)
+    wait_equal(east, west, 'stuck')
+    with in_background(west, 'mirror', 'reverse', 'stuck', '--deadline', '600') as command:
+        until('the obstacle', lambda: 'transaction that stays open' in str(west.status('stuck')['problems']) and phase(east, 'stuck'))
+        command.kill()
+    assert east.status('stuck')['switch']['id'] == west.status('stuck')['switch']['id']
+    east.write('stuck', b'still writable')
+    west.admin('mirror', 'resume', 'stuck')
+    until('the end at the source', lambda: 'state' not in east.status('stuck'))
+    done = west.admin('mirror', 'reverse', 'stuck', '--deadline', '1', check=False)
+    assert done.returncode == 1 and 'its deadline has passed' in done.stderr and 'Both clusters are as they were' in done.stderr
+    assert (east.try_to_write('stuck'), west.try_to_write('stuck')) == (wire.NONE, wire.POLICY_VIOLATION)
+
+
+@pytest.mark.parametrize('ending', ['finish', 'cancel', 'force'])
+def test_a_switch_that_lost_its_command_after_the_fence_leaves_one_site_writable(east, west, ending):
+    name = f'half{ending}'
+    east.create_topic(name, [[1]])
+    east.write(name, b'before')
+    west.mirror(name, east)
+    with held_after_the_fence(east, west, name) as producer:
         assert (east.try_to_write(name), west.try_to_write(name)) == (wire.POLICY_VIOLATION,) * 2
-        if name == 'cancel':
+        if ending == 'cancel':
             west.admin('mirror', 'resume', name)
-            east.promote(name, '--force')
+        if ending == 'force':
+            assert east.promote(name, '--force')['partitions'][0]['fork_offset'] == 4
         assert producer.end() == 0
-        if name == 'finish':
-            west.admin('mirror', 'reverse', name)
-        (west if name == 'finish' else east).write(name, b'after')
-        wait_equal(east, west, name)
-        assert east.values(name) == west.values(name) == ['before', 'open', 'after']
+    writer, reader = (west, east) if ending == 'finish' else (east, west)
+    until('writes', lambda: writer.wait_partition(name, name, state='promoted') if ending == 'finish' else phase(east, name) in (None, 'done'))
+    writer.write(name, b'after')
+    wait_equal(writer, reader, name)
+    assert reader.try_to_write(name) == wire.POLICY_VIOLATION
+    assert east.values(name) == west.values(name) == ['before', 'open', 'after']
+
+
+def test_two_sites_that_were_both_promoted_say_so_and_meet_at_the_first_fork(east, west):
+    east.create_topic('brain', [[1]])
+    east.write('brain', b'both')
+    west.mirror('brain', east)
+    wait_equal(east, west, 'brain')
+    with held_after_the_fence(east, west, 'brain') as producer:
+        east.promote('brain', '--force')
+        west.promote('brain', '--force')
+        assert producer.end() == 0
+    east.write('brain', b'east')
+    west.write('brain', b'west')
+    for site in (east, west):
+        until('the problem', lambda site=site: 'mirror_writable_twice' in str(site.status('brain')['problems']))
+    plan = json.loads(east.admin('mirror', 'reverse', 'brain', '-o', 'json').stdout)['plan']
+    assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(4, 3)]  # two markers and a record
+    wait_equal(east, west, 'brain')
+    assert west.values('brain') == ['both', 'open', 'east']
 
 
 def test_a_forced_promotion_aborts_open_transactions_and_failback_keeps_the_tail(east, west):
@@ -128,13 +190,15 @@ def test_a_forced_promotion_aborts_open_transactions_and_failback_keeps_the_tail
         assert producer.end() == 0
     until('the marker', lambda: east.offset('forced') == 5)
 
+    plan = west.admin('mirror', 'reverse', 'forced', '--dry-run').stdout
+    assert plan.splitlines()[3].split()[:4] == ['forced', '0', '2', '3'] and 'state' not in east.status('forced')
     west.admin('mirror', 'reverse', 'forced')
     west.write('forced', b'newer')
     wait_equal(west, east, 'forced')
     assert east.values('forced') == ['both', 'new', 'newer']
     until('the lowered group', lambda: east.committed('ahead', 'forced') == 2)
     west.admin('replay', '--topic', 'forced', '--partition', '0', *cutoff_files(east, 'forced'))
-    assert west.values('forced') == ['both', 'new', 'newer', 'tail-1', 'tail-2']
+    assert west.values('forced') == ['both', 'new', 'newer', 'open', 'tail-1', 'tail-2']  # the transaction had committed
 
 
 def test_a_failback_cuts_all_of_a_partition_that_was_never_mirrored(east, west):
@@ -161,7 +225,8 @@ def test_a_failback_stops_if_the_tier_starts_beyond_the_fork(east, west):
         until('local retention', lambda: remote_wire.list_offset(client, 'expired', remote_wire.LOCAL_START).offset >= 3)
         assert client.delete_records('expired', 4) == (4, wire.NONE)
     until('an empty tier', lambda: json.loads(east.admin('tier', 'status', 'expired', '-o', 'json').stdout)['topics'][0]['remote_segments'] == 0)
-    east.mirror('expired', west, '--failback')
+    done = west.admin('mirror', 'reverse', 'expired', check=False)
+    assert done.returncode == 1 and 'uploaded' in done.stderr
     assert 'uploaded' in east.wait_partition('expired', 'expired', state='stopped')['reason']
 
 
@@ -184,9 +249,9 @@ def test_a_switch_waits_for_every_topic_to_be_read_only_at_the_source(east, west
         east.create_topic(topic, [[1]])
     west.mirror('fence', east)
     east.mirror('fence', west, '--failback', '--exclude', 'fence-late')
-    west.admin('mirror', 'promote', 'fence', '--wait', '0', check=False)
-    until('the wait', lambda: 'fence-late-0 is not read-only' in str(west.status('fence')['problems']))
     east.wait_partition('fence', 'fence', state='waiting')
+    west.admin('mirror', 'promote', 'fence', '--wait', '0', '--quiet-for', '0', check=False)
+    until('the wait', lambda: 'fence-late-0 is not read-only' in str(west.status('fence')['problems']))
     west.admin('topics', 'delete', 'fence')  # its new copy has another id
     east.admin('mirror', 'alter', 'fence', '--unset', 'exclude')
     west.promote('fence')
@@ -204,3 +269,108 @@ def test_each_switch_forgets_the_producers_of_the_other_site(east, west):
         offset = new.produce('chain', batch)
         assert new.produce('chain', batch) == offset  # a retry is still recognized
     assert east.values('chain') == ['first'] * 3
+
+
+def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east, west):
+    east.create_topic('table', [[1]], {'cleanup.policy': 'compact'})
+    east.produce('table', keyed(b'shared', b'old'))
+    west.mirror('table', east)
+    wait_equal(east, west, 'table')
+    west.promote('table', '--force')
+    for key in (b'changed', b'deleted', b'late'):
+        east.produce('table', keyed(key, b'east-' + key))
+    for key, value in ((b'shared', b'new'), (b'changed', b'west'), (b'deleted', None)):
+        west.produce('table', keyed(key, value))
+    west.admin('mirror', 'reverse', 'table')
+    tail, = cutoff_files(east, 'table')
+    assert tail.name.endswith('-fork-1.cutoff')
+    assert 'tail' in east.admin('log-dirs', 'remove', '--broker', '1', '--reason', 'tail', '--dry-run').stdout
+    for records in (1, 0):
+        outcome = json.loads(west.admin('replay', '--topic', 'table', '--partition', '0', tail, '-o', 'json').stdout)
+        assert (outcome['records'], outcome['replaced']) == (records, 3 - records)
+    wait_equal(west, east, 'table')
+
+
+def test_each_site_keeps_its_overrides_through_a_switch_and_back(east, west):
+    def retention(site):
+        return json.loads(site.admin('topics', 'describe', 'own', '-o', 'json').stdout)[0]['configs']['retention.ms']
+    east.create_topic('own', [[1]], {'retention.ms': -1})
+    east.write('own', b'old')
+    west.mirror('own', east, '-c', 'retention.ms=86400000', '--throttle', '1MB')
+    settings = west.status('own')['settings']
+    assert json.loads(west.admin('mirror', 'reverse', 'own', '-o', 'json').stdout)['plan']['configs'] == []
+    with wire.Client(west[1].port) as client:
+        assert client.delete_records('own', 1) == (1, wire.NONE)
+    west.write('own', b'new')
+    east.admin('mirror', 'reverse', 'own')
+    assert east.values('own') == ['old', 'new']
+    assert (retention(east), retention(west)) == ('-1', '86400000')
+    assert west.status('own')['settings'] | {'source': ''} == settings | {'source': ''}
+
+
+def test_applications_move_one_at_a_time_and_back(east, west):
+    def writers():
+        return [[site.try_to_write(topic) for site in (east, west)].index(wire.NONE) for topic in topics]
+    topics = ('wave-a', 'wave-b')
+    for topic in topics:
+        east.create_topic(topic, [[1]])
+    west.mirror('wave', east)
+    assert 'no topic of mirror wave matches' in west.admin('mirror', 'reverse', 'wave', '--topics', 'wave-c', check=False).stderr
+    for site, topic, expected in ((west, 'wave-a', [1, 0]), (west, 'wave-b', [1, 1]), (east, 'wave-a', [0, 1])):
+        site.admin('mirror', 'reverse', 'wave', '--topics', topic)
+        assert writers() == expected
+    for topic in topics:
+        wait_equal(east, west, topic)
+    until('no problem', lambda: east.status('wave')['problems'] + west.status('wave')['problems'] == [])
+    assert [row['topic'] for row in west.promote('wave', '--topics', 'wave-a')['partitions']] == ['wave-a']
+    assert west.status('wave')['state'] == 'mirroring'
+
+
+def test_a_planned_promotion_needs_silence_and_every_matching_topic(east, west):
+    for site, topic in ((east, 'quiet'), (east, 'quiet-own'), (west, 'quiet-own')):
+        site.create_topic(topic, [[1]])
+    west.mirror('quiet', east)
+    west.wait_partition('quiet', 'quiet', state='copying')
+    done = west.admin('mirror', 'promote', 'quiet', '--quiet-for', '0', '--deadline', '1', check=False)
+    assert done.returncode == 1 and 'its deadline has passed' in done.stderr
+    west.admin('mirror', 'alter', 'quiet', '--exclude', 'quiet-own')
+    west.admin('mirror', 'promote', 'quiet', '--quiet-for', '300', '--wait', '0', check=False)
+    until('the wait', lambda: 'without writes for 300 s' in str(west.status('quiet')['problems']))
+    assert west.try_to_write('quiet') == wire.POLICY_VIOLATION
+
+
+def test_a_drill_is_discarded_without_a_full_copy_or_a_trace(east, west):
+    east.create_topic('drill', [[1]], {'cleanup.policy': 'compact', 'internal.segment.bytes': 1024, 'min.cleanable.dirty.ratio': 0})
+    east.produce('drill', keyed(b'key', b'real'))
+    west.mirror('drill', east)
+    wait_equal(east, west, 'drill')
+    for _ in range(2):
+        west.admin('mirror', 'drill', 'drill')
+        fork = east.offset('drill')
+        for _ in range(6):
+            west.produce('drill', keyed(b'key', b'test' * 150))
+        monitoring.commit(west.nodes, 'tester', 'drill', west.offset('drill'))
+        east.produce('drill', keyed(b'other%d' % fork, b'meanwhile'))
+        assert [problem['problem'] for problem in west.status('drill')['problems']] == ['mirror_drill']
+        for command in (('mirror', 'promote', 'drill', '--force'), ('mirror', 'reverse', 'drill'), ('mirror', 'delete', 'drill'),
+                        ('topics', 'alter', 'drill', '--partitions', '2')):
+            assert 'mirror discard' in west.admin(*command, check=False).stderr
+        west.admin('mirror', 'discard', 'drill')
+        wait_equal(east, west, 'drill')
+        assert west.committed('tester', 'drill') == fork
+        assert f'log=drill-0 fork={fork} old_end={fork + 7} new_end={fork}' in west[1].log_tail(1000)
+    assert 'state' not in east.status('drill') and west.try_to_write('drill') != wire.NONE
+
+
+def test_a_promotion_by_mistake_can_be_discarded_and_keeps_its_records(east, west):
+    east.create_topic('oops', [[1]])
+    west.mirror('oops', east)
+    west.promote('oops', '--force')
+    west.write('oops', b'stray')
+    east.write('oops', b'real')
+    assert 'not for a drill' in west.admin('mirror', 'discard', 'oops', check=False).stderr
+    until('the problem', lambda: (now := west.status('oops'))['source_ahead'] and 'mirror_writable_twice' in str(now['problems']))
+    assert 'nothing was deleted' in west.admin('mirror', 'delete', 'oops', check=False).stderr
+    west.admin('mirror', 'discard', 'oops', '--force')
+    wait_equal(east, west, 'oops')
+    assert [b'stray' in path.read_bytes() for path in cutoff_files(west, 'oops')] == [True]

@@ -194,6 +194,16 @@ static int delete_mirror(struct admin *a)
 {
     if (!admin_need(a, "mirror"))
         return ADMIN_USAGE;
+    mirrors_report all;
+    int status = mirror_survey(a, args_value(&a->args, "mirror"), &all);
+    if (status != ADMIN_OK)
+        return status;
+    if (all.mirrors_count > 0 && all.mirrors[0].source_ahead > 0 && !args_flag(&a->args, "force"))
+        return admin_refused(
+            a,
+            "nothing was deleted: the old source has %lld records that this cluster lacks, and "
+            "only this mirror reports them. Save them or run 'mirror reverse', or add --force",
+            (long long)all.mirrors[0].source_ahead);
     if (!admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
         return admin_refused(a, "nothing was deleted");
     return act(a, MIRROR_DELETE, NULL, "deleted");
@@ -215,7 +225,7 @@ static int delete_mirror(struct admin *a)
 
 static const struct args_option create_options[] = {
     SETTING_OPTIONS,
-    {"failback", NULL, "follow a promoted mirror of this cluster; later local records move to cutoff files"},
+    {"failback", NULL, "follow a promoted mirror of this cluster; later local records are set aside"},
     {0}};
 static const struct args_option alter_options[] = {
     SETTING_OPTIONS,
@@ -226,7 +236,11 @@ static const struct args_option alter_options[] = {
     ADMIN_YES_OPTION,
     {0}};
 static const struct args_option name_options[] = {MIRROR_NAME_OPTION, {0}};
-static const struct args_option delete_options[] = {MIRROR_NAME_OPTION, ADMIN_YES_OPTION, {0}};
+static const struct args_option delete_options[] = {
+    MIRROR_NAME_OPTION,
+    {"force", NULL, "also if the old source has records that this cluster lacks"},
+    ADMIN_YES_OPTION,
+    {0}};
 
 const struct admin_verb mirror_verbs[] = {
     {{.name = "mirror create",
@@ -257,7 +271,7 @@ const struct admin_verb mirror_verbs[] = {
     {{.name = "mirror resume",
       .positional = "MIRROR",
       .refuses_repeats = true,
-      .purpose = "end a pause, cancel a planned promotion, or retry stopped partitions",
+      .purpose = "end a pause, undo a switch, or retry stopped partitions",
       .options = name_options,
       .details = "A partition stops again if the cause is still there; 'mirror recopy' copies it anew.",
       .example = "kraft-admin mirror resume dr"},

@@ -5,7 +5,7 @@
 #define KRAFT_TOOLS_ADMIN_MIRROR_H
 
 #include "core/health/problems.h"
-#include "core/metadata/mirrors.h"
+#include "core/metadata/mirror_switches.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/mirror_report.h"
 #include "tools/kraft-admin/session/waiting.h"
@@ -17,6 +17,11 @@
 #define MIRROR_WAIT_OPTION                                                                                   \
     {                                                                                                        \
         "wait", "SECONDS", "how long to wait for each step (default: 60)"                                    \
+    }
+
+#define MIRROR_TOPICS_OPTION                                                                                 \
+    {                                                                                                        \
+        "topics", "PATTERN", "only these topics of the mirror: a regular expression; repeatable"             \
     }
 
 typedef struct kp_alter_mirror_request_setting mirror_setting;
@@ -31,6 +36,8 @@ json_t *mirror_names(struct admin *a);                                          
 // Sends AlterMirror, and gives the brokers a few seconds to learn of the change.
 int mirror_alter(struct admin *a, const char *name, enum mirror_action action, mirror_setting *settings,
                  int32_t count);
+// The same for any request. *switch_id is that of the response.
+int mirror_send(struct admin *a, const struct kp_alter_mirror_request *q, int64_t *switch_id);
 // "TOPIC-N is STATE: REASON" of the first partition that does not pass, and how many others do not. NULL if
 // all pass.
 const char *mirror_first_failing(struct admin *a, const mirror_report *m,
@@ -55,8 +62,45 @@ void mirror_print_not_copied(const json_t *outcome); // that list, which it has 
 // Adds the problems of all mirrors to the list. Returns their summaries, or NULL if there are none.
 json_t *mirror_check_health(struct admin *a, struct problems *list);
 
+// ---- mirror_switch.c
+
+// The topics of a switch.
+struct mirror_selection {
+    struct slice *names; // sorted
+    int32_t count;       // 0: all of the mirror's
+};
+int mirror_select(struct admin *a, const mirror_report *m, struct mirror_selection *out); // by --topics
+// The report without the other topics. It is in the arena, and has its topics sorted by name.
+mirror_report *mirror_narrow(struct admin *a, const mirror_report *m, const struct mirror_selection *s);
+const mirror_topic_report *mirror_find_topic(const mirror_report *narrowed, struct slice name); // NULL: none
+bool mirror_matches(struct slice pattern, struct slice name); // an empty or bad pattern matches nothing
+// Reads an option in seconds. False: a usage error was printed.
+bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
+                    int32_t *out);
+// Begins a switch of the selection. The caller has filled in the action and what else that needs.
+int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
+                 struct kp_alter_mirror_request *q, int64_t *switch_id);
+// Set `id`, and zero the rest.
+struct mirror_ending {
+    int64_t id;
+    bool undone;
+    struct errmsg obstacle; // the last one, which the report of an undone switch no longer has
+};
+// Waits until the switch is done. On failure, a->said has the reason, which is not printed.
+int mirror_wait_for_switch(struct admin *a, const char *name, int64_t limit_ms, struct mirror_ending *e);
+json_t *mirror_switch_json(const mirror_report *m); // null if it has had none
+void mirror_print_switch(const json_t *shown);      // a line, unless it is null or done
+
 // ---- mirror_promote.c
 
-mirror_obstacle mirror_until_promoted;
+mirror_obstacle mirror_until_writable; // its data is a mirror_selection
+
+// ---- mirror_plan.c
+
+// What a reversal does to the source. `theirs` is the source's mirror of this cluster, or NULL. Both reports
+// are narrowed. The plan has the arrays `topics`, `cuts`, `starts`, `configs`, `notes` and `obstacles`.
+int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
+                const mirror_report *theirs, bool keeps, json_t **plan);
+void mirror_print_plan(json_t *plan, FILE *out);
 
 #endif

@@ -9,15 +9,9 @@ static bool is_promoted(const mirror_partition_report *p)
     return slice_equal_str(p->state, "promoted");
 }
 
-const char *mirror_until_promoted(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+const char *mirror_until_writable(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
-    if (mirror_is(m, MIRROR_DRAINING))
-        return m->problems_count > 0 ? arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(m->problems[0]))
-                                     : "the copies have not caught up";
-    if (mirror_is(m, MIRROR_PROMOTING) || mirror_is(m, MIRROR_PROMOTED))
-        return mirror_first_failing(a, m, is_promoted);
-    return arena_printf(&a->arena, "the mirror is " SLICE_FMT ", as if the promotion was canceled",
-                        SLICE_ARG(m->state));
+    return mirror_first_failing(a, mirror_narrow(a, m, data), is_promoted);
 }
 
 static json_t *transactions_json(const mirror_partition_report *p)
@@ -38,16 +32,16 @@ static json_t *source_ends(struct admin *a, const mirror_report *m)
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
             json_object_set_new(group_row(table, topic, p->partition_index), "end",
-                                json_integer(p->source_end));
+                                json_integer(p->lag_records < 0 ? -1 : p->source_end));
     }
     return table;
 }
 
-// -1 if it is unknown. A partition that has never copied is promoted without a fork.
+// -1 if it is unknown. 0.3.0 promotes a partition that has never copied without a fork.
 static int64_t count_missing(const mirror_partition_report *p, int64_t source_end)
 {
-    if (p->fork_offset < 0)
-        return is_promoted(p) ? 0 : -1;
+    if (p->fork_offset < 0 || p->waited)
+        return p->waited || !is_promoted(p) ? -1 : 0;
     return source_end < 0 ? -1 : source_end > p->fork_offset ? source_end - p->fork_offset : 0;
 }
 
@@ -59,7 +53,7 @@ static json_t *partitions_json(struct admin *a, const mirror_report *before, con
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++) {
             int64_t end = field_number(group_find_row(ends, topic, p->partition_index), "end");
-            end = p->source_end > end ? p->source_end : end;
+            end = end >= 0 && p->source_end > end ? p->source_end : end;
             int64_t missing = forced ? count_missing(p, end) : 0;
             json_array_append_new(
                 rows, json_pack("{s:o, s:i, s:b, s:o, s:o, s:o}", "topic", admin_text(t->name), "partition",
@@ -121,50 +115,98 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
                   "partition_count", (json_int_t)sum.partitions, "writable", (json_int_t)sum.promoted,
                   "lag_ms", (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions",
                   partitions_json(a, before, m, forced));
+    json_object_set_new(outcome, "not_copied", mirror_not_copied(before));
     int status = admin_print(a, json_incref(outcome), &view);
     if (forced && !a->json)
         print_losses(outcome);
+    if (!a->json)
+        mirror_print_not_copied(outcome);
     json_decref(outcome);
     return status;
+}
+
+// The problems go with the promotion, and may name topics that were never copied.
+static void warn_of_problems(struct admin *a, const mirror_report *m)
+{
+    for (int32_t i = 0; i < m->problems_count; i++)
+        (void)admin_refused(a, "warning: before the promotion, the mirror reported: " SLICE_FMT,
+                            SLICE_ARG(m->problems[i]));
+}
+
+static int refuse_for_now(struct admin *a, const mirror_report *m, const char *obstacle)
+{
+    const char *when = m->switch_left_ms < 0 ? ""
+                                             : arena_printf(&a->arena, " if that is within %s",
+                                                            units_duration(m->switch_left_ms).text);
+    return admin_refused(a,
+                         "not promoted yet: %s. Stop the source's producers; the promotion then happens by "
+                         "itself%s. 'mirror resume' cancels it, and --force does without the source",
+                         obstacle, when);
+}
+
+static int await(struct admin *a, const mirror_report *before, struct mirror_selection *selection, int64_t id,
+                 int64_t limit_ms)
+{
+    const char *name = args_value(&a->args, "mirror");
+    const mirror_report *after;
+    bool forced = args_flag(&a->args, "force");
+    int ended = mirror_is(before, MIRROR_PROMOTED)
+                    ? ADMIN_OK
+                    : mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id});
+    int waited = ended == ADMIN_OK ? mirror_wait(a, name, limit_ms, mirror_until_writable, selection) : ended;
+    struct errmsg obstacle = a->said;
+    int status = mirror_survey_one(a, name, &after);
+    if (status != ADMIN_OK)
+        return status;
+    if (ended != ADMIN_OK && mirror_is(after, MIRROR_DRAINING))
+        return refuse_for_now(a, after, obstacle.text);
+    if (ended == ADMIN_OK || mirror_is(after, MIRROR_PROMOTING))
+        status = report(a, before, mirror_narrow(a, after, selection), forced);
+    if (forced && !mirror_is(before, MIRROR_PROMOTED))
+        warn_of_problems(a, before);
+    return waited == ADMIN_OK ? status : admin_refused(a, "%s", obstacle.text);
 }
 
 static int promote(struct admin *a)
 {
     const char *name = admin_need(a, "mirror");
-    const mirror_report *before, *after;
-    int64_t limit_ms;
-    if (!name || !mirror_wait_limit(a, &limit_ms))
+    const mirror_report *before;
+    struct mirror_selection selection;
+    struct kp_alter_mirror_request q = {0};
+    int64_t limit_ms, id = -1;
+    if (!name || !mirror_wait_limit(a, &limit_ms) ||
+        !mirror_read_ms(a, "deadline", 1000, limit_ms > SWITCH_LIMIT_MS ? limit_ms : SWITCH_LIMIT_MS,
+                        &q.limit_ms) ||
+        !mirror_read_ms(a, "quiet-for", 1, SWITCH_QUIET_MS, &q.quiet_ms))
         return ADMIN_USAGE;
     int status = mirror_survey_one(a, name, &before);
-    if (status != ADMIN_OK)
+    if (status != ADMIN_OK || (status = mirror_select(a, before, &selection)) != ADMIN_OK)
         return status;
+    before = mirror_narrow(a, before, &selection);
     bool forced = args_flag(&a->args, "force");
-    if (!mirror_is(before, MIRROR_PROMOTED) && !mirror_is(before, MIRROR_PROMOTING)) {
-        struct mirror_sum sum = mirror_sum_of(before);
-        if (forced && !admin_confirm(a, "the copies lack %lld or more records, and their time lag is %s.",
-                                     (long long)sum.lag_records, units_duration(sum.lag_ms).text))
-            return admin_refused(a, "nothing was promoted");
-        if ((status = mirror_alter(a, name, forced ? MIRROR_FORCE : MIRROR_PROMOTE, NULL, 0)) != ADMIN_OK)
-            return status;
-    }
-    int waited = mirror_wait(a, name, limit_ms, mirror_until_promoted, NULL);
-    struct errmsg obstacle = a->said;
-    if ((status = mirror_survey_one(a, name, &after)) != ADMIN_OK)
-        return status;
-    if (mirror_is(after, MIRROR_DRAINING))
-        return admin_refused(
-            a,
-            "not promoted yet: %s. Stop the source's producers; the promotion then happens by "
-            "itself. 'mirror resume' cancels it, and --force does without the source",
-            obstacle.text);
-    if (mirror_is(after, MIRROR_PROMOTED) || mirror_is(after, MIRROR_PROMOTING))
-        status = report(a, before, after, forced);
-    return waited == ADMIN_OK ? status : admin_refused(a, "%s", obstacle.text);
+    if (mirror_is(before, MIRROR_PROMOTED))
+        return await(a, before, &selection, id, limit_ms);
+    struct mirror_sum sum = mirror_sum_of(before);
+    const char *risk = slice_equal_str(before->switch_phase, switch_phase_name(SWITCH_RELEASED))
+                           ? " The other cluster may have been promoted already."
+                           : "";
+    if (forced && !admin_confirm(a, "the copies lack %lld or more records, and their time lag is %s.%s",
+                                 (long long)sum.lag_records, units_duration(sum.lag_ms).text, risk))
+        return admin_refused(a, "nothing was promoted");
+    if (selection.count > 0)
+        q.action = forced ? MIRROR_FORCE_TOPICS : MIRROR_PROMOTE_TOPICS;
+    else
+        q.action = forced ? MIRROR_FORCE : MIRROR_PROMOTE;
+    status = mirror_begin(a, name, &selection, &q, &id);
+    return status == ADMIN_OK ? await(a, before, &selection, id, limit_ms) : status;
 }
 
 static const struct args_option options[] = {
     MIRROR_NAME_OPTION,
+    MIRROR_TOPICS_OPTION,
     {"force", NULL, "do not wait for the source; records may be lost"},
+    {"quiet-for", "SECONDS", "how long the source must have taken no write (default: 5)"},
+    {"deadline", "SECONDS", "after which the mirror gives the promotion up (default: 600)"},
     MIRROR_WAIT_OPTION,
     ADMIN_YES_OPTION,
     {0}};
@@ -179,7 +221,8 @@ const struct admin_verb mirror_promote_verbs[] = {
           "Without --force, it waits until the source takes no more writes and the copies have caught up. "
           "With it, open transactions are aborted, and it lists them (up to 32 for each partition) and "
           "what is missing. Nothing stops clients from writing to the source afterwards.",
-      .example = "kraft-admin mirror promote dr\nkraft-admin mirror promote dr --force"},
+      .example = "kraft-admin mirror promote dr\nkraft-admin mirror promote dr --topics 'payments.*'\n"
+                 "kraft-admin mirror promote dr --force"},
      promote},
     {.run = NULL},
 };

@@ -1,104 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror reverse: swaps the roles of a mirror's cluster and its source.
 //
-//   1. Wait until the copies are close behind, so that writes pause only briefly.
-//   2. Create a failback mirror on the source, which makes its topics read-only.
-//   3. Wait until every leader there refuses writes and has committed its whole log.
-//   4. Promote the mirror here.
-//   5. Wait until the old source copies, and delete the mirror here.
+//   1. Show the plan, and wait until the copies are close behind.
+//   2. Store the switch here, and then at the source. From here on the two clusters finish it or undo it.
+//   3. Wait until the old source copies, and retire the mirror here unless it has other topics.
 //
-// The clusters hold all progress, so the command can be run again. A promoted mirror skips 1, 3 and 4.
-#include <stdlib.h>
-
-#include "core/group/pattern.h"
+// The clusters hold all progress, so the command can be run again.
+#include "core/metadata/mirror_configs.h"
 #include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/units.h"
 
 #define CLOSE_BEHIND_MS 3000
-#define ADDRESSES_MAX 5 // of this cluster, for the source to contact
+#define ADDRESSES_MAX 5      // of this cluster, for the source to contact
+#define DEADLINE_MS_MIN 5000 // by default
+#define OUTCOME_MS 15000     // beyond the deadline, for a cluster to act on it
 
 // A command of its own, because it runs with a session to the source.
 struct reversal {
     struct admin_verb verb; // must come first
     struct admin *here;
     const char *name;
-    const mirror_report *mirror; // here
+    struct mirror_selection selection;
+    const mirror_report *mirror; // here, narrowed
+    const mirror_report *theirs; // the source's mirror of this cluster; NULL: none
     struct slice cluster_id;     // here
     const char *address;         // here
     int64_t limit_ms;
+    int32_t deadline_ms;
+    int64_t id; // of the switch
+    json_t *plan;
 };
+
+// ---- before the switch
 
 static bool is_close_behind(const mirror_partition_report *p)
 {
-    return slice_equal_str(p->state, "copying") && p->lag_ms >= 0 && p->lag_ms <= CLOSE_BEHIND_MS;
+    return slice_equal_str(p->state, "promoted") ||
+           (slice_equal_str(p->state, "copying") && p->lag_ms >= 0 && p->lag_ms <= CLOSE_BEHIND_MS);
 }
 
-static const char *until_close_behind(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+static const char *until_close_behind(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
+    const mirror_report *m = mirror_narrow(a, all, data);
     struct mirror_sum sum = mirror_sum_of(m);
     *hopeless = sum.stopped > 0 || mirror_is(m, MIRROR_PAUSED);
-    if (sum.copying == sum.partitions && sum.lag_ms > CLOSE_BEHIND_MS)
+    if (sum.copying + sum.promoted == sum.partitions && sum.lag_ms > CLOSE_BEHIND_MS)
         return arena_printf(&a->arena, "the copies are %s behind", units_duration(sum.lag_ms).text);
     return mirror_first_failing(a, m, is_close_behind);
 }
 
-static bool is_settled(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "waiting") && p->log_end >= 0 && p->high_watermark == p->log_end;
-}
-
-static bool is_copying(const mirror_partition_report *p)
-{
-    return slice_equal_str(p->state, "copying");
-}
-
-static int compare_topics(const void *left, const void *right)
-{
-    return slice_compare(((const mirror_topic_report *)left)->name,
-                         ((const mirror_topic_report *)right)->name);
-}
-
-// Checks the partitions of the source's mirror `m`, for those topics that the mirror here has.
-static const char *first_failing(struct admin *a, const struct reversal *r, const mirror_report *m,
-                                 bool (*passes)(const mirror_partition_report *p))
-{
-    mirror_report shared = {
-        .topics = arena_alloc(&a->arena, (size_t)r->mirror->topics_count * sizeof *m->topics + 1)};
-    size_t count = (size_t)m->topics_count;
-    if (count > 0)
-        qsort(m->topics, count, sizeof *m->topics, compare_topics);
-    for (const mirror_topic_report *t = r->mirror->topics; t < r->mirror->topics + r->mirror->topics_count;
-         t++) {
-        const mirror_topic_report *found =
-            count > 0 ? bsearch(t, m->topics, count, sizeof *m->topics, compare_topics) : NULL;
-        if (!found && m->problems_count > 0)
-            return arena_printf(&a->arena, "the source reports: " SLICE_FMT, SLICE_ARG(m->problems[0]));
-        if (!found)
-            return arena_printf(&a->arena, "the source has not made " SLICE_FMT " read-only yet",
-                                SLICE_ARG(t->name));
-        shared.topics[shared.topics_count++] = *found;
-    }
-    const char *failing = mirror_first_failing(a, &shared, passes);
-    return failing ? arena_printf(&a->arena, "at the source, %s", failing) : NULL;
-}
-
-static const char *until_read_only(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
-{
-    return first_failing(a, data, m, is_settled);
-}
-
-static const char *until_following(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
-{
-    *hopeless = mirror_sum_of(m).stopped > 0;
-    return first_failing(a, data, m, is_copying);
-}
-
-// Sets *exists if an earlier run has created the failback mirror.
-static int check_source(struct admin *source, const struct reversal *r, bool *exists)
+static int check_source(struct admin *source, struct reversal *r)
 {
     struct kp_metadata_response metadata;
     struct kclient_conn *conn;
-    mirrors_report theirs;
+    mirrors_report all;
     int status = admin_metadata(source, NULL, &metadata);
     if (status != ADMIN_OK)
         return status;
@@ -111,127 +67,269 @@ static int check_source(struct admin *source, const struct reversal *r, bool *ex
         return admin_refused(source,
                              "the source is Apache Kafka or an older Kraft, which cannot mirror. Stop its "
                              "producers and run 'kraft-admin mirror promote'");
-    if ((status = mirror_survey(source, r->name, &theirs)) != ADMIN_OK)
+    if ((status = mirror_survey(source, r->name, &all)) != ADMIN_OK)
         return status;
-    const mirror_report *m = mirror_report_find(&theirs, slice_str(r->name));
-    *exists = m && !mirror_is(m, MIRROR_PROMOTED);
-    if (*exists && (!slice_equal_str(mirror_report_setting(m, MIRROR_FAILBACK), "true") ||
-                    (m->source_cluster_id.len > 0 && !slice_equal(m->source_cluster_id, r->cluster_id))))
+    if (!all.stores_switches)
+        return admin_refused(source,
+                             "nothing was changed: the source has nodes of Kraft 0.3, which neither undo a "
+                             "switch nor keep what "
+                             "a failback cuts off. Upgrade it and run this again. Or stop its producers, run "
+                             "'mirror promote %s' "
+                             "here, and then 'mirror create %s --failback' there",
+                             r->name, r->name);
+    const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
+    bool fits = m && (m->source_cluster_id.len == 0 || slice_equal(m->source_cluster_id, r->cluster_id));
+    if (m && !fits && !mirror_is(m, MIRROR_PROMOTED))
         return admin_refused(
             source,
             "the source has another mirror named %s. Run 'kraft-admin mirror create --failback' "
             "there with a new name, and then 'mirror promote' here",
             r->name);
+    r->theirs = fits ? mirror_narrow(source, m, &r->selection) : NULL;
     return ADMIN_OK;
 }
 
-static bool matches(const mirror_report *m, const char *setting, struct slice topic)
+// A mirror goes on copying a topic that no longer matches, but would not copy it anew.
+static int check_topics(struct reversal *r)
 {
-    struct slice text = mirror_report_setting(m, setting);
-    struct pattern *p = text.len > 0 ? pattern_compile_utf8(text, &(struct errmsg){""}) : NULL;
-    bool found = p && pattern_match(p, topic) == PATTERN_MATCH;
-    pattern_free(p);
+    const mirror_report *m = r->mirror;
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+            return admin_refused(r->here,
+                                 "nothing was changed: topic " SLICE_FMT
+                                 " is in a drill, and the source would "
+                                 "lose its records for the drill's. Run 'kraft-admin mirror discard %s'",
+                                 SLICE_ARG(t->name), r->name);
+        if (!mirror_report_is_promoted(m, t) &&
+            (!mirror_matches(mirror_report_setting(m, MIRROR_TOPICS), t->name) ||
+             mirror_matches(mirror_report_setting(m, MIRROR_EXCLUDE), t->name)))
+            return admin_refused(r->here,
+                                 "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. "
+                                 "Include it with 'kraft-admin mirror alter'",
+                                 SLICE_ARG(t->name));
+    }
+    return ADMIN_OK;
+}
+
+static bool is_running(const mirror_report *m)
+{
+    return m && !mirror_is(m, MIRROR_PROMOTED);
+}
+
+// Without it, the switch back would delete what only the source has kept.
+static bool keeps(const struct reversal *r)
+{
+    bool found =
+        args_flag(&r->here->args, "keep") ||
+        slice_equal_str(mirror_report_setting(r->mirror, MIRROR_KEEP), "true") ||
+        (is_running(r->theirs) && slice_equal_str(mirror_report_setting(r->theirs, MIRROR_KEEP), "true"));
+    for (int32_t i = 0; i < r->mirror->settings_count; i++)
+        found |= mirror_config_cleans_up(mirror_config_key(r->mirror->settings[i].name));
     return found;
 }
 
-// A mirror goes on copying a topic that no longer matches, but the failback mirror would leave it out.
-static const mirror_topic_report *first_unmatched(const mirror_report *m)
+// ---- the switch
+
+static void add_setting(struct kp_alter_mirror_request *q, const char *name, struct slice value)
 {
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (!matches(m, MIRROR_TOPICS, t->name) || matches(m, MIRROR_EXCLUDE, t->name))
-            return t;
-    return NULL;
+    q->settings[q->settings_count++] = (mirror_setting){.name = slice_str(name), .value = value};
 }
 
-static int create_failback(struct admin *source, const struct reversal *r, bool exists)
+// A mirror that runs there already keeps its settings. This cluster's overrides become values to ignore.
+static int give(struct admin *source, struct reversal *r)
 {
-    // Without `keep`, the switch back would delete what only this cluster has kept.
-    static const char *const copied[] = {MIRROR_TOPICS, MIRROR_EXCLUDE, MIRROR_GROUPS, MIRROR_ACLS,
-                                         MIRROR_KEEP};
-    const char *credentials = args_value(&r->here->args, "credentials");
-    mirror_setting settings[3 + sizeof copied / sizeof *copied] = {
-        {.name = SLICE_LIT(MIRROR_SOURCE), .value = slice_str(r->address)}};
-    int32_t count = 1;
-    if (credentials)
-        settings[count++] =
-            (mirror_setting){.name = SLICE_LIT(MIRROR_CREDENTIALS), .value = slice_str(credentials)};
-    if (exists)
-        return credentials || args_flag(&r->here->args, "address")
-                   ? mirror_alter(source, r->name, MIRROR_CHANGE, settings, count)
-                   : ADMIN_OK;
-    settings[count++] = (mirror_setting){.name = SLICE_LIT(MIRROR_FAILBACK), .value = SLICE_LIT("true")};
-    for (size_t i = 0; i < sizeof copied / sizeof *copied; i++) {
-        struct slice value = mirror_report_setting(r->mirror, copied[i]);
-        if (!slice_is_null(value))
-            settings[count++] = (mirror_setting){.name = slice_str(copied[i]), .value = value};
+    static const char *const copied[] = {MIRROR_TOPICS, MIRROR_EXCLUDE, MIRROR_GROUPS, MIRROR_ACLS};
+    const struct args *args = &r->here->args;
+    const mirror_report *m = r->mirror;
+    struct kp_alter_mirror_request q = {.action = MIRROR_GIVE,
+                                        .limit_ms = r->deadline_ms,
+                                        .switch_id = r->id,
+                                        .source_cluster_id = r->cluster_id};
+    q.settings = arena_alloc(&source->arena, ((size_t)m->settings_count + 7) * sizeof *q.settings);
+    bool is_new = !is_running(r->theirs);
+    if (is_new || args_flag(args, "address"))
+        add_setting(&q, MIRROR_SOURCE, slice_str(r->address));
+    if (args_flag(args, "credentials"))
+        add_setting(&q, MIRROR_CREDENTIALS, slice_str(args_value(args, "credentials")));
+    if (args_flag(args, "keep") || slice_equal_str(mirror_report_setting(m, MIRROR_KEEP), "true"))
+        add_setting(&q, MIRROR_KEEP, SLICE_LIT("true"));
+    for (size_t i = 0; is_new && i < sizeof copied / sizeof *copied; i++)
+        if (r->theirs || !slice_is_null(mirror_report_setting(m, copied[i])))
+            add_setting(&q, copied[i], mirror_report_setting(m, copied[i]));
+    for (int32_t i = 0; i < m->settings_count; i++) {
+        struct slice key = mirror_config_key(m->settings[i].name);
+        if (key.len > 0)
+            add_setting(&q, arena_printf(&source->arena, MIRROR_FOREIGN_PREFIX SLICE_FMT, SLICE_ARG(key)),
+                        m->settings[i].value);
     }
-    return mirror_alter(source, r->name, MIRROR_CREATE, settings, count);
+    return mirror_begin(source, r->name, &r->selection, &q, &(int64_t){0});
 }
 
-// Steps 3 and 4. On failure, source->said has the reason.
-static int hand_over(struct admin *source, struct reversal *r)
+// The source's half of an undone switch may have taken its mirror with it.
+static enum waiting_outcome check_source_at_rest(struct admin *source, void *data, int *status)
 {
-    int status = mirror_wait(source, r->name, r->limit_ms, until_read_only, r);
+    const struct reversal *r = data;
+    mirrors_report all;
+    if ((*status = mirror_survey(source, r->name, &all)) != ADMIN_OK)
+        return WAITING_AGAIN;
+    const mirror_report *m = mirror_report_find(&all, slice_str(r->name));
+    if (!m || !mirror_report_is_switching(m))
+        return WAITING_DONE;
+    *status =
+        admin_refused(source, "the source is still in switch %lld (" SLICE_FMT ")%s" SLICE_FMT,
+                      (long long)m->switch_id, SLICE_ARG(m->switch_phase), m->problems_count > 0 ? ": " : "",
+                      SLICE_ARG(m->problems_count > 0 ? m->problems[0] : SLICE_LIT("")));
+    return WAITING_AGAIN;
+}
+
+// The source knows best why it has made nothing read-only.
+static const char *source_problem(struct admin *source, const struct reversal *r)
+{
+    mirrors_report all;
+    source->muted = true;
+    int status = mirror_survey(source, r->name, &all);
+    source->muted = false;
+    const mirror_report *m = status == ADMIN_OK ? mirror_report_find(&all, slice_str(r->name)) : NULL;
+    return m && m->problems_count > 0
+               ? arena_printf(&r->here->arena, ". The source reports: " SLICE_FMT, SLICE_ARG(m->problems[0]))
+               : "";
+}
+
+static int await_switch(struct admin *source, struct reversal *r)
+{
+    struct admin *here = r->here;
+    struct mirror_ending e = {.id = r->id};
+    int64_t first_ms = r->deadline_ms * 2 / 3;
+    int status = mirror_wait_for_switch(here, r->name, first_ms, &e);
+    const char *theirs = status == ADMIN_OK ? "" : source_problem(source, r);
+    struct errmsg why = here->said;
+    if (status != ADMIN_OK && !e.undone) {
+        status = mirror_wait_for_switch(here, r->name, r->deadline_ms - first_ms + OUTCOME_MS, &e);
+        why = here->said;
+    }
+    if (status == ADMIN_OK)
+        return status;
+    if (!e.undone)
+        return admin_refused(here, "%s%s. Run this command again, or 'mirror status' in both clusters",
+                             why.text, theirs);
+    if (waiting_poll(source, OUTCOME_MS, check_source_at_rest, r) != ADMIN_OK)
+        return admin_refused(here,
+                             "%s. But %s. It takes writes again when it learns of that; 'mirror promote %s "
+                             "--force' there does not wait",
+                             why.text, source->said.text, r->name);
+    return admin_refused(here, "%s%s. Both clusters are as they were", why.text, theirs);
+}
+
+static int run_switch(struct admin *source, struct reversal *r, bool is_open)
+{
+    struct admin *here = r->here;
+    if (!is_open && waiting_poll(source, r->limit_ms, check_source_at_rest, r) != ADMIN_OK)
+        return admin_refused(here, "nothing was changed: %s", source->said.text);
+    int status = is_open ? ADMIN_OK : check_source(source, r);
     if (status != ADMIN_OK)
         return status;
-    r->here->muted = true;
-    status = mirror_alter(r->here, r->name, MIRROR_PROMOTE, NULL, 0);
-    r->here->muted = false;
-    if (status == ADMIN_OK)
-        status = mirror_wait(r->here, r->name, r->limit_ms, mirror_until_promoted, NULL);
-    source->said = r->here->said;
+    if (!is_open && mirror_wait(here, r->name, r->limit_ms, until_close_behind, &r->selection) != ADMIN_OK)
+        return admin_refused(here, "nothing was changed: %s", here->said.text);
+    struct kp_alter_mirror_request q = {.action = MIRROR_TAKE, .limit_ms = r->deadline_ms};
+    if ((status = mirror_begin(here, r->name, &r->selection, &q, &r->id)) != ADMIN_OK)
+        return status;
+    if ((status = give(source, r)) == ADMIN_OK)
+        return await_switch(source, r);
+    if (!is_open && mirror_alter(here, r->name, MIRROR_RESUME, NULL, 0) == ADMIN_OK)
+        (void)admin_refused(here, "the source has not accepted the switch, so it was undone here");
     return status;
 }
 
-static int run_reversal(struct admin *source)
+// ---- after it
+
+static bool is_copying(const mirror_partition_report *p)
+{
+    return slice_equal_str(p->state, "copying");
+}
+
+// Checks the source's mirror for the topics of the plan.
+static const char *until_following(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
+{
+    const struct reversal *r = data;
+    const mirror_report *m = mirror_narrow(a, all, &r->selection);
+    mirror_report planned = {.topics =
+                                 arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics + 1)};
+    const json_t *name;
+    for (size_t i = 0; (name = field_at(r->plan, "topics", i)); i++)
+        if (!mirror_find_topic(m, slice_str(json_string_value(name))))
+            return arena_printf(&a->arena, "it has not made %s read-only", json_string_value(name));
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (mirror_find_topic(r->mirror, t->name) &&
+            !slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+            planned.topics[planned.topics_count++] = *t;
+    struct mirror_sum sum = mirror_sum_of(&planned);
+    *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
+    const char *failing = mirror_first_failing(a, &planned, is_copying);
+    return !failing && mirror_report_is_switching(m) ? "it has not learned that the switch is done" : failing;
+}
+
+static int report(struct reversal *r, const char *outcome)
 {
     static const struct view view = {
         .line =
             "reversed mirror {mirror}: this cluster takes the writes, and the old source follows {address}"};
-    struct reversal *r = (struct reversal *)source->args.command;
+    json_t *answer = json_pack("{s:o, s:s, s:o, s:O}", "mirror", admin_text(slice_str(r->name)), "outcome",
+                               outcome, "address", admin_text(slice_str(r->address)), "plan", r->plan);
+    int status = admin_print(r->here, answer, &view);
+    if (!r->here->json && field_at(r->plan, "cuts", 0))
+        puts("'kraft-admin log-dirs' at the old source lists the tails, and 'kraft-admin replay' sends them "
+             "here.");
+    return status;
+}
+
+static int finish(struct admin *source, struct reversal *r)
+{
     struct admin *here = r->here;
-    bool exists = false,
-         promoted = mirror_is(r->mirror, MIRROR_PROMOTED) || mirror_is(r->mirror, MIRROR_PROMOTING);
-    int status = check_source(source, r, &exists);
-    if (status != ADMIN_OK)
-        return status;
-    const mirror_topic_report *unmatched = promoted || exists ? NULL : first_unmatched(r->mirror);
-    if (unmatched)
-        return admin_refused(here,
-                             "nothing was changed: topic " SLICE_FMT " no longer matches the mirror. Include "
-                             "it with 'kraft-admin mirror alter'",
-                             SLICE_ARG(unmatched->name));
-    if (!promoted && !exists && mirror_wait(here, r->name, r->limit_ms, until_close_behind, NULL) != ADMIN_OK)
-        return admin_refused(here, "nothing was changed: %s", here->said.text);
-    if (!exists &&
-        !admin_confirm(here, promoted ? "the old source becomes read-only, and moves what it accepted "
-                                        "beyond the promotion to cutoff files."
-                                      : "the source becomes read-only, and its clients must move here."))
-        return admin_refused(here, "nothing was changed");
-    if ((status = mirror_survey_one(here, r->name, &r->mirror)) != ADMIN_OK ||
-        (status = create_failback(source, r, exists)) != ADMIN_OK)
-        return status;
-    if (!promoted && hand_over(source, r) != ADMIN_OK)
-        return admin_refused(
-            here,
-            "%s. Neither cluster may be taking writes. Run this command again to go on. To "
-            "cancel, run 'mirror resume %s' here, and only if that succeeds, 'mirror promote %s "
-            "--force' at the source",
-            source->said.text, r->name, r->name);
-    if ((status = mirror_survey_one(here, r->name, &r->mirror)) != ADMIN_OK)
-        return status;
+    if (mirror_wait(here, r->name, r->limit_ms, mirror_until_writable, &r->selection) != ADMIN_OK)
+        return admin_refused(here, "the switch is done, but %s. Run this command again to finish",
+                             here->said.text);
     if (mirror_wait(source, r->name, r->limit_ms, until_following, r) != ADMIN_OK)
         return admin_refused(
             here,
             "this cluster takes writes, but the old source does not follow yet: %s. Run this "
             "command again to finish",
             source->said.text);
-    if ((status = mirror_alter(here, r->name, MIRROR_DELETE, NULL, 0)) != ADMIN_OK)
+    int status = r->selection.count > 0 ? ADMIN_OK : mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
+    return status == ADMIN_OK ? report(r, "reversed") : status;
+}
+
+// ---- the command
+
+static int follow_plan(struct admin *source, struct reversal *r)
+{
+    struct admin *here = r->here;
+    bool dry_run = args_flag(&here->args, "dry-run"), is_open = mirror_report_is_switching(r->mirror);
+    if (!here->json || admin_may_ask(here))
+        mirror_print_plan(r->plan, here->json ? stderr : stdout);
+    int status = dry_run && here->json ? report(r, "would reverse") : ADMIN_OK;
+    (void)admin_flush(here);
+    const json_t *obstacle;
+    for (size_t i = 0; (obstacle = field_at(r->plan, "obstacles", i)); i++)
+        status = admin_refused(here, "nothing was changed: %s", json_string_value(obstacle));
+    if (status != ADMIN_OK || dry_run)
         return status;
-    return admin_print(here,
-                       json_pack("{s:o, s:s, s:o}", "mirror", admin_text(slice_str(r->name)), "outcome",
-                                 "reversed", "address", admin_text(slice_str(r->address))),
-                       &view);
+    if (!is_open && !admin_confirm(here, "the source's clients must move here."))
+        return admin_refused(here, "nothing was changed");
+    status = run_switch(source, r, is_open);
+    return status == ADMIN_OK ? finish(source, r) : status;
+}
+
+static int run_reversal(struct admin *source)
+{
+    struct reversal *r = (struct reversal *)source->args.command;
+    int status = check_source(source, r);
+    if (status != ADMIN_OK || (status = check_topics(r)) != ADMIN_OK)
+        return status;
+    status = mirror_plan(r->here, source, r->mirror, r->theirs, keeps(r), &r->plan);
+    if (status == ADMIN_OK)
+        status = follow_plan(source, r);
+    json_decref(r->plan);
+    return status;
 }
 
 static const char *own_address(struct admin *a, const struct kp_metadata_response *m)
@@ -261,7 +359,9 @@ static int reverse(struct admin *a)
                *file = args_value(&a->args, "source-config"),
                *servers = args_value(&a->args, "source-server");
     struct kp_metadata_response metadata;
-    if (!r.name || !mirror_wait_limit(a, &r.limit_ms))
+    if (!r.name || !mirror_wait_limit(a, &r.limit_ms) ||
+        !mirror_read_ms(a, "deadline", 1000, r.limit_ms > DEADLINE_MS_MIN ? r.limit_ms : DEADLINE_MS_MIN,
+                        &r.deadline_ms))
         return ADMIN_USAGE;
     if (profile && file)
         return admin_usage(a, "give either --source-profile or --source-config");
@@ -271,6 +371,9 @@ static int reverse(struct admin *a)
     if (r.mirror->topics_count == 0)
         return admin_refused(a, "mirror %s has no topics yet; see 'kraft-admin mirror status %s'", r.name,
                              r.name);
+    if ((status = mirror_select(a, r.mirror, &r.selection)) != ADMIN_OK)
+        return status;
+    r.mirror = mirror_narrow(a, r.mirror, &r.selection);
     r.cluster_id = metadata.cluster_id;
     r.address = args_flag(&a->args, "address") ? args_value(&a->args, "address") : own_address(a, &metadata);
     if (!servers && !profile)
@@ -289,6 +392,10 @@ static int reverse(struct admin *a)
 
 static const struct args_option options[] = {
     MIRROR_NAME_OPTION,
+    MIRROR_TOPICS_OPTION,
+    {"dry-run", NULL, "show the plan, and change nothing"},
+    {"keep", NULL, "the source keeps the records that this cluster has deleted"},
+    {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
     {"source-profile", "NAME", "reach the source with this profile"},
     {"source-config", "FILE", "or with these client properties (default: no login)"},
     {"source-server", "HOST:PORT", "and at this address (default: the profile's, else the mirror's)"},
@@ -306,11 +413,14 @@ const struct admin_verb mirror_reverse_verbs[] = {
       .purpose = "make this cluster the writable one, and its source the mirror",
       .options = options,
       .details =
-          "Run it on the cluster that has the mirror; the source must be Kraft. It makes the source "
+          "Run it on the cluster that has the mirror; the source must be Kraft. It shows a plan, makes the "
+          "source "
           "read-only, promotes the mirror and moves it to the source, which keeps its data. If the mirror "
-          "was promoted before, the source moves what this cluster lacks to cutoff files, for 'replay'. "
-          "After an interruption, run it again.",
-      .example = "kraft-admin -P west mirror reverse dr --source-profile east"},
+          "was promoted before, the source sets aside what this cluster lacks, for 'replay'. If the command "
+          "is "
+          "interrupted, the clusters finish the switch or undo it by themselves.",
+      .example = "kraft-admin -P west mirror reverse dr --source-profile east --dry-run\n"
+                 "kraft-admin -P west mirror reverse dr --source-profile east --topics 'payments.*'"},
      reverse},
     {.run = NULL},
 };

@@ -22,6 +22,8 @@ static json_t *problems_json(struct admin *a, const mirror_report *m)
         const char *next_step = finding_next_step(f, &a->arena);
         f->subject.mirror = SLICE_NULL;
         const char *message = problem_adds_up(f->type) ? f->detail : finding_sentence(f, &a->arena);
+        if (f->type->severity == SEVERITY_CRITICAL || f->type == &problem_types[PROBLEM_MIRROR_DRILL])
+            message = finding_message(f, &a->arena); // their detail is only a list of topics
         if (f->type->severity != SEVERITY_WARNING)
             message = arena_printf(&a->arena, "%s; %s", message, next_step);
         json_array_append_new(out, json_pack("{s:s, s:o, s:o, s:o}", "problem", f->type->code, "mirror",
@@ -72,6 +74,8 @@ static struct slice topic_state(const mirror_topic_report *t)
         for (int32_t i = 0; i < t->partitions_count; i++)
             if (slice_equal_str(t->partitions[i].state, order[k]))
                 return t->partitions[i].state;
+    if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+        return t->promotion;
     return t->partitions_count > 0 ? t->partitions[0].state : SLICE_NULL;
 }
 
@@ -118,6 +122,7 @@ static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *
     }
     json_object_set_new(out, "offsets_age_ms", mirror_number(m->offsets_age_ms));
     json_object_set_new(out, "not_copied", mirror_not_copied(m));
+    json_object_set_new(out, "switch", mirror_switch_json(m));
     admin_sort(topics, "topic");
     admin_sort(partitions, "topic");
     json_object_update_new(out, json_pack("{s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "source_cluster_id",
@@ -164,6 +169,7 @@ static void print_mirror(json_t *mirror, bool of_topic)
                                                        {"FORK", "{fork_offset|-}"},
                                                        {"REASON", "{reason|-}"}}};
     view_print(&head, mirror, stdout);
+    mirror_print_switch(json_object_get(mirror, "switch"));
     putchar('\n');
     print_rows(of_topic ? &partitions : &topics, json_object_get(mirror, of_topic ? "partitions" : "topics"));
     if (field_at(mirror, "missing_users", 0))

@@ -106,27 +106,35 @@ static bool read_versions(struct admin *a, const char *name, struct versions *ou
     return status == ADMIN_OK;
 }
 
+int mirror_send(struct admin *a, const struct kp_alter_mirror_request *q, int64_t *switch_id)
+{
+    const char *name = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(q->name));
+    struct kp_alter_mirror_response r;
+    struct versions before, now;
+    bool known = read_versions(a, name, &before);
+    int status = admin_call_controller(a, KP_API_ALTER_MIRROR, q, &r);
+    if (status != ADMIN_OK)
+        return status;
+    if (r.error_code)
+        return admin_refusal(a,
+                             r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : q->name,
+                             r.error_code, r.error_message);
+    *switch_id = r.switch_id;
+    bool is_repeated = q->action != MIRROR_GIVE && r.switch_id >= 0 && r.switch_id <= before.lowest;
+    for (int64_t until = kclient_now_ms() + SPREAD_MS; known && !is_repeated && kclient_now_ms() < until;
+         sleep_ms(SPREAD_POLL_MS))
+        if (!read_versions(a, name, &now) || now.lowest > before.highest ||
+            (now.highest < 0 && before.highest >= 0))
+            break;
+    return ADMIN_OK;
+}
+
 int mirror_alter(struct admin *a, const char *name, enum mirror_action action, mirror_setting *settings,
                  int32_t count)
 {
     const struct kp_alter_mirror_request q = {
         .name = slice_str(name), .action = (int8_t)action, .settings = settings, .settings_count = count};
-    struct kp_alter_mirror_response r;
-    struct versions before, now;
-    bool known = read_versions(a, name, &before);
-    int status = admin_call_controller(a, KP_API_ALTER_MIRROR, &q, &r);
-    if (status != ADMIN_OK)
-        return status;
-    if (r.error_code)
-        return admin_refusal(a,
-                             r.error_code == KE_CLUSTER_AUTHORIZATION_FAILED ? SLICE_LIT("cluster") : q.name,
-                             r.error_code, r.error_message);
-    for (int64_t until = kclient_now_ms() + SPREAD_MS; known && kclient_now_ms() < until;
-         sleep_ms(SPREAD_POLL_MS))
-        if (!read_versions(a, name, &now) ||
-            (action == MIRROR_DELETE ? now.highest < 0 : now.lowest > before.highest))
-            break;
-    return ADMIN_OK;
+    return mirror_send(a, &q, &(int64_t){0});
 }
 
 const char *mirror_first_failing(struct admin *a, const mirror_report *m,

@@ -93,6 +93,17 @@ static int compare_markers(const void *a, const void *b)
     return (x->offset > y->offset) - (x->offset < y->offset);
 }
 
+// A cut that was interrupted and made again leaves the same batches twice. Empties the shorter file.
+static void drop_repetition(struct slice *first, struct slice *second)
+{
+    struct slice *shorter = first->len <= second->len ? first : second;
+    if (shorter->len == 0 || memcmp(first->data, second->data, shorter->len) != 0)
+        return;
+    munmap((void *)(uintptr_t)shorter->data, shorter->len);
+    *second = shorter == first ? *second : *first;
+    *first = SLICE_NULL;
+}
+
 int batch_files_open(struct batch_files *f, char *const *paths, int count, struct errmsg *msg)
 {
     *f = (struct batch_files){.files = mem_calloc((size_t)count, sizeof *f->files), .files_count = count};
@@ -100,6 +111,8 @@ int batch_files_open(struct batch_files *f, char *const *paths, int count, struc
         int err = map_file(paths[i], &f->files[i], msg);
         if (err != 0)
             return err;
+        if (i > 0 && strcmp(paths[i - 1], paths[i]) != 0)
+            drop_repetition(&f->files[i - 1], &f->files[i]);
     }
     struct batch_cursor at = {0};
     size_t room = 0;

@@ -2,6 +2,7 @@
 // kraft-admin replay: produces the records of cutoff files or segments again.
 #include "tools/kraft-admin/storage/batch_files.h"
 #include "tools/kraft-admin/records/producer.h"
+#include "tools/kraft-admin/storage/replay_tail.h"
 
 #define BATCH_BYTES 500000 // as in kraft-admin produce
 
@@ -12,6 +13,8 @@ struct replay {
     bool dry_run, undecided, whole;       // options
     int64_t selected;                     // records that were to be sent
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
+    struct replay_tail tail;
+    int64_t replaced; // records of a tail that were left out for a newer value of their key
 };
 
 static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, enum batch_outcome outcome)
@@ -25,6 +28,10 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
     while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
         if (r.offset < from || r.offset > c->to)
             continue;
+        if (wanted && replay_tail_is_replaced(&c->tail, &r)) {
+            c->replaced++;
+            continue;
+        }
         c->selected += wanted;
         c->skipped[outcome] += !wanted;
         if (wanted && !c->dry_run)
@@ -53,6 +60,8 @@ static int replay_files(struct replay *c, const struct batch_files *files)
     int status = ADMIN_OK;
     for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);) {
         log_offset from = c->whole && batch_files_decided_at(files, &at) >= c->from ? 0 : c->from;
+        log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
+        from = missing > from ? missing : from;
         if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= from &&
             batch_base_offset(at.batch) <= c->to)
             status = replay_batch(c, at.batch, from, batch_files_outcome(files, &at));
@@ -69,11 +78,42 @@ static void report(struct replay *c, const struct batch_files *files)
     const struct producer *p = &c->producer;
     (void)admin_print(
         p->a,
-        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)), "dry_run",
+        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I}", "topic", admin_text(slice_str(p->topic)), "dry_run",
                   c->dry_run, "records", (json_int_t)(c->dry_run ? c->selected : p->records), "aborted",
                   (json_int_t)c->skipped[BATCH_ABORTED], "undecided", (json_int_t)c->skipped[BATCH_UNDECIDED],
-                  "damaged_bytes", (json_int_t)files->damaged_bytes),
+                  "damaged_bytes", (json_int_t)files->damaged_bytes, "replaced", (json_int_t)c->replaced),
         &view);
+    if (c->replaced > 0 && !p->a->json)
+        printf("Also left out: %lld whose key has been written since the fork.\n", (long long)c->replaced);
+}
+
+static int open_and_replay(struct replay *c)
+{
+    struct admin *a = c->producer.a;
+    struct batch_files files;
+    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
+    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
+        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
+    int status = err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
+    if (status == ADMIN_OK && c->tail.fork >= 0 && !args_flag(&a->args, "overwrite"))
+        status = replay_tail_find_newer(&c->tail, a, &files, c->producer.topic, c->producer.only);
+    if (status == ADMIN_OK)
+        status = producer_open(&c->producer);
+    if (status == ADMIN_OK) {
+        c->codecs = codec_cache_create();
+        status = replay_files(c, &files);
+        report(c, &files);
+        if (!c->whole && splits_commit(&files, c->from))
+            (void)fprintf(
+                stderr,
+                "kraft-admin replay: --from leaves out the beginning of a committed transaction; if "
+                "the topic lacks it, send it with --whole-transactions --from %lld --to %lld\n",
+                (long long)c->from, (long long)c->from - 1);
+        codec_cache_destroy(c->codecs);
+    }
+    producer_close(&c->producer);
+    batch_files_close(&files);
+    return status;
 }
 
 static int replay(struct admin *a)
@@ -100,25 +140,10 @@ static int replay(struct admin *a)
     if (a->args.words_count == 0)
         return admin_usage(a, "no file was given");
     c.producer.only = (int32_t)partition;
-    struct batch_files files;
-    int err = batch_files_open(&files, a->args.words, a->args.words_count, &a->err);
-    if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
-        err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
-    int status = err == 0 ? producer_open(&c.producer) : admin_usage(a, "%s", a->err.text);
-    if (status == ADMIN_OK) {
-        c.codecs = codec_cache_create();
-        status = replay_files(&c, &files);
-        report(&c, &files);
-        if (!c.whole && splits_commit(&files, c.from))
-            (void)fprintf(
-                stderr,
-                "kraft-admin replay: --from leaves out the beginning of a committed transaction; if "
-                "the topic lacks it, send it with --whole-transactions --from %lld --to %lld\n",
-                (long long)c.from, (long long)c.from - 1);
-        codec_cache_destroy(c.codecs);
-    }
-    producer_close(&c.producer);
-    batch_files_close(&files);
+    int status = replay_tail_open(&c.tail, a);
+    if (status == ADMIN_OK)
+        status = open_and_replay(&c);
+    replay_tail_close(&c.tail);
     return status;
 }
 
@@ -129,6 +154,8 @@ static const struct args_option options[] = {
     {"to", "OFFSET", "skip records after this offset"},
     {"whole-transactions", NULL, "also send the earlier records of transactions that were open at --from"},
     {"include-undecided", NULL, "also send records of transactions whose end is not in the files"},
+    {"overwrite", NULL,
+     "also send records of a tail whose key a compacted topic has got again since the fork"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
 };
@@ -140,7 +167,9 @@ const struct admin_verb replay_verbs[] = {
       .operands = "FILE...",
       .details =
           "Records keep their key, value, headers and timestamp, and get new offsets. Aborted records and "
-          "damaged batches are left out.",
+          "damaged batches are left out. Of a failback's tail, only what the promoted topic lacks is sent; "
+          "keep the "
+          "names of its files, which tell the fork.",
       .example = "kraft-admin replay --topic orders --partition 0 data/orders-0/*.committed-*.cutoff"},
      replay},
     {.run = NULL},

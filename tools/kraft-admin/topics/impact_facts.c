@@ -530,7 +530,6 @@ bool impact_of_moves(struct admin *a, const json_t *moves)
     for (int32_t b = 0; b < s.metadata.brokers_count; b++) {
         found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_COMMITTED);
         found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_DAMAGED);
-        found |= report_cutoffs_of_moves(&s, b, moves, ASIDE_TAIL);
     }
     survey_end(&s);
     return found;

@@ -147,7 +147,7 @@ static void take(struct delete_op *op, struct slice topic, log_offset offset, pa
     const struct image *image = request_image(op->rq);
     struct errmsg why;
     if (a->error_code == KE_POLICY_VIOLATION &&
-        mirror_explain_read_only(image, image_topic_named(image, topic), a->partition_index, &why))
+        mirror_explain_fixed(image, image_topic_named(image, topic), a->partition_index, &why))
         kp_tag_add(&a->unknown_tags, KP_TAG_REFUSAL, slice_str(why.text), &op->rq->arena);
     partition_unref(p);
 }

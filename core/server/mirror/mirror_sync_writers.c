@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+// Finds the topics of a mirror that both clusters take writes to, or neither.
+//
+// After a planned promotion the source counts as writable only once it has taken a write, since its producers
+// were seen to have stopped, and nothing shows whether ACLs keep them away.
+#include "core/base/mem.h"
+#include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/server/mirror/mirror_sync_priv.h"
+
+#define TWICE_US 900000    // outlasts one answer from a broker that is behind
+#define NOWHERE_US 5000000 // outlasts the time between the two halves of a switch's end
+#define AHEAD_MAX (INT64_MAX / 2)
+
+static void clear(struct sync_alarm *alarm)
+{
+    for (size_t i = 0; i < alarm->count; i++)
+        mem_free(alarm->topics[i]);
+    mem_free((void *)alarm->topics);
+    *alarm = (struct sync_alarm){0};
+}
+
+static void add(struct sync_alarm *alarm, struct slice topic)
+{
+    alarm->topics = (char **)mem_realloc((void *)alarm->topics, (alarm->count + 1) * sizeof *alarm->topics);
+    alarm->topics[alarm->count++] = slice_dup_str(topic);
+}
+
+static void replace(struct sync_task *t, struct sync_alarm *old, struct sync_alarm found, mono_us patience)
+{
+    if (found.count > 0) {
+        found.since = old->count > 0 ? old->since : t->round.started;
+        found.sounds = t->round.started - found.since >= patience;
+    }
+    clear(old);
+    *old = found;
+}
+
+// ---- twice
+
+// Whether the source still has the topic as its own. A source without topic ids cannot tell that it is
+// another.
+static bool is_original_writable(const struct sync_topic *topic)
+{
+    return topic->local.promoted && topic->source.partitions > 0 && !topic->source.mirrors &&
+           (uuid_is_zero(topic->local.source_id) || !sync_topic_is_recreated(topic));
+}
+
+// Clears *complete if an end is unknown.
+static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *topic,
+                           const struct mirrored_topic *origin, bool *complete)
+{
+    int64_t ahead = 0;
+    for (int32_t i = 0; i < topic->local.partitions && i < topic->source.partitions; i++) {
+        log_offset fork = mirrored_partition_of(r->image, topic->local.id, origin, i).fork_offset;
+        log_offset end = topic->partitions[i].source_end;
+        *complete &= end >= 0;
+        if (fork >= 0 && end > fork)
+            ahead = end - fork < AHEAD_MAX - ahead ? ahead + (end - fork) : AHEAD_MAX;
+    }
+    return ahead;
+}
+
+static void find_twice(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    struct sync_alarm found = {0};
+    int64_t all = 0;
+    bool complete = true;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        struct mirrored_topic origin;
+        if (!is_original_writable(topic) || !mirrored_topic_of(r->image, topic->local.id, &origin) ||
+            origin.promotion == PROMOTION_DRILL)
+            continue;
+        int64_t ahead = count_ahead(r, topic, &origin, &complete);
+        all = ahead < AHEAD_MAX - all ? all + ahead : AHEAD_MAX;
+        // A source whose own mirror has promoted the topic has been made writable on purpose.
+        if (ahead > 0 || topic->source.from_here ||
+            (origin.promotion == PROMOTION_FORCED && r->peer.answered))
+            add(&found, topic->name);
+    }
+    if (complete || all > t->source_ahead)
+        t->source_ahead = all;
+    if (complete || found.count >= t->twice.count)
+        replace(t, &t->twice, found, TWICE_US);
+    else
+        clear(&found);
+}
+
+// ---- nowhere
+
+static bool waits(const struct image *image, const struct image_topic *topic,
+                  const struct mirrored_topic *origin)
+{
+    for (partition_id i = 0; !origin->promoted && i < origin->adopted; i++)
+        if (mirrored_partition_of(image, topic_id(topic), origin, i).mode == MIRROR_MODE_WAITING)
+            return true;
+    return false;
+}
+
+static bool is_writable_nowhere(const struct sync_round *r, const struct image_topic *local,
+                                const struct mirrored_topic *origin)
+{
+    const struct sync_topic *topic = r->aborted ? NULL : hmap_get(&r->by_name, topic_name(local));
+    if (origin->promoted)
+        return false;
+    if (topic && topic->source.from_here)
+        return topic->source.mirrors;
+    // The source does not answer, or has lost its copy.
+    bool was_taken = r->aborted && r->sw.kind == SWITCH_GIVE && r->sw.phase == SWITCH_DONE;
+    return !was_taken && waits(r->image, local, origin);
+}
+
+static void find_nowhere(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    const struct mirror_switch *s = &r->sw;
+    bool in_time = s->id >= 0 && s->kind >= SWITCH_TAKE && mirror_switch_is_open(s) &&
+                   mirror_switch_left_ms(s, node_wall(t->home->broker->node)) > 0;
+    struct sync_alarm found = {0};
+    struct mirrored_topic origin;
+    for (const struct image_topic *local = NULL;
+         (local = mirrored_topic_next(r->image, r->mirror.name, local, &origin));)
+        if (!(in_time && mirror_switch_covers(s, topic_name(local))) &&
+            is_writable_nowhere(r, local, &origin))
+            add(&found, topic_name(local));
+    replace(t, &t->nowhere, found, NOWHERE_US);
+}
+
+// A source that has stopped answering may still take writes, so that finding stays.
+void sync__judge_writers(struct sync_task *t)
+{
+    if (!t->round.aborted)
+        find_twice(t);
+    find_nowhere(t);
+}
+
+static struct slice *list(const struct sync_alarm *alarm, int32_t *count, struct arena *arena)
+{
+    *count = alarm->sounds ? (int32_t)alarm->count : 0;
+    struct slice *names = SYNC_ARRAY(arena, names, *count + 1);
+    for (int32_t i = 0; i < *count; i++)
+        names[i] = arena_dup_slice(arena, slice_str(alarm->topics[i]));
+    return names;
+}
+
+void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
+                            struct arena *arena)
+{
+    out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
+    out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
+}
+
+void sync__forget_writers(struct sync_task *t)
+{
+    clear(&t->twice);
+    clear(&t->nowhere);
+}

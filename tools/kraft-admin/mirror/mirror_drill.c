@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+// kraft-admin mirror drill and discard: makes the copies writable for a test, and takes that back.
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/group_client.h"
+
+static bool is_in_drill(const mirror_topic_report *t)
+{
+    return slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL));
+}
+
+static json_t *names_json(const mirror_report *m)
+{
+    json_t *names = json_array();
+    for (int32_t i = 0; i < m->topics_count; i++)
+        json_array_append_new(names, admin_text(m->topics[i].name));
+    return names;
+}
+
+// Reads what both commands take. The report is narrowed.
+static int open_mirror(struct admin *a, const mirror_report **m, struct mirror_selection *selection,
+                       int64_t *limit_ms)
+{
+    const char *name = admin_need(a, "mirror");
+    if (!name || !mirror_wait_limit(a, limit_ms))
+        return ADMIN_USAGE;
+    int status = mirror_survey_one(a, name, m);
+    if (status == ADMIN_OK && (status = mirror_select(a, *m, selection)) == ADMIN_OK)
+        *m = mirror_narrow(a, *m, selection);
+    return status;
+}
+
+// ---- the drill
+
+static int drill(struct admin *a)
+{
+    static const struct view view = {
+        .line = "mirror {mirror} is in a drill: {topics} can be written here, and the source is unchanged.\n"
+                "Nothing is copied to these topics until 'kraft-admin mirror discard' drops what the drill "
+                "wrote."};
+    const mirror_report *m;
+    struct mirror_selection selection;
+    int64_t limit_ms, id;
+    int status = open_mirror(a, &m, &selection, &limit_ms);
+    if (status != ADMIN_OK)
+        return status;
+    struct mirror_selection copies = {
+        arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *copies.names + 1), 0};
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        if (is_in_drill(t) || !mirror_report_is_promoted(m, t))
+            copies.names[copies.count++] = t->name;
+        else if (selection.count > 0)
+            return admin_refused(a, "nothing was changed: topic " SLICE_FMT " is promoted for good",
+                                 SLICE_ARG(t->name));
+    }
+    const char *name = args_value(&a->args, "mirror");
+    if (copies.count == 0)
+        return admin_refused(a, "nothing was changed: mirror %s has no copies", name);
+    status =
+        mirror_begin(a, name, &selection, &(struct kp_alter_mirror_request){.action = MIRROR_DRILL}, &id);
+    if (status != ADMIN_OK)
+        return status;
+    if (mirror_wait(a, name, limit_ms, mirror_until_writable, &copies) != ADMIN_OK)
+        return admin_refused(a, "the drill has begun, but %s", a->said.text);
+    return admin_print(a,
+                       json_pack("{s:o, s:s, s:o}", "mirror", admin_text(m->name), "outcome", "drill",
+                                 "topics", names_json(mirror_narrow(a, m, &copies))),
+                       &view);
+}
+
+// ---- its end
+
+static bool is_writable_twice(const mirror_report *m, struct slice topic)
+{
+    for (int32_t i = 0; i < m->writable_twice_count; i++)
+        if (slice_equal(m->writable_twice[i], topic))
+            return true;
+    return false;
+}
+
+// A real promotion is taken back only while the source is seen to take writes, or none would.
+static int choose(struct admin *a, const mirror_report *m, bool is_named, struct mirror_selection *out)
+{
+    bool forced = args_flag(&a->args, "force");
+    *out = (struct mirror_selection){arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *out->names + 1),
+                                     0};
+    const mirror_topic_report *real = NULL;
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
+        if (is_in_drill(t) || (forced && is_writable_twice(m, t->name)))
+            out->names[out->count++] = t->name;
+        else if (mirror_report_is_promoted(m, t))
+            real = t;
+    }
+    if (!real || (out->count > 0 && !is_named && !forced))
+        return ADMIN_OK;
+    return admin_refused(
+        a, "nothing was changed: topic " SLICE_FMT " was promoted for good, not for a drill%s",
+        SLICE_ARG(real->name),
+        forced ? ", and its source is not seen to take writes"
+               : ". To make the source follow, run 'kraft-admin mirror reverse'. To follow the "
+                 "source again, and set aside what was written here, add --force");
+}
+
+static json_t *losses_json(const mirror_report *m)
+{
+    json_t *rows = json_array();
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++) {
+            bool known = p->log_end >= 0 && p->shared_offset >= 0;
+            if (!known || p->log_end > p->shared_offset)
+                json_array_append_new(
+                    rows, json_pack("{s:o, s:i, s:o, s:o, s:b}", "topic", admin_text(t->name), "partition",
+                                    p->partition_index, "from_offset", mirror_number(p->shared_offset),
+                                    "offsets", mirror_number(known ? p->log_end - p->shared_offset : -1),
+                                    "kept", !is_in_drill(t)));
+        }
+    return rows;
+}
+
+static bool is_copy(const mirror_partition_report *p)
+{
+    return slice_equal_str(p->state, "copying") || slice_equal_str(p->state, "paused");
+}
+
+static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+{
+    const mirror_report *part = mirror_narrow(a, m, data);
+    *hopeless = mirror_sum_of(part).stopped > 0;
+    return mirror_first_failing(a, part, is_copy);
+}
+
+static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
+                     int64_t limit_ms)
+{
+    const char *name = args_value(&a->args, "mirror");
+    bool takes_all_drills =
+        chosen->count > SWITCH_TOPICS_MAX && !args_flag(&a->args, "topics") && !args_flag(&a->args, "force");
+    int64_t id;
+    int status = mirror_begin(a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
+                              &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD}, &id);
+    if (status != ADMIN_OK)
+        return status;
+    if ((mirror_is(m, MIRROR_PAUSED) ||
+         mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id}) == ADMIN_OK) &&
+        mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(
+        a, "the topics are copies again, and can be promoted, but do not follow the source yet: %s",
+        a->said.text);
+}
+
+static int discard(struct admin *a)
+{
+    static const struct view view = {.line = "{outcome} the writes to {topics|no topic} of mirror {mirror}",
+                                     .rows = "partitions",
+                                     .columns = {{"TOPIC", "{topic}"},
+                                                 {"PARTITION", "{partition}"},
+                                                 {"FROM-OFFSET", "{from_offset|?}"},
+                                                 {"OFFSETS", "{offsets|?}"},
+                                                 {"RECORDS-ARE", "{kept?set aside:dropped}"}}};
+    const mirror_report *m;
+    struct mirror_selection selection, chosen;
+    int64_t limit_ms;
+    int status = open_mirror(a, &m, &selection, &limit_ms);
+    if (status != ADMIN_OK || (status = choose(a, m, selection.count > 0, &chosen)) != ADMIN_OK)
+        return status;
+    if (chosen.count == 0)
+        return admin_refused(a, "nothing was changed: mirror " SLICE_FMT " has no %stopic in a drill",
+                             SLICE_ARG(m->name), selection.count > 0 ? "such " : "");
+    m = mirror_narrow(a, m, &chosen);
+    bool dry_run = args_flag(&a->args, "dry-run");
+    if (!dry_run && !admin_confirm(a, "%d topic%s lose what was written here since the promotion.",
+                                   chosen.count, chosen.count == 1 ? " is to" : "s are to"))
+        return admin_refused(a, "nothing was changed");
+    if (!dry_run && (status = carry_out(a, m, &chosen, limit_ms)) != ADMIN_OK)
+        return status;
+    return admin_print(a,
+                       json_pack("{s:o, s:s, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
+                                 dry_run ? "would discard" : "discarded", "topics", names_json(m),
+                                 "partitions", losses_json(m)),
+                       &view);
+}
+
+static const struct args_option drill_options[] = {
+    MIRROR_NAME_OPTION, MIRROR_TOPICS_OPTION, MIRROR_WAIT_OPTION, {0}};
+static const struct args_option discard_options[] = {
+    MIRROR_NAME_OPTION,
+    MIRROR_TOPICS_OPTION,
+    {"force", NULL,
+     "also take back a real promotion whose source still takes writes; its records are set aside"},
+    {"dry-run", NULL, "show what would be cut off, and change nothing"},
+    MIRROR_WAIT_OPTION,
+    ADMIN_YES_OPTION,
+    {0}};
+
+const struct admin_verb mirror_drill_verbs[] = {
+    {{.name = "mirror drill",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "make the copies writable for a test, without touching the source",
+      .options = drill_options,
+      .details = "The topics behave as after 'mirror promote --force', but nothing is compacted, uploaded or "
+                 "deleted, so that 'mirror discard' can take the test back.",
+      .example = "kraft-admin mirror drill dr\nkraft-admin mirror drill dr --topics orders"},
+     drill},
+    {{.name = "mirror discard",
+      .positional = "MIRROR",
+      .refuses_repeats = true,
+      .purpose = "drop the writes of a drill, and follow the source again",
+      .options = discard_options,
+      .details = "The logs are cut where the drill began, and only what is new is copied. Stop the drill's "
+                 "clients first.",
+      .example = "kraft-admin mirror discard dr"},
+     discard},
+    {.run = NULL},
+};

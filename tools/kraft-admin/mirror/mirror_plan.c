@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+// The plan of a reversal: what the old source cuts off, which of its log starts rise, and which configs
+// change.
+//
+// Records are counted by their offsets, and their bytes are estimated from the size of the replica.
+#include "core/config/resolve.h"
+#include "core/metadata/mirror_configs.h"
+#include "core/protocol/gen/describe_configs_request.h"
+#include "core/protocol/gen/describe_configs_response.h"
+#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/session/group_client.h"
+#include "tools/kraft-admin/session/inventory.h"
+#include "tools/kraft-admin/topics/topics.h"
+
+#define OFFSET_LOCAL_START (-4) // timestamps of ListOffsets
+#define OFFSET_LAST_UPLOADED (-5)
+
+typedef struct kp_metadata_response_metadata_response_topic listed_topic;
+typedef struct kp_describe_configs_response_describe_configs_result topic_configs;
+typedef struct kp_describe_configs_response_describe_configs_resource_result topic_config;
+
+struct planner {
+    struct admin *here, *source;
+    const mirror_report *ours, *theirs;
+    bool keeps;
+    json_t *plan;
+    struct inventory sizes; // of the source
+    bool measured;
+};
+
+// One topic, as the source has it.
+struct original {
+    const mirror_topic_report *copy;
+    const listed_topic *listed;
+    struct partition_offset *starts, *ends;
+    topic_configs configs;
+};
+
+__attribute__((format(printf, 3, 4))) static void say(struct planner *p, const char *list, const char *fmt,
+                                                      ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    json_array_append_new(json_object_get(p->plan, list), json_vsprintf(fmt, args));
+    va_end(args);
+}
+
+static json_t *add_row(struct planner *p, const char *list, struct slice topic, json_t *row)
+{
+    json_object_set_new(row, "topic", admin_text(topic));
+    json_array_append_new(json_object_get(p->plan, list), row);
+    return row;
+}
+
+// ---- configs
+
+static int read_configs(struct admin *a, struct slice topic, topic_configs *out)
+{
+    struct kp_describe_configs_request_describe_configs_resource resource = {
+        .resource_type = CONFIG_RESOURCE_TOPIC, .resource_name = topic, .configuration_keys_count = -1};
+    const struct kp_describe_configs_request q = {.resources = &resource, .resources_count = 1};
+    struct kp_describe_configs_response r;
+    int err = admin_call(a, KP_API_DESCRIBE_CONFIGS, &q, &r);
+    if (err != 0)
+        return admin_failed(a, err);
+    if (r.results_count != 1)
+        return admin_refused(a, "the cluster has not described the configs of " SLICE_FMT, SLICE_ARG(topic));
+    *out = r.results[0];
+    return out->error_code ? admin_refusal(a, topic, out->error_code, out->error_message) : ADMIN_OK;
+}
+
+static const topic_config *find_config(const topic_configs *all, struct slice name)
+{
+    for (int32_t i = 0; i < all->configs_count; i++)
+        if (slice_equal(all->configs[i].name, name))
+            return &all->configs[i];
+    return NULL;
+}
+
+static struct slice override_of(const mirror_report *m, struct slice name)
+{
+    for (int32_t i = 0; m && i < m->settings_count; i++)
+        if (slice_equal(mirror_config_key(m->settings[i].name), name))
+            return m->settings[i].value;
+    return SLICE_NULL;
+}
+
+// What the source's topic will have of a config that differs here; null if it keeps its own.
+static struct slice next_value(const struct planner *p, const topic_config *there, const topic_config *here)
+{
+    if (!slice_is_null(override_of(p->theirs, here->name)) ||
+        slice_equal(override_of(p->ours, here->name), here->value) || mirror_config_is_sites_own(here->name))
+        return SLICE_NULL;
+    bool on_topic = here->config_source == CONFIG_SOURCE_TOPIC || there->config_source == CONFIG_SOURCE_TOPIC;
+    if (!on_topic && !mirror_config_is_always_copied(here->name))
+        return SLICE_NULL;
+    if (p->keeps && mirror_config_retains_as_much(here->name, there->value, here->value))
+        return SLICE_NULL;
+    return here->value;
+}
+
+static int plan_configs(struct planner *p, const struct original *o)
+{
+    topic_configs own;
+    int status = read_configs(p->here, o->copy->name, &own);
+    for (int32_t i = 0; status == ADMIN_OK && i < own.configs_count; i++) {
+        const topic_config *here = &own.configs[i], *there = find_config(&o->configs, here->name);
+        struct slice next =
+            there && !slice_equal(there->value, here->value) ? next_value(p, there, here) : SLICE_NULL;
+        if (!slice_is_null(next))
+            (void)add_row(p, "configs", o->copy->name,
+                          json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
+                                    admin_text(there->value), "then", admin_text(next)));
+    }
+    return status;
+}
+
+static bool has_config(const struct original *o, const char *name, const char *word)
+{
+    const topic_config *c = find_config(&o->configs, slice_str(name));
+    return c && c->value.len > 0 && memmem(c->value.data, c->value.len, word, strlen(word));
+}
+
+// ---- records
+
+// -1 if the source does not tell.
+static log_offset try_offset(struct planner *p, const struct original *o, int32_t at, int64_t timestamp)
+{
+    listed_topic one = *o->listed;
+    one.partitions += at;
+    one.partitions_count = 1;
+    struct partition_offset *found = NULL;
+    (void)offsets_try(p->source, &one, timestamp, false, &found);
+    return found && found->error == KE_NONE ? found->offset : -1;
+}
+
+static int64_t estimate_bytes(struct planner *p, const struct original *o, int32_t at, int64_t records)
+{
+    if (!p->measured) {
+        p->source->muted = true;
+        if (inventory_read(p->source, NULL, INVENTORY_ALL, &p->sizes) == ADMIN_OK)
+            inventory_measure(p->source, &p->sizes);
+        p->source->muted = false;
+        p->measured = true;
+    }
+    const struct inventory_partition *replica =
+        inventory_partition(&p->sizes, o->copy->name, o->ends[at].partition);
+    log_offset start = has_config(o, "remote.storage.enable", "true")
+                           ? try_offset(p, o, at, OFFSET_LOCAL_START)
+                           : o->starts[at].offset;
+    if (!replica || !replica->measured || start < 0 || start >= o->ends[at].offset)
+        return -1;
+    return (int64_t)((double)replica->size * (double)records / (double)(o->ends[at].offset - start));
+}
+
+static struct mirror_fork fork_of(const mirror_topic_report *t, partition_id index)
+{
+    if (!t || index >= t->partitions_count)
+        return MIRROR_FORK_NONE;
+    const mirror_partition_report *p = &t->partitions[index];
+    return (struct mirror_fork){p->shared_offset, p->cut_offset, p->waited};
+}
+
+// Returns where the source's log will end.
+static log_offset plan_cut(struct planner *p, const struct original *o, int32_t at)
+{
+    struct slice name = o->copy->name;
+    partition_id index = o->ends[at].partition;
+    log_offset end = o->ends[at].offset, start = o->starts[at].offset;
+    log_offset cut =
+        mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, name), index), fork_of(o->copy, index));
+    if (cut < 0)
+        say(p, "obstacles", SLICE_FMT "-%d has not stored its fork yet; it needs a leader", SLICE_ARG(name),
+            index);
+    if (cut < 0 || cut >= end)
+        return end;
+    int64_t records = end - (cut > start ? cut : start);
+    bool anew = has_config(o, "cleanup.policy", "compact") || cut < start;
+    bool uploaded =
+        has_config(o, "remote.storage.enable", "true") && try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
+    (void)add_row(p, "cuts", name,
+                  json_pack("{s:i, s:I, s:I, s:o, s:b, s:b}", "partition", index, "fork_offset",
+                            (json_int_t)cut, "records", (json_int_t)records, "bytes",
+                            mirror_number(estimate_bytes(p, o, at, records)), "copied_anew", anew, "uploaded",
+                            uploaded));
+    if (uploaded)
+        say(p, "notes",
+            SLICE_FMT
+            "-%d has uploaded records beyond the fork to its tier, where they cannot be cut. It becomes "
+            "read-only and stops. Save them with 'consume --offset %lld', then delete the topic there, "
+            "and it is copied anew.",
+            SLICE_ARG(name), index, (long long)cut);
+    return cut;
+}
+
+static void plan_start(struct planner *p, const struct original *o, int32_t at, log_offset end)
+{
+    partition_id index = o->ends[at].partition;
+    log_offset from = o->starts[at].offset, to = o->copy->partitions[index].log_start;
+    bool anew = end < o->ends[at].offset && has_config(o, "cleanup.policy", "compact");
+    if (p->keeps && !anew && to > end)
+        say(p, "notes",
+            SLICE_FMT "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
+            SLICE_ARG(o->copy->name), index, (long long)to, (long long)end);
+    if ((p->keeps && !anew) || to <= from || end <= from)
+        return;
+    (void)add_row(p, "starts", o->copy->name,
+                  json_pack("{s:i, s:I, s:I, s:I}", "partition", index, "now", (json_int_t)from, "then",
+                            (json_int_t)to, "records", (json_int_t)((to < end ? to : end) - from)));
+}
+
+// ---- topics
+
+static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
+{
+    struct original o = {.copy = copy, .listed = listed};
+    bool promoted = mirror_report_is_promoted(p->ours, copy);
+    if (promoted && listed->partitions_count > copy->partitions_count) {
+        say(p, "obstacles",
+            SLICE_FMT " has %d partitions at the source; add as many here with 'topics alter'",
+            SLICE_ARG(copy->name), listed->partitions_count);
+        return ADMIN_OK;
+    }
+    int status = offsets_of(p->source, listed, OFFSET_EARLIEST, false, &o.starts);
+    if (status != ADMIN_OK ||
+        (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
+        (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
+        return status;
+    for (int32_t at = 0; at < listed->partitions_count; at++) {
+        partition_id index = o.ends[at].partition;
+        if (o.starts[at].error != KE_NONE || o.ends[at].error != KE_NONE)
+            say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name), index);
+        else if (index >= 0 && index < copy->partitions_count)
+            plan_start(p, &o, at, promoted ? plan_cut(p, &o, at) : o.ends[at].offset);
+    }
+    return plan_configs(p, &o);
+}
+
+// The source's topic follows already, or has gone on from a promotion by waiting for its cut.
+static bool follows(const struct planner *p, const mirror_topic_report *copy)
+{
+    const mirror_topic_report *back = mirror_find_topic(p->theirs, copy->name);
+    return back && mirror_report_is_promoted(p->ours, copy) && !mirror_report_is_promoted(p->theirs, back) &&
+           mirror_sum_of_topic(back).waiting == 0;
+}
+
+int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
+                const mirror_report *theirs, bool keeps, json_t **plan)
+{
+    struct planner p = {.here = here, .source = source, .ours = ours, .theirs = theirs, .keeps = keeps};
+    *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "starts", "configs",
+                               "notes", "obstacles");
+    struct kp_metadata_response all;
+    int status = admin_metadata(source, NULL, &all);
+    for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
+        const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
+        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
+            continue;
+        json_array_append_new(json_object_get(p.plan, "topics"), admin_text(copy->name));
+        status = plan_topic(&p, copy, &all.topics[i]);
+    }
+    admin_sort(json_object_get(p.plan, "topics"), NULL);
+    admin_sort(json_object_get(p.plan, "cuts"), "topic");
+    admin_sort(json_object_get(p.plan, "starts"), "topic");
+    admin_sort(json_object_get(p.plan, "configs"), "topic");
+    return status;
+}
+
+// ---- printing
+
+static void print_part(json_t *rows, const char *none, const char *some, const struct view *view, FILE *out)
+{
+    (void)fprintf(out, "%s\n", json_array_size(rows) > 0 ? some : none);
+    if (json_array_size(rows) > 0)
+        view_print(view, rows, out);
+}
+
+void mirror_print_plan(json_t *plan, FILE *out)
+{
+    static const struct view head = {
+        .line = "The source makes {topics|no further topic} read-only, and follows this cluster."};
+    static const struct view cuts = {.columns = {{"TOPIC", "{topic}"},
+                                                 {"PARTITION", "{partition}"},
+                                                 {"FORK", "{fork_offset}"},
+                                                 {"RECORDS", "{records}"},
+                                                 {"ABOUT", "{bytes/size}"},
+                                                 {"COPIES", "{copied_anew?everything:what is new}"}}};
+    static const struct view starts = {.columns = {{"TOPIC", "{topic}"},
+                                                   {"PARTITION", "{partition}"},
+                                                   {"START", "{now}"},
+                                                   {"BECOMES", "{then}"},
+                                                   {"RECORDS", "{records}"}}};
+    static const struct view configs = {
+        .columns = {{"TOPIC", "{topic}"}, {"CONFIG", "{config}"}, {"VALUE", "{now}"}, {"BECOMES", "{then}"}}};
+    view_print(&head, plan, out);
+    print_part(json_object_get(plan, "cuts"), "It cuts nothing off.",
+               "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
+    print_part(json_object_get(plan, "starts"), "No log start rises.",
+               "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
+    print_part(json_object_get(plan, "configs"), "No config changes.",
+               "It takes over these configs:", &configs, out);
+    const json_t *note;
+    for (size_t i = 0; (note = field_at(plan, "notes", i)); i++)
+        (void)fprintf(out, "%s\n", json_string_value(note));
+}

@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// What replay leaves out of the tail of a failback: what the topic has already, and what it has replaced
+// since.
+#ifndef KRAFT_TOOLS_ADMIN_REPLAY_TAIL_H
+#define KRAFT_TOOLS_ADMIN_REPLAY_TAIL_H
+
+#include "core/base/hmap.h"
+#include "core/record/batch.h"
+#include "tools/kraft-admin/session/admin.h"
+#include "tools/kraft-admin/storage/batch_files.h"
+
+struct replay_tail {
+    log_offset fork;  // -1: the files are no tail
+    time_ms cut_at;   // when the first of them was made
+    struct hmap keys; // of the tail; the value is the map itself once the topic has a newer record of the key
+    struct arena arena;
+};
+
+// Reads the fork from the names of the files, which are the command's operands. These return ADMIN_OK, or an
+// exit code after printing the error. Close it in any case.
+int replay_tail_open(struct replay_tail *t, struct admin *a);
+// If the topic is compacted, reads what the partition has beyond the fork.
+int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
+                           const char *topic, int32_t partition);
+void replay_tail_close(struct replay_tail *t);
+
+// The first offset of the batch that the topic lacks. Below the fork, that is only a transaction which was
+// open there, and which the promotion has aborted.
+log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_files *files,
+                                     const struct batch_cursor *at);
+bool replay_tail_is_replaced(const struct replay_tail *t, const struct record *r);
+
+#endif
