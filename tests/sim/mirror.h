@@ -23,6 +23,9 @@ struct sim_mirror {
     bool fenced;                 // a failback has made its source read-only for it
     bool was_forced;             // some promotion was
     bool was_unfenced;           // some planned one had a writable source
+    bool was_overruled;          // either of the two, and not only for a drill
+    int64_t switch_id;           // for the next request
+    int32_t deadline_ms;         // the same
     unsigned cuts[2];            // partitions that failbacks have cut on each site
     bool finished;               // the writers have
     bool caught_up;              // and the copies have their records

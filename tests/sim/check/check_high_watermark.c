@@ -10,6 +10,7 @@
 #include "core/metadata/image.h"
 #include "core/server/replicas/replica_internal.h"
 #include "raft/quorum_impl.h"
+#include "storage/log/log_impl.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/mirror_pair.h"
 
@@ -19,6 +20,7 @@ struct replica_seen {
     uint64_t life;                             // of the broker
     log_offset high_watermark, log_end, start; // as seen last
     leader_epoch epoch;                        // "
+    uint64_t generation;                       // of its log, which a truncation raises
 };
 struct node_seen {
     uint64_t life;                    // of the node
@@ -127,10 +129,11 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     bool same_log = (!plan_is_replicated(m->sim->plan) && s->replicas_count == 1) ||
                     (s->role == REPLICA_LEADER && s->epoch == r->epoch);
     struct mirror_pair copy;
-    if (same_log && l && m->sim->mirror && s->log_end < r->log_end &&
+    // A failback cuts the log, which may have grown again before its turn comes.
+    uint64_t generation = p->log && p->log->loaded ? p->log->loaded->generation : 0;
+    if (same_log && l && m->sim->mirror && generation != r->generation &&
         mirror_pair_named(m->sim, l->topic, p->index, &copy))
-        same_log =
-            s->log_end > copy.state.cut_offset || r->log_end <= copy.state.cut_offset; // a failback cuts
+        same_log = copy.state.cut_epoch < 0 || r->log_end <= copy.state.cut_offset;
     if (r->life == n->life && !rotten && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||
          s->epoch < r->epoch))
@@ -150,7 +153,7 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
             "partition %d of a topic at node %d: high watermark %lld, log end %lld, of the log itself %lld",
             p->index, n->id, (long long)s->high_watermark, (long long)s->log_end,
             p->log ? (long long)plog_end_offset(p->log) : -1);
-    *r = (struct replica_seen){n->life, s->high_watermark, s->log_end, s->log_start, s->epoch};
+    *r = (struct replica_seen){n->life, s->high_watermark, s->log_end, s->log_start, s->epoch, generation};
 }
 
 // The next partition in turn.

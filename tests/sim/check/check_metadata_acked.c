@@ -219,7 +219,9 @@ static bool is_checked_elsewhere(int8_t type, struct slice name)
 {
     struct uuid topic;
     partition_id index;
-    return tier_section_parse(type, name, &topic, &index) || mirror_section_parse(type, name, &topic, &index);
+    bool is_copied = type == MIRROR_RESOURCE && name.len > 7 && memcmp(name.data, "copied/", 7) == 0;
+    return is_copied || tier_section_parse(type, name, &topic, &index) ||
+           mirror_section_parse(type, name, &topic, &index);
 }
 
 static void config_changed(struct model *m, const struct reference_batch *b, const struct kp_config_record *r)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// tail-is-kept: what a failback cuts from the old source is still in its cutoff files at the end.
+// tail-is-kept: what a failback cuts from the old source is still in the files of a tail at the end.
 //
 // The ledger learns from here that the other cluster's records will take these offsets.
 #include <stdlib.h>
@@ -9,6 +9,7 @@
 #include "tests/sim/check/disk_log.h"
 #include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
+#include "tests/sim/cluster/format.h"
 
 #define NAME "tail-is-kept"
 
@@ -19,13 +20,15 @@ struct tail {
     log_offset from;           // its offset
     struct ledger_slot *slots; // from there on; the flags of one that was found are cleared
     size_t count;
+    bool of_drill; // so it need not be kept
 };
 
 struct failbacks {
     struct sim *sim;
     struct tail *tails;
-    bool disks_lost;               // one was replaced, or full and may have evicted cutoff files
+    bool disks_lost;               // one was replaced
     const struct vfs_faulty *disk; // what follows is of a search
+    const char *log_dir;
     char dir[300];
     struct tail *wanted;
     struct sim_records records;
@@ -52,7 +55,8 @@ static void drop(void *state)
     free(f);
 }
 
-static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch epoch, log_offset from)
+static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch epoch, log_offset from,
+                bool of_drill)
 {
     for (const struct tail *t = f->tails; t; t = t->next)
         if (t->partition == p && t->epoch == epoch)
@@ -65,7 +69,7 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
     size_t count = p->count > (size_t)from ? p->count - (size_t)from : 0;
     struct tail *t = malloc(sizeof *t);
     MUST(t != NULL);
-    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count};
+    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count, of_drill};
     MUST(t->slots != NULL);
     f->tails = t;
     for (; count > 0; count--) {
@@ -87,14 +91,13 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         return;
     for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);)
         if (p.state.cut_epoch >= 0)
-            cut(f, p.copy, p.state.cut_epoch, p.state.cut_offset);
+            cut(f, p.copy, p.state.cut_epoch, p.state.cut_offset, p.state.discards);
 }
 
 static void note(void *state, const struct sim_note *n)
 {
     struct failbacks *f = state;
-    f->disks_lost |=
-        n->kind == NOTE_DISK_CHANGED || (n->kind == NOTE_FAULT && n->event->kind == PLAN_DISK_FULL);
+    f->disks_lost |= n->kind == NOTE_DISK_CHANGED;
 }
 
 static void search_file(void *data, const char *name)
@@ -103,7 +106,7 @@ static void search_file(void *data, const char *name)
     struct tail *t = f->wanted;
     char path[400];
     (void)snprintf(path, sizeof path, "%s/%s", f->dir, name);
-    struct slice file = strstr(name, "cutoff") ? vfs_faulty_peek(f->disk, path, false) : SLICE_NULL;
+    struct slice file = strstr(name, "-fork-") ? vfs_faulty_peek(f->disk, path, false) : SLICE_NULL;
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
         if (sim_records_read(&f->records, slice_of(it.batch, it.size)) != 0)
             continue;
@@ -115,6 +118,19 @@ static void search_file(void *data, const char *name)
     }
 }
 
+// The partition's directory, or a stray that it has become.
+static void search_folder(void *data, const char *name)
+{
+    struct failbacks *f = data;
+    char own[64];
+    size_t len = (size_t)snprintf(own, sizeof own, "%s-%d", f->wanted->partition->topic,
+                                  f->wanted->partition->partition);
+    if (strncmp(name, own, len) != 0 || (name[len] != '\0' && !strstr(name + len, "-stray")))
+        return;
+    (void)snprintf(f->dir, sizeof f->dir, "%s/%s", f->log_dir, name);
+    vfs_faulty_peek_names(f->disk, f->dir, false, search_file, f);
+}
+
 static void check_tail(struct failbacks *f, struct tail *t)
 {
     const struct ledger_partition *p = t->partition;
@@ -122,8 +138,10 @@ static void check_tail(struct failbacks *f, struct tail *t)
     for (unsigned i = 0; i < sim_cluster_count(f->sim->cluster); i++) {
         const struct sim_node *n = sim_cluster_node(f->sim->cluster, i);
         f->disk = world_host_disk(n->host);
-        if (disk_log_dir(n, p, f->dir, sizeof f->dir))
-            vfs_faulty_peek_names(f->disk, f->dir, false, search_file, f);
+        for (unsigned k = 0; k < n->dirs_count; k++) {
+            f->log_dir = format_dir_path(k);
+            vfs_faulty_peek_names(f->disk, f->log_dir, false, search_folder, f);
+        }
     }
     for (size_t i = 0; i < t->count; i++)
         if ((t->slots[i].flags & SLOT_ACKED) && t->from + (log_offset)i >= p->trimmed)
@@ -136,7 +154,8 @@ static void at_end(void *state)
 {
     struct failbacks *f = state;
     for (struct tail *t = f->tails; t && !f->disks_lost; t = t->next)
-        if (t->partition->machine_ms == 0 && image_topic(sim_committed(f->sim), t->partition->topic_id))
+        if (!t->of_drill && t->partition->machine_ms == 0 &&
+            image_topic(sim_committed(f->sim), t->partition->topic_id))
             check_tail(f, t);
 }
 

@@ -13,14 +13,14 @@
 #define SAFE "promotion-is-safe"
 #define FOLLOW "group-offsets-follow"
 
-struct promotion {
+struct promises {
     struct sim *sim;
     bool deletes; // the operator has asked this site to delete a topic
 };
 
 static void *make(struct sim *s)
 {
-    struct promotion *x = calloc(1, sizeof *x);
+    struct promises *x = calloc(1, sizeof *x);
     MUST(x != NULL);
     x->sim = s;
     return x;
@@ -59,8 +59,8 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
     bool mirrored = mirror_pair_named(s, n->topic, n->partition, &p);
     bool copies = mirrored && p.state.mode == MIRROR_MODE_COPY;
     // After a failback, an answer may be to a write from before it.
-    bool is_new = mirrored && (n->partition >= p.origin.adopted ||
-                               (p.state.cut_epoch >= 0 && n->asked_epoch >= p.state.cut_epoch));
+    bool is_new = mirrored && (p.state.cut_epoch >= 0 ? n->asked_epoch >= p.state.cut_epoch
+                                                      : n->partition >= p.origin.adopted);
     if (is_new && (copies || (n->offset < p.state.fork_offset && !mirror_pair_has_lost(&p))))
         sim_fail(s, SAFE, "%s-%d acknowledged a write of client %d at offset %lld, which is a copied one",
                  n->topic, n->partition, n->client, (long long)n->offset);
@@ -72,7 +72,7 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
 
 static void note(void *state, const struct sim_note *n)
 {
-    struct promotion *x = state;
+    struct promises *x = state;
     if (!x->sim->mirror)
         return;
     x->deletes |= n->kind == NOTE_ADMIN_SENT && n->admin->kind == ADMIN_DELETE;
@@ -88,18 +88,31 @@ static void note(void *state, const struct sim_note *n)
                                                 .count = 1});
 }
 
+static void check_one_writer(struct sim *s)
+{
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
+        if (mirror_pair_is_writable_twice(&p))
+            sim_fail(s, SAFE, "%s can be written on both sites, though no operator has overruled a switch",
+                     p.copy->topic);
+}
+
 static void changed(void *state, struct sim_node *n, unsigned what)
 {
-    struct promotion *x = state;
-    if (x->sim->mirror && (what & CHANGED_IMAGE) && (n->roles & SIM_CONTROLLER))
-        check_forks(x->sim);
+    struct promises *x = state;
+    if (!x->sim->mirror || !(what & CHANGED_IMAGE) || !(n->roles & SIM_CONTROLLER))
+        return;
+    check_forks(x->sim);
+    if (!x->sim->mirror->was_overruled) {
+        check_one_writer(x->sim);
+        check_one_writer(x->sim->peer);
+    }
 }
 
 // A later leader that remembers a producer of the source would take its namesake's batches for retries.
 static void check_producers(const struct mirror_pair *p, const struct partition *r)
 {
     const struct producer_states *states = r && r->log->loaded ? r->log->loaded->producers : NULL;
-    for (unsigned i = 0; states && i < producer_states_count(states); i++) {
+    for (unsigned i = 0; states && !p->state.waited && i < producer_states_count(states); i++) {
         const struct producer_entry *e = producer_states_at(states, i);
         bool open = e->txn_first_offset >= 0 && e->txn_first_offset < p->state.fork_offset;
         if (open || (e->batches_count > 0 && e->batches[0].last_offset < p->state.fork_offset))
@@ -109,7 +122,7 @@ static void check_producers(const struct mirror_pair *p, const struct partition 
     }
 }
 
-static void check_none_is_missing(const struct promotion *x)
+static void check_none_is_missing(const struct promises *x)
 {
     struct sim_ledger *l = sim_checks_ledger(x->sim->peer->checks);
     for (size_t i = 0; i < sim_ledger_count(l); i++) {
@@ -124,7 +137,7 @@ static void check_none_is_missing(const struct promotion *x)
 
 static void at_end(void *state)
 {
-    struct promotion *x = state;
+    struct promises *x = state;
     for (struct mirror_pair p = {.sim = x->sim}; mirror_pair_next(&p);)
         for (unsigned i = 0; !mirror_pair_has_lost(&p) && i < sim_cluster_count(x->sim->cluster); i++)
             check_producers(&p, sim_node_replica(sim_cluster_node(x->sim->cluster, i), p.copy->topic_id,
@@ -135,7 +148,8 @@ static void at_end(void *state)
 
 const struct sim_checker check_promotion = {
     .name = SAFE,
-    .what = "a copy takes no write before its promotion, forgets its producers, and loses nothing if planned",
+    .what = "a copy takes no write before its promotion and forgets its producers; a planned switch loses "
+            "nothing, and never has two writable sites",
     .make = make,
     .note = note,
     .changed = changed,

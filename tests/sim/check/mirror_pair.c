@@ -49,6 +49,15 @@ bool mirror_pair_has_lost(const struct mirror_pair *p)
     return p->copy->machine_ms != 0 || (p->source && p->source->machine_ms != 0);
 }
 
+bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
+{
+    struct mirror_pair back;
+    if (!p->source || !p->origin.promoted || p->origin.promotion == PROMOTION_DRILL)
+        return false;
+    return !mirror_pair_named(p->sim->peer, p->source->topic, p->source->partition, &back) ||
+           (back.origin.promoted && back.origin.promotion != PROMOTION_DRILL);
+}
+
 const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p)
 {
     const struct image_partition *ip = image_partition(sim_committed(s), p->topic_id, p->partition);

@@ -3,10 +3,12 @@
 #include "core/metadata/mirrors.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
+#include "tests/sim/cluster/cluster.h"
 #include "tests/sim/load/operator.h"
 #include "tests/sim/mirror.h"
 
 #define SETTINGS_MAX 8
+#define QUIET_MS 400 // before a planned promotion
 
 static void set(struct kp_alter_mirror_request *m, const char *name, const char *value)
 {
@@ -25,21 +27,31 @@ void operation_send_mirror(struct operation *op)
     const struct sim *s = op->client->load->sim;
     const struct plan *p = s->plan;
     struct kp_alter_mirror_request_setting settings[SETTINGS_MAX];
-    struct kp_alter_mirror_request m = {
-        .name = slice_str(op->admin.topic), .action = op->admin.action, .settings = settings};
+    struct kp_alter_mirror_request m = {.name = slice_str(op->admin.topic),
+                                        .action = op->admin.action,
+                                        .settings = settings,
+                                        .quiet_ms = QUIET_MS};
+    bool gives = op->admin.action == MIRROR_GIVE;
+    if (gives || op->admin.action == MIRROR_TAKE)
+        m.limit_ms = s->mirror->deadline_ms;
+    if (gives) {
+        m.switch_id = s->mirror->switch_id;
+        m.source_cluster_id = slice_str(sim_cluster_id(s->peer));
+    }
     char source[64], replicas[16], throttle[16];
     unsigned last = plan_nodes(p) - 1;
     (void)snprintf(source, sizeof source, "%c%u:%d,%c%u:%d", sim_host_letter(s->peer), last, SIM_BROKER_PORT,
                    sim_host_letter(s->peer), last - 1, SIM_BROKER_PORT);
     (void)snprintf(replicas, sizeof replicas, "%u", p->replicas);
     (void)snprintf(throttle, sizeof throttle, "%u", p->throttle);
-    if (op->admin.action == MIRROR_CREATE) {
+    if (op->admin.action == MIRROR_CREATE || gives) {
         set(&m, MIRROR_SOURCE, source);
         set(&m, MIRROR_TOPICS, "t[0-9]");
         set(&m, MIRROR_REPLICATION_FACTOR, replicas);
         set(&m, MIRROR_THROTTLE, throttle);
         set(&m, MIRROR_KEEP, p->keeps ? "true" : "false");
-        set(&m, MIRROR_FAILBACK, op->admin.failback ? "true" : "false");
+        if (!gives)
+            set(&m, MIRROR_FAILBACK, op->admin.failback ? "true" : "false");
         if (p->tiered)
             set(&m, MIRROR_CONFIG_PREFIX "remote.storage.enable", "true");
     }

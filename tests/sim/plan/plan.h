@@ -134,10 +134,21 @@ enum plan_link { PLAN_SITES_CUT, PLAN_SITES_ONE_WAY, PLAN_SITES_RESET, PLAN_SITE
 enum plan_mirror_step {
     PLAN_MIRROR_CREATE,   // site 1 copies site 0
     PLAN_MIRROR_PAUSE,    // for for_ms
-    PLAN_MIRROR_PROMOTE,  // the source's writers rest meanwhile; b: they go on afterwards
+    PLAN_MIRROR_PROMOTE,  // the source's writers rest after for_ms; b: they go on afterwards
     PLAN_MIRROR_FORCE,    // they do not rest
-    PLAN_MIRROR_SWITCH,   // a failback first, which fences them, and then a planned promotion
-    PLAN_MIRROR_FAILBACK, // the old source copies the promoted site
+    PLAN_MIRROR_SWITCH,   // by hand, as with 0.3.0: a failback that fences them, then a promotion
+    PLAN_MIRROR_FAILBACK, // by hand: the old source copies the promoted site
+    PLAN_MIRROR_REVERSE,  // either of the two as a stored switch; b: enum plan_interruption, after for_ms
+    PLAN_MIRROR_DRILL,    // for for_ms; b: the site is promoted by force right after the discard
+};
+enum plan_interruption {
+    PLAN_UNINTERRUPTED,
+    PLAN_SOURCE_IS_NOT_TOLD,
+    PLAN_CANCEL_AT_STANDBY,
+    PLAN_CANCEL_AT_SOURCE,
+    PLAN_FORCE_STANDBY,
+    PLAN_FORCE_SOURCE,
+    PLAN_FORCE_BOTH,
 };
 enum plan_mistake {
     PLAN_MISTAKE_OTHER, // the events that follow are the mistake

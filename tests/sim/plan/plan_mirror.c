@@ -59,8 +59,16 @@ static void add_step(struct plan_maker *m, unsigned site, uint64_t at, enum plan
 {
     struct plan_event e = {.kind = PLAN_MIRROR, .at_ms = at, .node = -1, .a = step};
     e.b = step == PLAN_MIRROR_PROMOTE && plan_chance(&m->random, 50);
-    e.for_ms = step == PLAN_MIRROR_PAUSE ? plan_scaled(&m->random, 100, 8000) : 0;
+    if (step == PLAN_MIRROR_PAUSE || step == PLAN_MIRROR_DRILL)
+        e.for_ms = plan_scaled(&m->random, 100, 8000);
+    else if (step == PLAN_MIRROR_PROMOTE || step == PLAN_MIRROR_REVERSE)
+        e.for_ms = between(m, 0, 1500);
+    if (step == PLAN_MIRROR_DRILL)
+        e.b = plan_chance(&m->random, 20);
+    else if (step == PLAN_MIRROR_REVERSE && plan_chance(&m->random, 60))
+        e.b = (int64_t)between(m, PLAN_SOURCE_IS_NOT_TOLD, PLAN_FORCE_BOTH);
     add(m, 0, e);
+    at += step == PLAN_MIRROR_DRILL && plan_chance(&m->random, 70) ? e.for_ms : 0;
     for (uint64_t left = between(m, 0, 2); left > 0; left--) {
         e = (struct plan_event){.at_ms = at + plan_scaled(&m->random, 16, 1000)};
         e.kind = plan_chance(&m->random, 60) ? PLAN_CRASH : PLAN_POWER;
@@ -84,27 +92,48 @@ static void add_disaster(struct plan_maker *m, unsigned source, uint64_t at)
         add(m, source, e);
 }
 
-// Up to two promotions, each of which may be followed by a failback.
+// The link fails in the middle of a switch, sometimes for longer than its deadline.
+static void add_reversal(struct plan_maker *m, unsigned copy, uint64_t at)
+{
+    add_step(m, copy, at, PLAN_MIRROR_REVERSE);
+    if (!plan_chance(&m->random, 40))
+        return;
+    struct plan_event e = {.kind = PLAN_SITE_LINK, .at_ms = at + between(m, 0, 1500), .node = -1};
+    e.for_ms = plan_scaled(&m->random, 500, 9000);
+    e.a = (int64_t)between(m, PLAN_SITES_CUT, PLAN_SITES_ONE_WAY);
+    add(m, (unsigned)between(m, 0, 1), e);
+}
+
+// Up to three promotions, each of which may follow a drill, and may be followed by a failback.
 static void add_steps(struct plan_maker *m)
 {
+    static const enum plan_mirror_step steps[] = {
+        PLAN_MIRROR_PROMOTE, PLAN_MIRROR_FORCE,   PLAN_MIRROR_FORCE,  PLAN_MIRROR_SWITCH,
+        PLAN_MIRROR_REVERSE, PLAN_MIRROR_REVERSE, PLAN_MIRROR_REVERSE};
     uint64_t end = m->p->faults_ms, at = between(m, 0, end / 5);
     add_step(m, 1, at, PLAN_MIRROR_CREATE);
-    for (unsigned copy = 1, round = 0; round < 2 && at + 4000 < end; round++, copy = !copy) {
+    for (unsigned copy = 1, round = 0; round < 3 && at + 4000 < end; round++, copy = !copy) {
         if (plan_chance(&m->random, 25))
             add_step(m, copy, at += between(m, 0, 1500), PLAN_MIRROR_PAUSE);
-        if (!plan_chance(&m->random, round ? 40 : 85))
+        if (plan_chance(&m->random, 30))
+            add_step(m, copy, at += between(m, 0, 500), PLAN_MIRROR_DRILL);
+        if (!plan_chance(&m->random, round ? 50 : 90))
             return;
-        at = between(m, at + 2000, at + 2000 + (end - at - 2000) * 2 / 3);
-        enum plan_mirror_step step =
-            (enum plan_mirror_step)between(m, PLAN_MIRROR_PROMOTE, PLAN_MIRROR_SWITCH);
+        at = between(m, at + 2000, at + 2000 + (end - at - 2000) / 2);
+        enum plan_mirror_step step = steps[between(m, 0, sizeof steps / sizeof *steps - 1)];
         if (step == PLAN_MIRROR_FORCE && plan_chance(&m->random, 70))
             add_disaster(m, !copy, at);
-        add_step(m, copy, at, step);
+        if (step != PLAN_MIRROR_REVERSE)
+            add_step(m, copy, at, step);
         if (step == PLAN_MIRROR_SWITCH)
             continue;
-        if (!plan_chance(&m->random, 65))
+        if (step != PLAN_MIRROR_REVERSE && !plan_chance(&m->random, 75))
             return;
-        add_step(m, !copy, at += between(m, 0, (end - at) / 2), PLAN_MIRROR_FAILBACK);
+        at += step == PLAN_MIRROR_REVERSE ? 0 : between(m, 0, (end - at) / 2);
+        if (step == PLAN_MIRROR_REVERSE || plan_chance(&m->random, 75))
+            add_reversal(m, copy, at);
+        else
+            add_step(m, !copy, at, PLAN_MIRROR_FAILBACK);
     }
 }
 

@@ -5,23 +5,12 @@
 // metadata shows that a goal is reached, it asks for it again and again, so answers do not matter.
 #include <stdlib.h>
 #include "core/base/assert.h"
-#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/cluster/replica.h"
-#include "tests/sim/runner/runner.h"
+#include "tests/sim/runner/mirror_operator.h"
 
 #define LOOK_MS 20 // between two looks at the goal
 #define ASK_MS 400 // between two requests for it
 
-enum goal {
-    GOAL_NONE,
-    GOAL_CREATED, // on the site that does not have the newest mirror
-    GOAL_PAUSED,  // and that for the step's time
-    GOAL_RESUMED,
-    GOAL_FENCED, // the source has a failback mirror, and its leaders have committed all that they took
-    GOAL_PROMOTED,
-    GOAL_CUT,     // no partition of the failback waits any more
-    GOAL_DELETED, // the promoted mirror
-};
 static const enum goal goals[][6] = {
     [PLAN_MIRROR_CREATE] = {GOAL_CREATED},
     [PLAN_MIRROR_PAUSE] = {GOAL_PAUSED, GOAL_RESUMED},
@@ -29,18 +18,8 @@ static const enum goal goals[][6] = {
     [PLAN_MIRROR_FORCE] = {GOAL_PROMOTED},
     [PLAN_MIRROR_SWITCH] = {GOAL_CREATED, GOAL_FENCED, GOAL_PROMOTED, GOAL_CUT, GOAL_DELETED},
     [PLAN_MIRROR_FAILBACK] = {GOAL_CREATED, GOAL_CUT},
-};
-
-struct operator_state {
-    struct sim_mirror shared; // first member
-    struct run *sites[2];
-    size_t next;                   // index of the event to look at after this step
-    const struct plan_event *step; // NULL between steps
-    const enum goal *goal;         // of it
-    struct sim *copy, *source;     // when the step began; before the first mirror, as after a promotion
-    unsigned mirrors;              // created so far
-    uint64_t since_ms, asked_ms;   // of the goal
-    char open[160];                // answer of run_mirror_open
+    [PLAN_MIRROR_REVERSE] = {GOAL_REVERSED},
+    [PLAN_MIRROR_DRILL] = {GOAL_DRILLED, GOAL_DISCARDED, GOAL_FORCED},
 };
 
 static struct operator_state *operator_of(struct run *r)
@@ -49,7 +28,7 @@ static struct operator_state *operator_of(struct run *r)
 }
 
 // ---- looking
-static int state_of(const struct sim *s)
+int operator_state_of(const struct sim *s)
 {
     struct mirror m;
     return mirror_find(sim_committed(s), slice_str(s->mirror->name[s->site]), &m) ? (int)m.state : -1;
@@ -66,7 +45,7 @@ static bool is_copy_of(struct sim *s, const struct image_topic *source)
 
 // A partition has stopped or lost its source, or one of the source's names is taken by a topic that is no
 // copy of it.
-static bool cannot_catch_up(struct sim *s)
+bool operator_cannot_catch_up(struct sim *s)
 {
     const struct image *source = sim_committed(s->peer);
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
@@ -79,8 +58,7 @@ static bool cannot_catch_up(struct sim *s)
     return s->peer->transactions_damaged; // one may stay open
 }
 
-// Whether the old source has adopted all that was copied from it, and either rests or has been cut.
-static bool has_adopted(struct sim *copy, enum mirror_mode mode)
+bool operator_has_adopted(struct sim *copy, enum mirror_mode mode)
 {
     struct mirror_pair back;
     for (struct mirror_pair p = {.sim = copy}; mirror_pair_next(&p);) {
@@ -100,20 +78,44 @@ static bool has_adopted(struct sim *copy, enum mirror_mode mode)
 }
 
 // ---- goals
-static bool ask(struct operator_state *o, struct sim *s, enum mirror_action action)
+bool operator_ask(struct operator_state *o, struct sim *s, enum mirror_action action)
 {
     uint64_t now = run_now_ms(o->sites[0]);
-    if (o->asked_ms == 0 || now >= o->asked_ms + ASK_MS) {
-        o->asked_ms = now;
+    if (o->asked_ms[s->site] == 0 || now >= o->asked_ms[s->site] + ASK_MS) {
+        o->asked_ms[s->site] = now;
         sim_load_alter_mirror(s->load, (int)action, o->step->a != PLAN_MIRROR_CREATE);
     }
     return false;
 }
 
+bool operator_force(struct operator_state *o, struct sim *s)
+{
+    o->shared.was_forced = o->shared.was_overruled = true;
+    o->shared.planned = -1;
+    return operator_ask(o, s, MIRROR_FORCE);
+}
+
+static bool is_in_drill(struct sim *s)
+{
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);)
+        if (p.origin.promotion == PROMOTION_DRILL)
+            return true;
+    return false;
+}
+
+static bool drill(struct operator_state *o)
+{
+    struct mirror_switch last = operator_switch_of(o->copy);
+    if (last.kind != SWITCH_DRILL || last.id < 0 || last.phase != SWITCH_DONE)
+        return operator_ask(o, o->copy, MIRROR_DRILL);
+    o->shared.writers[o->copy->site] = WRITERS_ALL;
+    return run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms;
+}
+
 static bool promote(struct operator_state *o)
 {
     struct sim_mirror *m = &o->shared;
-    int state = state_of(o->copy);
+    int state = operator_state_of(o->copy);
     if (state == MIRROR_PROMOTED) {
         m->writers[o->copy->site] = WRITERS_ALL;
         if (o->step->b)
@@ -121,33 +123,44 @@ static bool promote(struct operator_state *o)
         m->copying = false;
         return true;
     }
-    if (o->step->a == PLAN_MIRROR_FORCE || cannot_catch_up(o->copy)) {
-        m->was_forced = true;
-        m->planned = -1;
-        return ask(o, o->copy, MIRROR_FORCE);
-    }
-    return state == MIRROR_MIRRORING && ask(o, o->copy, MIRROR_PROMOTE);
+    if (is_in_drill(o->copy)) // its request has taken effect twice
+        return operator_ask(o, o->copy, MIRROR_DISCARD);
+    if (o->step->a == PLAN_MIRROR_FORCE || o->step->a == PLAN_MIRROR_DRILL ||
+        operator_cannot_catch_up(o->copy))
+        return operator_force(o, o->copy);
+    if (o->step->a == PLAN_MIRROR_PROMOTE && run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms)
+        m->writers[o->source->site] = WRITERS_NONE;
+    return state == MIRROR_MIRRORING && operator_ask(o, o->copy, MIRROR_PROMOTE);
 }
 
 static bool reach(struct operator_state *o)
 {
     switch (*o->goal) {
     case GOAL_CREATED:
-        return state_of(o->source) >= 0 || ask(o, o->source, MIRROR_CREATE);
+        return operator_state_of(o->source) >= 0 || operator_ask(o, o->source, MIRROR_CREATE);
     case GOAL_PAUSED:
-        if (state_of(o->copy) != MIRROR_PAUSED)
-            return ask(o, o->copy, MIRROR_PAUSE);
+        if (operator_state_of(o->copy) != MIRROR_PAUSED)
+            return operator_ask(o, o->copy, MIRROR_PAUSE);
         return run_now_ms(o->sites[0]) >= o->since_ms + o->step->for_ms;
     case GOAL_RESUMED:
-        return state_of(o->copy) != MIRROR_PAUSED || ask(o, o->copy, MIRROR_RESUME);
+        return operator_state_of(o->copy) != MIRROR_PAUSED || operator_ask(o, o->copy, MIRROR_RESUME);
     case GOAL_FENCED:
-        return has_adopted(o->copy, MIRROR_MODE_WAITING);
+        return operator_has_adopted(o->copy, MIRROR_MODE_WAITING);
     case GOAL_PROMOTED:
         return promote(o);
     case GOAL_CUT:
-        return has_adopted(o->copy, MIRROR_MODE_COPY);
+        return operator_has_adopted(o->copy, MIRROR_MODE_COPY);
     case GOAL_DELETED:
-        return state_of(o->copy) < 0 || ask(o, o->copy, MIRROR_DELETE);
+        return operator_state_of(o->copy) < 0 || operator_ask(o, o->copy, MIRROR_DELETE);
+    case GOAL_REVERSED:
+        return is_in_drill(o->copy) ? operator_ask(o, o->copy, MIRROR_DISCARD) : operator_reverse(o);
+    case GOAL_DRILLED:
+        return drill(o);
+    case GOAL_DISCARDED:
+        o->shared.writers[o->copy->site] = WRITERS_SOME;
+        return operator_switch_of(o->copy).kind == SWITCH_DISCARD || operator_ask(o, o->copy, MIRROR_DISCARD);
+    case GOAL_FORCED:
+        return !o->step->b || promote(o);
     default:
         return true;
     }
@@ -157,25 +170,40 @@ static void begin_goal(struct operator_state *o)
 {
     struct sim_mirror *m = &o->shared;
     o->since_ms = run_now_ms(o->sites[0]);
-    o->asked_ms = 0;
+    o->asked_ms[0] = o->asked_ms[1] = 0;
     sim_trace(&o->sites[0]->sim, "mirror", "step %u, goal %d", o->step->id, *o->goal);
     if (*o->goal == GOAL_CREATED)
         (void)snprintf(m->name[o->source->site], sizeof m->name[0], "dr%u", ++o->mirrors % 1000);
     if (*o->goal == GOAL_PROMOTED) {
-        m->planned = o->step->a == PLAN_MIRROR_FORCE ? -1 : (int)o->copy->site;
+        m->planned = o->step->a == PLAN_MIRROR_FORCE || o->source_was_forced ? -1 : (int)o->copy->site;
         m->fenced = o->step->a == PLAN_MIRROR_SWITCH;
         m->was_unfenced |= o->step->a == PLAN_MIRROR_PROMOTE;
-        if (o->step->a == PLAN_MIRROR_PROMOTE)
-            m->writers[o->source->site] = WRITERS_NONE;
+        m->was_overruled |= m->was_unfenced;
+    }
+    if (*o->goal == GOAL_REVERSED)
+        operator_begin_reversal(o);
+    if (*o->goal == GOAL_DRILLED) { // it tears transactions as a forced promotion does
+        m->was_forced = true;
+        m->planned = -1;
     }
     if (*o->goal != GOAL_NONE)
         return;
-    if (o->step->a == PLAN_MIRROR_CREATE || o->step->a >= PLAN_MIRROR_SWITCH) {
+    if (o->step->a == PLAN_MIRROR_CREATE || o->step->a == PLAN_MIRROR_SWITCH ||
+        o->step->a == PLAN_MIRROR_FAILBACK) {
         m->copy = (int)o->source->site;
         m->copying = true;
         m->writers[m->copy] = WRITERS_SOME;
     }
     o->step = NULL;
+}
+
+static bool fits(const struct sim_mirror *m, int64_t step)
+{
+    if (step == PLAN_MIRROR_CREATE)
+        return m->copy < 0;
+    if (step == PLAN_MIRROR_REVERSE || step == PLAN_MIRROR_FAILBACK)
+        return m->copy >= 0 && (step == PLAN_MIRROR_REVERSE || !m->copying);
+    return m->copying && step > 0 && step <= PLAN_MIRROR_DRILL;
 }
 
 // A step that does not fit what the earlier ones have left is skipped.
@@ -186,10 +214,7 @@ static void begin_step(struct operator_state *o)
     for (; !o->step && o->next < p->events_count && p->events[o->next].at_ms <= run_now_ms(o->sites[0]);
          o->next++) {
         const struct plan_event *e = &p->events[o->next];
-        bool fits = e->a == PLAN_MIRROR_CREATE     ? m->copy < 0
-                    : e->a == PLAN_MIRROR_FAILBACK ? m->copy >= 0 && !m->copying
-                                                   : m->copying && e->a > 0 && e->a < PLAN_MIRROR_FAILBACK;
-        if (e->kind != PLAN_MIRROR || !fits)
+        if (e->kind != PLAN_MIRROR || !fits(m, e->a))
             continue;
         o->step = e;
         o->goal = goals[e->a];
@@ -209,8 +234,10 @@ static void on_look(struct run *r, void *data, uint64_t number)
         o->goal++;
         begin_goal(o);
     }
-    // A pause without an answer may take effect late.
-    if (!o->step && o->shared.copying && state_of(&o->sites[o->shared.copy]->sim) == MIRROR_PAUSED)
+    // A pause or a drill without an answer may take effect late.
+    if (!o->step && o->shared.copying && is_in_drill(&o->sites[o->shared.copy]->sim))
+        sim_load_alter_mirror(o->sites[o->shared.copy]->sim.load, MIRROR_DISCARD, false);
+    if (!o->step && o->shared.copying && operator_state_of(&o->sites[o->shared.copy]->sim) == MIRROR_PAUSED)
         sim_load_alter_mirror(o->sites[o->shared.copy]->sim.load, MIRROR_RESUME, false);
     run_after(r, LOOK_MS, on_look, o, 0);
 }
@@ -289,6 +316,9 @@ const char *run_mirror_open(struct run *r)
         return o->open;
     }
     for (struct run *x = r; x; x = x->standby) {
+        struct mirror_switch last = operator_switch_of(&x->sim);
+        if (mirror_switch_is_open(&last))
+            return "a switch is still open";
         for (struct mirror_pair p = {.sim = &x->sim}; mirror_pair_next(&p);) {
             const char *why = lag_of(&p);
             if (!why)

@@ -258,6 +258,14 @@ static bool old_source_is_ahead(struct run *r)
     return false;
 }
 
+static bool is_writable_twice(struct run *r)
+{
+    for (struct mirror_pair p = {.sim = &r->sim}; mirror_pair_next(&p);)
+        if (mirror_pair_is_writable_twice(&p))
+            return r->sim.mirror->was_overruled;
+    return false;
+}
+
 // The others are true, and the simulated operator cannot take their next steps.
 static bool must_go(struct run *r, const struct finding *f)
 {
@@ -269,6 +277,8 @@ static bool must_go(struct run *r, const struct finding *f)
         return !has_lost_its_only_disk(r, &f->subject);
     case PROBLEM_MIRROR_SOURCE_AHEAD:
         return !old_source_is_ahead(r);
+    case PROBLEM_MIRROR_WRITABLE_TWICE:
+        return !is_writable_twice(r);
     case PROBLEM_TRANSACTION_HANGING:
         return !r->sim.transactions_damaged;
     case PROBLEM_JOURNAL_DAMAGED: // it takes a restart
