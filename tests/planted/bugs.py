@@ -54,6 +54,8 @@ TIERED = 'tests/sim/runner/sim_run --quiet --jobs 1 --tiered --faults-ms 15000 -
 SYNCED = 'tests/sim/runner/sim_run --quiet --jobs 1 --synced --faults-ms 12000 --seeds 40'
 JOURNAL_TESTS = 'tests/unit/storage/test_storage journal'
 MIRROR = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 8000 --fault none --seeds 10'
+MIRROR_IDS = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 12000 --fault none --seeds 60'
+MIRROR_OWNERS = 'tests/unit/core/server/test_server mirror_owners'
 TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 HOLES = 'tests/unit/storage/test_storage patch'
 
@@ -242,6 +244,14 @@ BUGS = [
     Bug('coordinator-answers-before-its-commit', 'core/server/coordinator/host_write.c', '.flush = h->sync_position > h->committed',
         '.flush = false', SYNCED),
     Bug('mirror-does-not-flush', 'core/server/partition/partition_mirror.c', 'bool is_due = p->log != NULL &&', 'bool is_due = false &&', MIRROR),
+    Bug('standby-keeps-the-shared-producer-ids', 'core/controller/controller_mirror_commits.c',
+        'controller__take_producer_range(c, m.source_cluster, records);', '', MIRROR),
+    Bug('broker-keeps-its-block-of-shared-ids', 'core/server/controller_client/producer_ids.c', 'producer_range_start(next) != p->range', 'false',
+        MIRROR_IDS),
+    Bug('mirror-skips-what-it-must-keep', 'core/replica/mirror_rules.c', 'if (at->keeps)', 'if (false)', 'tests/unit/core/replica/test_replica mirror_rules'),
+    Bug('copied-offset-rewinds-a-reader', 'core/server/mirror/mirror_sync_owners.c', 'source->offset > local->offset;', 'true;', MIRROR_OWNERS),
+    Bug('copied-config-replaces-a-newer-one', 'core/server/mirror/mirror_sync_owners.c', 'return source_changed && source_first;', 'return true;',
+        MIRROR_OWNERS),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),

@@ -43,6 +43,7 @@ struct synced_group {
 struct offset_snapshot {
     struct arena arena;
     bool lowering; // it has this cluster's offsets, which must not lie beyond a cut
+    bool early;    // the copies have not reached it, so it only keeps the groups' offsets inside the logs
     mono_us taken;
     struct hmap topics; // struct snapshot_topic by name
     struct synced_group *groups;

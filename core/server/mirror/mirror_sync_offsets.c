@@ -32,6 +32,7 @@ struct share_row {
 
 struct group_changes {
     const struct synced_group *group;
+    bool early;                    // as the snapshot
     struct offset_change *offsets; // in the group's order
     int32_t count;
     struct share_row *rows; // to remember once they are made
@@ -42,10 +43,22 @@ struct group_changes {
 
 // ---- decisions
 
+// What was committed in a drill is worth less than any offset of the source.
 static bool is_reversed(const struct sync_task *t, const struct snapshot_topic *topic)
 {
     struct mirrored_topic copy;
-    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0;
+    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0 &&
+           !mirrored_partition_of(t->round.image, topic->id, &copy, 0).discards;
+}
+
+// Only brings a missing or copied offset into the log, outside which a consumer would reset it. -1: it stays.
+static log_offset early_limit(const struct sync_partition *p, const struct sync_offset *local)
+{
+    if (sync_offset_limit(p) < 0 || local->offset != local->origin.copied)
+        return -1;
+    if (local->offset > p->log_end) // the partition is being copied anew
+        return p->high_watermark;
+    return local->offset < p->log_start ? p->log_start : -1;
 }
 
 // True: the source's offset counts. It is then in *taken, and may be what is stored already.
@@ -53,7 +66,7 @@ static bool decide(const struct group_offset *o, const struct sync_offset *local
                    bool reversed, struct group_changes *changes, struct offset_change *taken)
 {
     const struct sync_partition *p = &o->topic->now->partitions[o->partition];
-    log_offset limit = sync_offset_limit(p);
+    log_offset limit = changes->early ? early_limit(p, local) : sync_offset_limit(p);
     if (limit < 0)
         return false;
     if (source.offset > limit) {
@@ -145,6 +158,7 @@ static struct group_changes *changes_of(struct sync_task *t, const struct synced
 {
     struct group_changes *changes = arena_zalloc(&t->batch, sizeof *changes);
     changes->group = g;
+    changes->early = t->round.snapshot->early;
     changes->offsets = SYNC_ARRAY(&t->batch, changes->offsets, g->count);
     changes->rows = SYNC_ARRAY(&t->batch, changes->rows, g->share ? g->count : 0);
     for (int32_t first = 0, end = 0; first < g->count; first = end) {
@@ -364,6 +378,10 @@ static void locate_batch(struct sync_task *t)
          s->rest = s->rest->next)
         if (s->rest->count > 0)
             s->batch[s->count++] = s->rest;
+    for (int32_t i = 0; i < s->count; i++) {
+        s->batch[i]->coordinator = -1;
+        s->batch[i]->local = NULL;
+    }
     if (s->count > 0)
         sync__send(t, t->local, CLUSTER_ANY_BROKER, &find, NULL);
     t->next = s->count > 0 ? compare_batch : s->then;

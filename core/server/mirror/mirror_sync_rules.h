@@ -12,6 +12,7 @@ struct sync_partition {
     log_offset source_end;              // -1 unknown, as are the other offsets
     log_offset source_fork;             // failback: where the source stopped copying this partition
     log_offset high_watermark, log_end; // here
+    log_offset log_start;               // here, if its leader has answered
     struct slice state;                 // that its leader here gave; null if it did not answer
     bool open_transaction;
     bool source_fenced;   // its leader there refuses writes and has committed all that it took

@@ -6,6 +6,7 @@
 // snapshot until the copies have reached those ends. The next one is taken when it has been written.
 //
 // - A stopped partition is not waited for. The groups are listed as ahead of it.
+// - A group without an offset might begin at the log end. So during a long wait it gets the log start.
 // - While topics are being promoted, only they count, and they wait for a snapshot that is written at once.
 #include "core/server/mirror/mirror_sync_groups.h"
 
@@ -187,8 +188,9 @@ static void write_if_reached(struct sync_task *t)
     bool reached = !first_awaited(t);
     list_omissions(t);
     t->round.failed |= t->state == MIRROR_DRAINING && (!reached || t->offsets->taken != t->round.started);
-    if (reached)
-        offsets__write(t, written);
+    t->offsets->early = !reached;
+    if (reached || t->round.started - t->offsets->taken >= PATIENT_US)
+        offsets__write(t, reached ? written : NULL);
 }
 
 static bool has_offsets(const struct offset_snapshot *s)
@@ -243,6 +245,7 @@ void sync__copy_groups(struct sync_task *t)
         return;
     }
     take_up(t, t->offsets);
+    t->offsets->early = false;
     if (first_awaited(t))
         read_ends(t);
     else

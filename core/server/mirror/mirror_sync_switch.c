@@ -32,6 +32,7 @@ static void take_led_partitions(struct sync_task *t, broker_id broker, const des
             continue;
         p->state = arena_dup_slice(&t->round.arena, from->state);
         p->high_watermark = from->high_watermark;
+        p->log_start = from->log_start;
         p->log_end = from->log_end;
         p->open_transaction = from->transactions_count > 0;
         sync__note_progress(t, topic, from);

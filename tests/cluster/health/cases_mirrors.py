@@ -27,15 +27,16 @@ def stopped_source(cluster, operator, stack):
 
 
 @case('mirror_stopped')
-def source_topic_that_was_created_again(cluster, operator, stack):
-    east, west = mirrored_sites(cluster, stack)
-    with kraft.frozen(west[1]):
-        east.admin('topics', 'delete', 'm')
-        east.create_topic('m', [[1]])
-    assert 'created again' in operator.sees(west[1])
+def source_that_has_deleted_what_was_to_be_kept(cluster, operator, stack):
+    east, west = mirrored_sites(cluster, stack, '--keep')
+    west.admin('mirror', 'pause', 'm')
+    west.wait_partition('m', 'm', state='paused')
+    east.write('m', b'deleted', b'last')
+    east.admin('topics', 'trim', 'm', '-p', '0', '--before', '2')
+    west.admin('mirror', 'resume', 'm')
+    assert 'has deleted records' in operator.sees(west[1])
     operator.follows()
-    west.admin('topics', 'delete', 'm')
-    west.wait_partition('m', 'm', state='copying')
+    sites.wait_equal(east, west, 'm')
 
 
 @case('mirror_writable_twice', 'mirror_source_ahead')

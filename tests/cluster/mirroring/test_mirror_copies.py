@@ -133,6 +133,8 @@ def test_a_topic_that_is_created_again_stops_until_its_copy_is_deleted(east, wes
     assert 'created again' in monitoring.rows(west[1], 'mirrored', topic='again')[0]['reason']
     assert monitoring.Metrics(west[1]).values('kraft_mirror_stopped_partitions', mirror='again', topic='again') == [2]
 
+    west.wait_partition('again', 'again', state='stopped', lag_records=2)
+    assert 'topics delete again' in west.admin('mirror', 'recopy', 'again', 'again', check=False).stderr
     west.admin('topics', 'delete', 'again')
     west.wait_partition('again', 'again', state='copying', end_offset=2)
     assert west.values('again') == ['new', 'newer']

@@ -182,6 +182,11 @@ def test_an_unclean_election_at_the_source_stops_only_that_partition(east, west,
     east.write(reason, b'goes-on', partition=1)
     west.wait_partition(reason, reason, 1, state='copying', end_offset=1)
     assert sorted(west.values(reason)) == ['both', 'goes-on', 'lost']
+    assert west.wait_partition(reason, reason, state='stopped')['lag_records'] is None
+    west.admin('mirror', 'recopy', reason, reason, '-p', '0')
+    wait_equal(east, west, reason, 2)
+    west.wait_equal(reason, ALL)
+    assert any(b'lost' in path.read_bytes() for node in west.nodes for path in Path(node.data, f'{reason}-0').glob('*.cutoff'))
     east[1].start()
 
 

@@ -5,6 +5,7 @@
 // itself, so of a compacted topic the batches that both still have must agree, and the value of every key.
 #include <stdlib.h>
 #include "core/base/assert.h"
+#include "core/metadata/copied.h"
 #include "core/record/builder.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"
@@ -149,11 +150,21 @@ static void compare(const struct mirror_pair *p)
     remote_log_close(&source.remote);
 }
 
+static void check_skips(const struct mirror_pair *p)
+{
+    struct copied_skips skips = copied_skips_of(sim_committed(p->sim), p->copy->topic_id, p->copy->partition);
+    if (skips.offsets > 0 && (p->sim->plan->keeps || skips.end > p->copy->trimmed))
+        sim_fail(p->sim, EQUAL, "%s-%d has skipped to %lld, but its source was trimmed to %lld%s",
+                 p->copy->topic, p->copy->partition, (long long)skips.end, (long long)p->copy->trimmed,
+                 p->sim->plan->keeps ? ", and the mirror keeps" : "");
+}
+
 static void at_end(void *state)
 {
     struct sim *s = state;
     for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
         p.copy->deleted_to = p.copy->trimmed > p.copy->deleted_to ? p.copy->trimmed : p.copy->deleted_to;
+        check_skips(&p);
         if (p.source && p.newest && s->mirror->copy == (int)s->site)
             compare(&p);
     }
@@ -203,7 +214,7 @@ static bool stop_is_true(const struct mirror_pair *p)
     if (!p->source || (mirror_pair_has_lost(p) && !says(p, "created again")))
         return true;
     if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
-        return p->source->trimmed > (log_offset)p->copy->count;
+        return p->sim->plan->keeps && p->source->trimmed > (log_offset)p->copy->count;
     if (says(p, "uploaded"))
         return p->sim->plan->tiered && p->origin.adopted > 0;
     return says(p, "purged") && sim_topic_is_compacted(p->sim, p->copy->topic);

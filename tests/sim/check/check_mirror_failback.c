@@ -76,6 +76,8 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
         t->slots[count - 1] = p->slots[--p->count];
         p->slots[p->count] = (struct ledger_slot){0};
     }
+    for (size_t i = 0; p->trimmed > from && i < p->count; i++) // the log is copied anew, in later epochs
+        p->slots[i].epoch = -1;
     p->loss_epoch = epoch;
     p->surely_deleted = 0;
     p->promised = p->promised < from ? p->promised : from;

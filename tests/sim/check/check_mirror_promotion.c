@@ -214,7 +214,10 @@ static void check_offset(const struct offsets *x, const struct mirror_pair *p)
     log_offset end = sim_leader_of(s, p->copy)->state.log_end;
     bool follows = p->state.mode == MIRROR_MODE_COPY;
     bool only_copied = p->origin.adopted == 0; // else this site's transactions have committed any numbers
-    if (follows && ((own > end && only_copied) || (source > 0 && own != lower(source, end))))
+    // What was committed here stays, if the source has only a copy of an older offset.
+    bool agrees =
+        own == lower(source, end) || (!only_copied && own > source && source <= p->state.cut_offset);
+    if (follows && ((own > end && only_copied) || (source > 0 && !agrees)))
         sim_fail(s, FOLLOW, "%s-%d ends at %lld; the group is at %lld here and at %lld at the source",
                  p->copy->topic, i, (long long)end, (long long)own, (long long)source);
     if (!follows && is_planned(s) && own < lower(x->promised[i], p->state.fork_offset))

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // producer-ids-are-given-once: no two producers, and no producer twice, get the same producer id.
+//
+// That includes those that have come from the other site of a mirror plan, whose batches a partition would
+// acknowledge and drop as retries. acked-is-durable notices such a batch.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "core/base/hmap.h"
 #include "core/base/mem.h"
 #include "core/metadata/image.h"
+#include "core/metadata/producer_range.h"
 #include "tests/sim/check/checkers.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/reference.h"
 
 #define NAME "producer-ids-are-given-once"
@@ -68,12 +73,18 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     if (next < x->next)
         sim_fail(x->sim, NAME, "the next block of producer ids begins at %lld, and began at %lld before",
                  (long long)next, (long long)x->next);
+    if (x->sim->mirror && (what & CHANGED_IMAGE) && mirror_pair_next(&(struct mirror_pair){.sim = x->sim}) &&
+        (producer_range_start(next) ==
+             producer_range_start(image_next_producer_id(sim_committed(x->sim->peer))) ||
+         next >= PRODUCER_RANGES_END))
+        sim_fail(x->sim, NAME, "a site with copies has no range of its own: its next producer id is %lld",
+                 (long long)next);
     x->next = next;
 }
 
 const struct sim_checker check_producer_ids = {
     .name = NAME,
-    .what = "no producer id is given twice",
+    .what = "no producer id is given twice, by one site or by both",
     .make = make,
     .note = note,
     .changed = changed,

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
-#include "tests/sim/mirror.h"
+#include "tests/sim/check/mirror_pair.h"
 
 #define EXACT "committed-reads-are-exact"
 #define ATOMIC "transactions-are-atomic"
@@ -71,6 +71,13 @@ static bool may_be_torn(const struct history *h, const struct transaction *t)
     return m->was_forced || (m->was_unfenced && !t->promised);
 }
 
+// A mirror limits and lowers the offsets that it copies; group-offsets-follow covers those.
+static bool has_copied_offsets(const struct history *h, const struct sim_txn *e)
+{
+    return h->sim->mirror &&
+           mirror_pair_named(h->sim, PLAN_TXN_TOPIC_NAME, e->partition, &(struct mirror_pair){0});
+}
+
 // Returns the transaction that the event is about; NULL: none.
 static struct transaction *record(struct history *h, const struct sim_txn *e)
 {
@@ -81,7 +88,7 @@ static struct transaction *record(struct history *h, const struct sim_txn *e)
         [TXN_ABORTED] = "its abort was acknowledged", [TXN_SKIPPED] = "a record is listed as aborted"};
     if (e->kind == TXN_BEGUN)
         begin(h);
-    if (e->number == 0 || (e->kind == TXN_OFFSET_READ && h->sim->mirror)) // a mirror lowers offsets
+    if (e->number == 0 || (e->kind == TXN_OFFSET_READ && has_copied_offsets(h, e)))
         return NULL;
     if (e->number > h->count)
         sim_fail(h->sim, EXACT, "transaction %u was read but never begun", e->number);
@@ -184,7 +191,7 @@ const struct sim_checker check_committed_reads = {
 static void check_newest_offset(const struct history *h, const struct sim_txn *e)
 {
     for (size_t i = e->number; i < h->count; i++)
-        if (h->list[i].committed && h->list[i].offset_partition == e->partition)
+        if (h->list[i].committed && !h->list[i].foreign && h->list[i].offset_partition == e->partition)
             sim_fail(h->sim, ATOMIC, "transaction %zu: %s, but the group has the offset of transaction %u",
                      i + 1, h->list[i].committed, e->number);
 }
@@ -197,7 +204,7 @@ static void note_atomic(void *state, const struct sim_note *n)
     const struct transaction *t = record(h, n->txn);
     if (t && t->committed && t->aborted)
         sim_fail(h->sim, ATOMIC, "transaction %u: %s, but %s", n->txn->number, t->committed, t->aborted);
-    if (ends_last_pass(n->txn) && !h->sim->mirror)
+    if (ends_last_pass(n->txn) && !has_copied_offsets(h, n->txn))
         check_newest_offset(h, n->txn);
 }
 

@@ -311,10 +311,27 @@ static void acked(struct sim_ledger *l, const struct sim_note *n)
     }
 }
 
-static void check_known(struct sim_ledger *l, const struct ledger_partition *p, const struct sim_record *r)
+static bool was_sent_to(const struct ledger_partition *p, const struct sim_record *r)
 {
     const uint64_t *next = hmap_get_u64(&p->sent, (uint64_t)(uint32_t)r->client + 1);
-    if (r->client < 0 || r->partition != p->partition || !next || r->number >= *next)
+    return r->client >= 0 && r->partition == p->partition && next && r->number < *next;
+}
+
+// A mirror may have brought it from any topic of this name that either site has had.
+static bool was_mirrored(struct sim_ledger *l, const struct ledger_partition *p, const struct sim_record *r)
+{
+    struct sim_ledger *sites[] = {sim_checks_ledger(l->sim->peer->checks), l};
+    for (size_t site = 0; site < 2; site++)
+        for (size_t i = 0; i < sim_ledger_count(sites[site]); i++)
+            if (strcmp(sim_ledger_at(sites[site], i)->topic, p->topic) == 0 &&
+                was_sent_to(sim_ledger_at(sites[site], i), r))
+                return true;
+    return false;
+}
+
+static void check_known(struct sim_ledger *l, const struct ledger_partition *p, const struct sim_record *r)
+{
+    if (!was_sent_to(p, r) && !(l->sim->peer && was_mirrored(l, p, r)))
         sim_fail(
             l->sim, "acked-is-durable",
             "%s-%d offset %lld holds a record that nobody sent there (client %d, partition %d, number %llu)",
@@ -335,7 +352,7 @@ static const struct ledger_cut *cut_before(const struct ledger_partition *p, log
 static void read_one(struct sim_ledger *l, struct ledger_partition *p, const struct sim_note *n,
                      const struct sim_record *r, leader_epoch epoch)
 {
-    if (!l->sim->plan->mirror) // only-produced-bytes knows what was sent to either cluster
+    if (!l->sim->plan->mirror || !batch_is_control(n->bytes.data))
         check_known(l, p, r);
     struct ledger_slot *s = slot_at(p, r->offset);
     if (s->flags && !same(s, r->client, r->number, r->sum)) {

@@ -8,6 +8,9 @@
 // sequences anew, but only when no attempt of the lane is under way. A lane whose head got no outcome for
 // long gives up all its batches as unknown, so that none can come twice. So do all lanes once the epochs are
 // used up, and the producer gets a new id.
+//
+// A client belongs to one site of a mirror plan. A producer that runs on over a switch is therefore two
+// clients: when its site becomes writable, one takes over the id, the epochs and the sequences of the other.
 #include <stdio.h>
 #include <stdlib.h>
 #include "core/protocol/gen/errors.h"
@@ -17,6 +20,7 @@
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
 #include "tests/sim/load/load_priv.h"
+#include "tests/sim/mirror.h"
 
 #define ANSWER_MS 10000      // patience with one request
 #define DELIVERY_MS 90000    // of an idempotent batch, all attempts
@@ -68,6 +72,8 @@ struct producer {
     int64_t id;         // producer id; -1: none yet
     int16_t epoch;      // newest
     bool asking;        // InitProducerId is under way
+    bool rested;        // its site has been read-only since it last took over
+    bool foreign;       // the other site has given out `id`
     unsigned under_way; // batches without an outcome
     struct lane *lanes; // in order of making
     struct effort getting_id;
@@ -596,6 +602,7 @@ static void on_producer_id(void *data, enum wire_outcome outcome, const void *an
     if (outcome != WIRE_ANSWERED || m->error_code != KE_NONE)
         return; // the next tick asks again
     p->id = m->producer_id;
+    p->foreign = false;
     p->epoch = (int16_t)(c->plan.epochs > 0 ? INT16_MAX + 1 - (int)c->plan.epochs : m->producer_epoch);
     p->getting_id = (struct effort){0};
 }
@@ -617,6 +624,52 @@ static void ask_producer_id(struct client *c)
     wire_send(&c->wire, &q);
 }
 
+// ---- over a switch ---------------------------------------------------------------------------------------
+static bool runs_over_switches(const struct client *c)
+{
+    return c && c->load->sim->mirror && c->plan.kind == PLAN_IDEMPOTENT_PRODUCER && c->plan.batch == 1 &&
+           c->state;
+}
+
+// One of the other site that has an id from there, and nothing under way.
+static struct producer *find_twin(const struct client *c)
+{
+    const struct sim_load *other = c->load->sim->peer->load;
+    for (unsigned i = 0; i < other->count; i++) {
+        struct producer *p = runs_over_switches(other->clients[i]) ? producer_of(other->clients[i]) : NULL;
+        if (p && p->id >= 0 && !p->foreign && p->under_way == 0 && !is_used_up(p))
+            return p;
+    }
+    return NULL;
+}
+
+static void take_over(struct client *c)
+{
+    struct producer *p = producer_of(c), *twin = find_twin(c);
+    if (!twin || p->under_way > 0 || p->asking)
+        return;
+    give_up_id(p);
+    p->id = twin->id;
+    p->epoch = twin->epoch;
+    p->foreign = true;
+    p->rested = false;
+    for (const struct lane *from = twin->lanes; from; from = from->next) {
+        for (size_t i = 0; i < c->topics.count; i++) {
+            if (strcmp(c->topics.list[i].name, from->topic) != 0 ||
+                from->partition >= c->topics.list[i].count)
+                continue;
+            struct lane *l = lane_of(c, &c->topics.list[i], from->partition);
+            l->epoch = from->epoch;
+            l->next_sequence = from->next_sequence;
+            l->must_raise = from->must_raise;
+            l->careful = true;
+        }
+    }
+    give_up_id(twin);
+    sim_trace(c->load->sim, c->wire.client_id, "goes on with producer id %lld of the other site",
+              (long long)p->id);
+}
+
 static uint64_t tick(struct client *c)
 {
     struct producer *p = producer_of(c);
@@ -629,8 +682,11 @@ static uint64_t tick(struct client *c)
             client_tries(c, &l->writing, "write", l->topic, l->partition);
     if (is_used_up(p))
         give_up_id(p);
+    p->rested |= runs_over_switches(c) && sim_is_copying(c->load->sim);
     if (c->stopped || client_rests(c) || is_used_up(p))
         return 50;
+    if (p->rested && !sim_is_copying(c->load->sim))
+        take_over(c);
     if (p->idempotent && p->id < 0) {
         client_tries(c, &p->getting_id, "get a producer id", NULL, -1);
         if (!p->asking)

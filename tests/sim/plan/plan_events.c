@@ -326,8 +326,8 @@ static bool makes_sense(const struct plan *p, enum plan_kind k)
         return p->topics > 0;
     case PLAN_LOG_DIR_MOVE:
         return plan_is_replicated(p) && p->log_dirs > 1;
-    case PLAN_DRAIN: // several may leave too few brokers for the copies of new topics
-        return plan_is_replicated(p) && plan_brokers(p) > p->replicas && !p->mirror;
+    case PLAN_DRAIN:
+        return plan_is_replicated(p) && plan_brokers(p) > p->replicas;
     case PLAN_DAMAGE:
     case PLAN_CLOCK_WRONG:
     case PLAN_REBALANCE:

@@ -219,7 +219,19 @@ static void draw_paced_client(struct plan *p, struct plan_random *r, enum plan_c
     p->clients[p->clients_count - 1].pace_ms = (uint32_t)plan_scaled(r, pace_ms, 4 * pace_ms);
 }
 
-// Two small clusters with the same kinds of clients, whose producer ids therefore collide.
+// A second drain would leave too few brokers for the copies of new topics.
+static void drain_one_broker(struct plan *p)
+{
+    const struct plan_event *first[2] = {NULL, NULL};
+    for (struct plan_event *e = p->events; e && e < p->events + p->events_count; e++) {
+        if (e->kind != PLAN_DRAIN)
+            continue;
+        first[e->site] = first[e->site] ? first[e->site] : e;
+        e->node = first[e->site]->node;
+    }
+}
+
+// Two small clusters with the same kinds of clients.
 static void draw_mirror(struct plan *p, struct plan_random *r)
 {
     p->mirror = true;
@@ -237,7 +249,8 @@ static void draw_mirror(struct plan *p, struct plan_random *r)
     for (unsigned site = 0; site < 2; site++) {
         draw_paced_client(p, r, PLAN_PRODUCER, site, 100);
         draw_paced_client(p, r, PLAN_IDEMPOTENT_PRODUCER, site, 30);
-        // A partition remembers all of its few batches, so those of the other site look like retries.
+        // It runs on over a switch. A partition remembers all of its few batches, so a namesake's would be
+        // retries.
         draw_paced_client(p, r, PLAN_IDEMPOTENT_PRODUCER, site, 300);
         p->clients[p->clients_count - 1].batch = 1;
         draw_paced_client(p, r, PLAN_CONSUMER, site, 100);
@@ -341,6 +354,8 @@ void plan_make(struct plan *p, uint64_t seed, const struct plan_filter *f)
         plan_make_mirror_events(p, f);
     else
         plan_make_events(p, f);
+    if (p->mirror)
+        drain_one_broker(p);
     if ((plan_has_share_group(p) || p->mirror) && !f->only && !p->syncs &&
         plan_chance(&r, p->mirror ? 40 : 70))
         spare_the_disks(p);

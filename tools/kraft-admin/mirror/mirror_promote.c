@@ -32,7 +32,7 @@ static json_t *source_ends(struct admin *a, const mirror_report *m)
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
             json_object_set_new(group_row(table, topic, p->partition_index), "end",
-                                json_integer(p->lag_records < 0 ? -1 : p->source_end));
+                                json_integer(p->lag_records < 0 ? -1 : p->high_watermark + p->lag_records));
     }
     return table;
 }

@@ -7,6 +7,7 @@ groups = [
   'best_log',
   'brokers',
   'configs',
+  'copies',
   'election_vectors',
   'elections',
   'forced_removal',

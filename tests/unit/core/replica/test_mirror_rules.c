@@ -74,8 +74,46 @@ static void damaged_batches_are_not_appended(void **state)
     assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_RETRY);
     assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77, 16), NOW, &s.why).step, MIRROR_STEP_RETRY);
     assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, INT64_MAX - 5), NOW, &s.why).step, MIRROR_STEP_RETRY);
-    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77), NOW, &s.why).records.len, BATCH_HEADER_BYTES);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 55), NOW, &s.why).records.len, BATCH_HEADER_BYTES);
     assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 10, 77, 80), NOW, &s.why).records.len, sizeof s.batches);
+}
+
+// One flipped bit turns the offset 10 into 74, or into 138.
+static void a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(true);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 74), NOW, &s.why).records.len, 0);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 74), NOW, &s.why).records.len, BATCH_HEADER_BYTES);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 138), NOW, &s.why).step, MIRROR_STEP_RETRY);
+}
+
+static void a_deleted_range_is_skipped_unless_the_mirror_keeps(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(false);
+    assert_int_equal(mirror_on_offset(&at, MIRROR_STEP_ASK_START, KE_NONE, 41, NOW, &s.why),
+                     MIRROR_STEP_FETCH);
+    assert_int_equal(mirror_fetch_offset(&at), 41);
+    struct mirror_move move = mirror_on_fetch(&at, ANSWER(&s, 40, 43), NOW + RETENTION_MS, &s.why);
+    assert_int_equal(move.restart, 40);
+    mirror_appended(&at, &move, NOW);
+    assert_int_equal(mirror_fetch_offset(&at), 46);
+    assert_false(at.skips);
+
+    at = copy(false);
+    at.keeps = true;
+    assert_int_equal(mirror_on_offset(&at, MIRROR_STEP_ASK_START, KE_NONE, 41, NOW, &s.why),
+                     MIRROR_STEP_STOP);
+}
+
+static void a_skip_ends_with_the_leader_that_gave_its_start(void **state)
+{
+    struct errmsg why;
+    struct mirror_position at = copy(true);
+    (void)mirror_on_offset(&at, MIRROR_STEP_ASK_START, KE_NONE, 41, NOW, &why);
+    mirror_on_leader(&at, 1);
+    assert_int_equal(mirror_fetch_offset(&at), 9);
 }
 
 static void a_gap_stops_a_copy_that_was_behind_for_the_delete_retention(void **state)
@@ -115,6 +153,9 @@ TEST_GROUP("mirror_rules")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),
         cmocka_unit_test(damaged_batches_are_not_appended),
+        cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
+        cmocka_unit_test(a_deleted_range_is_skipped_unless_the_mirror_keeps),
+        cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
         cmocka_unit_test(old_message_formats_stop_the_copy),

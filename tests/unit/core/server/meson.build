@@ -36,6 +36,7 @@ groups = [
   'forward',
   'internal_topics',
   'kafka_replicas',
+  'mirror_owners',
   'nodes',
   'reach',
   'scheduler',

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Producer ids, offsets, ACLs and configs belong to the site that has changed them last."""
+import itertools
+import json
+
+import monitoring
+import pytest
+import wire
+from sites import until, wait_equal
+
+pytestmark = pytest.mark.slow
+MARKS = itertools.count(70000)
+
+
+def config(site, kind, name):
+    return site.admin('configs', 'describe', f'--{kind}', name).stdout
+
+
+def principals(site, topic):
+    return {row['principal'] for row in json.loads(site.admin('acls', 'list', '--topic', topic, '-o', 'json').stdout)}
+
+
+def wait_listed(site, name, words):
+    until(words, lambda: any(words in line for line in site.status(name).get('not_copied', [])))
+
+
+def wait_whole_round(source, copy, topic):
+    """A config is the first thing that a round copies, so the second one comes after all of the first one's round."""
+    for mark in itertools.islice(MARKS, 2):
+        source.admin('topics', 'alter', topic, '-c', f'segment.index.bytes={mark}')
+        until('the mark', lambda mark=mark: str(mark) in config(copy, 'topic', topic))
+
+
+def test_a_batch_of_a_namesake_from_the_other_site_is_refused_and_a_retry_is_not(east, west):
+    east.create_topic('namesake', [[1]])
+    west.mirror('namesake', east)
+    west.promote('namesake')
+    first = wire.batch([b'first'], producer=(7, 0, 0), time=1000)
+    assert west.produce('namesake', first) == west.produce('namesake', first)
+    with wire.Client(west[1].port) as client:
+        assert client.produce('namesake', wire.batch([b'other'], producer=(7, 0, 0), time=2000))[0] == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_what_was_changed_on_the_standby_stays_there_over_a_restart_and_a_reversal(east, west):
+    east.create_topic('own', [[1]], {'retention.ms': 99999999999})
+    east.write('own', *[b'v'] * 5)
+    monitoring.commit(east.nodes, 'own', 'own', 1)
+    east.admin('groups', 'reset-offsets', 'own-share', '--share', '--topic', 'own', '--to-offset', '1')
+    east.admin('groups', 'alter', 'own-share', '-c', 'share.isolation.level=read_committed', '-c', 'share.delivery.count.limit=3')
+    for user in 'stays', 'here', 'there':
+        east.admin('acls', 'add', '--principal', f'User:{user}', '--operation', 'read', '--topic', 'own')
+    west.mirror('own', east, '--acls', '--groups', 'own.*')
+    until('the offset', lambda: west.committed('own', 'own') == 1)
+    wait_whole_round(east, west, 'own')
+    assert 'read_committed' in config(west, 'group', 'own-share')
+
+    monitoring.commit(west.nodes, 'own', 'own', 4)
+    west.admin('groups', 'reset-offsets', 'own-share', '--share', '--topic', 'own', '--to-offset', '0')
+    west.admin('groups', 'alter', 'own-share', '-c', 'share.delivery.count.limit=4')
+    west.admin('topics', 'alter', 'own', '-c', 'retention.ms=88888888888')
+    west.admin('acls', 'remove', '--principal', 'User:here', '--yes')
+    west[1].stop()
+    monitoring.commit(east.nodes, 'own', 'own', 2)
+    east.admin('acls', 'remove', '--principal', 'User:there', '--yes')
+    east.admin('groups', 'alter', 'own-share', '--delete-config', 'share.isolation.level')
+    west[1].start()
+    for words in ('its offset 2 in own-0, since it has committed 4 here', 'own-share: its offset 1 in own-0, since it has committed 0 here',
+                  'was set to 88888888888 here', 'limit is 3 at the source', 'User:here'):
+        wait_listed(west, 'own', words)
+    until('the revocation', lambda: principals(west, 'own') == {'User:stays'})
+    until('the deleted config', lambda: 'read_committed' not in config(west, 'group', 'own-share'))
+    assert west.committed('own', 'own') == 4
+    monitoring.until('the console', lambda: any('User:here' in row['what'] for row in monitoring.rows(west[1], 'uncopied')))
+
+    west.admin('mirror', 'reverse', 'own')
+    wait_whole_round(west, east, 'own')
+    until('the offset', lambda: east.committed('own', 'own') == 4)
+    assert principals(east, 'own') == {'User:stays'} and '99999999999' in config(east, 'topic', 'own')
+    west.admin('topics', 'alter', 'own', '-c', 'retention.ms=77777777777')
+    until('the newer config', lambda: '77777777777' in config(east, 'topic', 'own'))
+
+
+def test_offsets_wait_for_the_output_that_was_written_before_them(east, west):
+    for topic in 'job-in', 'job-out':
+        east.create_topic(topic, [[1]])
+    east.write('job-in', b'a', b'b')
+    west.mirror('job', east, '--groups', 'job', '--throttle', '1KB')
+    wait_equal(east, west, 'job-in')
+    east.write('job-out', *[b'v' * 500_000] * 12)
+    monitoring.commit(east.nodes, 'job', 'job-in', 2)
+    wait_listed(west, 'job', 'until job-out-0 has caught up with them: job')
+    until('an offset that skips nothing', lambda: west.committed('job', 'job-in') == 0)
+    west.admin('mirror', 'pause', 'job')
+    east.write('job-in', b'c')
+    west.wait_partition('job', 'job-in', state='paused', lag_records=1)
+    west.admin('mirror', 'alter', 'job', '--unset', 'throttle')
+    west.admin('mirror', 'resume', 'job')
+    until('the offset', lambda: west.committed('job', 'job-in') == 2)
+    assert west.offset('job-out') == 12
