@@ -53,5 +53,8 @@ const struct avro_type *avro_compile(struct tree_builder *b, const struct datum 
 const struct datum *avro_read(struct tree_builder *b, const struct avro_type *type, struct slice bytes);
 void avro_write(struct writer *w, const struct avro_type *type, const struct datum *json);
 const char *avro_kind_name(enum avro_kind kind);
+struct slice avro_branch_name(const struct avro_type *branch);
+// Whether avro_write might take the JSON of `value`, which was read as `branch`, for another branch of `t`.
+bool avro_is_ambiguous(const struct avro_type *t, const struct avro_type *branch, const struct datum *value);
 
 #endif

@@ -132,13 +132,37 @@ static const struct avro_member *take_member(struct tree_builder *b, const struc
     return b->problem ? NULL : &t->members[index];
 }
 
+// Filters look through the object.
+static void name_branch(struct tree_builder *b, const struct avro_type *branch, struct datum *d)
+{
+    struct datum value = *d;
+    value.name = avro_branch_name(branch);
+    value.next = NULL;
+    datum_set_container(d, DATUM_OBJECT);
+    d->meaning = MEANS_MEMBER;
+    *datum_add(b, d, SLICE_NULL) = value;
+}
+
+static void read_union(struct tree_builder *b, const struct avro_type *t, struct slice *in, struct datum *out)
+{
+    const struct avro_member *branch;
+    while ((branch = take_member(b, t, in)) && branch->type->kind == AVRO_UNION)
+        t = branch->type;
+    if (!branch)
+        return;
+    read_value(b, branch->type, in, out);
+    if (b->hides_branch || !tree_spend(b, t->count / 8) || !avro_is_ambiguous(t, branch->type, out))
+        return;
+    if (b->names_branches)
+        name_branch(b, branch->type, out);
+    else
+        b->hides_branch = true;
+}
+
 static void read_value(struct tree_builder *b, const struct avro_type *t, struct slice *in, struct datum *out)
 {
     const struct avro_member *member;
     uint64_t bits = 0;
-    for (; t->kind == AVRO_UNION; t = member->type)
-        if (!(member = take_member(b, t, in)))
-            return;
     switch (t->kind) {
     case AVRO_NULL:
         break;
@@ -169,6 +193,9 @@ static void read_value(struct tree_builder *b, const struct avro_type *t, struct
     case AVRO_ENUM:
         if ((member = take_member(b, t, in)))
             datum_set_text(out, DATUM_STRING, member->name);
+        break;
+    case AVRO_UNION:
+        read_union(b, t, in, out);
         break;
     default:
         read_nested(b, t, in, out);

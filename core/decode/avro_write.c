@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writes JSON in Avro's binary encoding: records, arrays, maps and unions.
 //
-// A union's value is written with each branch that could take it, and the nearest result is kept. Records
-// and maps that fit equally well are refused, because the choice would change what the record means.
+// Unless a union's value names its branch, it is written with each that could take it, and the nearest result
+// is kept. An object or a text that fits two equally well is refused, because the choice changes its meaning.
+#include <math.h>
+
 #include "core/decode/avro_scalars.h"
 #include "core/decode/datum_json.h"
 
@@ -126,22 +128,16 @@ static void put_block(struct avro_writer *a, const struct avro_type *t, const st
 
 // ---- unions
 
-static struct slice name_of(const struct avro_type *t)
+struct slice avro_branch_name(const struct avro_type *branch)
 {
-    return slice_is_null(t->name) ? slice_str(avro_kind_name(t->kind)) : t->name;
-}
-
-static void put_branch(struct avro_writer *a, const struct avro_type *t, size_t index, const struct datum *d)
-{
-    avro_put_long(a->w, (int64_t)index);
-    put_value(a, t->members[index].type, d);
+    return slice_is_null(branch->name) ? slice_str(avro_kind_name(branch->kind)) : branch->name;
 }
 
 // What the trials have found. The bytes of the best branch are at the end of the output.
 struct choice {
     size_t start;                  // of the union in the output
     const struct avro_type *best;  // NULL: none fits
-    const struct avro_type *rival; // a record or a map that fits as well
+    const struct avro_type *rival; // fits as well
     unsigned distance, defaults;   // of the best
     const char *problem;           // of the branch that got deepest
     unsigned problem_depth;
@@ -154,7 +150,8 @@ static void try_branch(struct avro_writer *a, const struct avro_type *t, size_t 
     const struct avro_type *branch = t->members[index].type;
     size_t start = w->out.len;
     unsigned defaults_before = a->defaults_used;
-    put_branch(a, t, index, d);
+    avro_put_long(w, (int64_t)index);
+    put_value(a, branch, d);
     unsigned defaults = a->defaults_used - defaults_before;
     unsigned distance = w->b->problem ? 0 : defaults + avro_distance(w, branch, d);
     a->defaults_used = defaults_before;
@@ -172,7 +169,7 @@ static void try_branch(struct avro_writer *a, const struct avro_type *t, size_t 
             memmove(w->out.data + c->start, w->out.data + start, len);
         *c = (struct choice){.start = c->start, .best = branch, .distance = distance, .defaults = defaults};
         start = c->start + len;
-    } else if (distance == c->distance && d->kind == DATUM_OBJECT && !a->in_default) {
+    } else if (distance == c->distance && !json_is_number_datum(d) && !a->in_default) {
         c->rival = branch;
     }
     w->out.len = start;
@@ -184,16 +181,30 @@ static size_t branch_named(const struct avro_type *t, const struct datum *d)
     bool wraps = d->kind == DATUM_OBJECT && d->first && !d->first->next;
     for (size_t i = 0; wraps && i < t->count; i++)
         if (t->members[i].type->kind != AVRO_UNION &&
-            slice_equal(name_of(t->members[i].type), d->first->name))
+            slice_equal(avro_branch_name(t->members[i].type), d->first->name))
             return i;
     return t->count;
+}
+
+bool avro_is_ambiguous(const struct avro_type *t, const struct avro_type *branch, const struct datum *value)
+{
+    struct datum parsed = *value;
+    bool is_real = value->kind == DATUM_FLOAT || value->kind == DATUM_DOUBLE;
+    if (is_real && isfinite(value->real))
+        datum_set_integer(&parsed, DATUM_INTEGER, 0); // any number will do
+    else if (is_real)
+        datum_set_text(&parsed, DATUM_STRING, slice_str(json_name_of_infinite(value->real)));
+    for (size_t i = 0; i < t->count; i++)
+        if (t->members[i].type != branch && takes(t->members[i].type, &parsed))
+            return true;
+    return branch_named(t, value) < t->count;
 }
 
 static void refuse_for_union(struct writer *w, const struct avro_type *t, const struct datum *d)
 {
     const char *names = "";
     for (size_t i = 0; i < t->count && !w->b->problem; i++)
-        names = writer_list(w, names, name_of(t->members[i].type));
+        names = writer_list(w, names, avro_branch_name(t->members[i].type));
     (void)tree_spend(w->b, 2 * strlen(names));
     writer_refuse_kind(w, d, arena_printf(w->b->arena, "one of the types %s", names));
 }
@@ -202,19 +213,21 @@ static void put_union(struct avro_writer *a, const struct avro_type *t, const st
 {
     struct writer *w = a->w;
     struct choice c = {.start = w->out.len};
+    size_t named = a->in_default ? t->count : branch_named(t, d);
+    if (named < t->count)
+        try_branch(a, t, named, d->first, &c);
+    bool is_chosen = c.best != NULL;
     for (size_t i = 0; i < t->count && tree_spend(w->b, 1); i++)
-        if (takes(t->members[i].type, d))
+        if (!is_chosen && takes(t->members[i].type, d))
             try_branch(a, t, i, d, &c);
     if (w->b->problem)
         return;
     a->defaults_used += c.defaults;
-    size_t named = c.best ? t->count : branch_named(t, d);
     if (c.rival) {
-        const char *one = writer_quote(w, name_of(c.best)), *other = writer_quote(w, name_of(c.rival));
-        writer_refuse(w, "it fits both %s and %s; choose one as in {%s: {...}}", one, other, other);
+        const char *one = writer_quote(w, avro_branch_name(c.best)),
+                   *other = writer_quote(w, avro_branch_name(c.rival));
+        writer_refuse(w, "it fits both %s and %s; choose one as in {%s: ...}", one, other, other);
         a->is_ambiguous = true;
-    } else if (named < t->count) {
-        put_branch(a, t, named, d->first);
     } else if (!c.best && c.problem) {
         w->problem_depth = c.problem_depth;
         (void)tree_fail(w->b, c.problem);

@@ -64,6 +64,8 @@ struct tree_builder {
     const char *problem;         // a constant or in the arena; NULL: none
     bool exhausted;              // the problem is `bytes_left`
     struct slice undefined_type; // a value was read without it, because the schema lacks it; null: none
+    bool names_branches;         // an Avro union is read as {BRANCH: VALUE} where the value does not tell
+    bool hides_branch;           // such a union was read without that
 };
 
 // These return false once there is a problem.

@@ -11,8 +11,8 @@
 #define TREE_BYTES_PER_BYTE 1024
 #define INTERNAL_BYTES_PER_BYTE 32 // jansson's tree has no limit of its own
 
-static const char *const format_names[] = {"auto",     "text", "hex",  "integer",  "float", "uuid",
-                                           "protobuf", "avro", "json", "internal", "null"};
+static const char *const format_names[] = {"auto", "editable", "text", "hex",  "integer",  "float",
+                                           "uuid", "protobuf", "avro", "json", "internal", "null"};
 
 const char *data_format_name(enum data_format format)
 {
@@ -137,7 +137,9 @@ static bool may_grow(struct decoder *d, enum decoder_part part)
 static bool attempt(struct decoder *d, enum decoder_part part, struct attempt *a)
 {
     struct decoded *out = &d->parts[part];
-    struct tree_builder b = {.arena = &d->arenas[part], .bytes_left = limit_of(d, part)};
+    struct tree_builder b = {.arena = &d->arenas[part],
+                             .bytes_left = limit_of(d, part),
+                             .names_branches = d->formats[part] == FORMAT_EDITABLE};
     const struct datum *tree = a->with_schema                 ? read_with_schema(out, &b, a->path, a->bytes)
                                : a->format == FORMAT_INTERNAL ? read_internal(d, part, &b)
                                : a->format == FORMAT_PROTOBUF ? proto_read(&b, NULL, a->bytes)
@@ -152,6 +154,7 @@ static bool attempt(struct decoder *d, enum decoder_part part, struct attempt *a
     a->problem = b.exhausted && limit_of(d, part) == d->bytes_max ? "it is too large" : b.problem;
     out->format = b.problem ? FORMAT_HEX : a->format;
     out->tree = b.problem ? NULL : tree;
+    out->hides_branch = b.hides_branch && !b.problem;
     return !b.problem;
 }
 
@@ -167,6 +170,8 @@ static void guess(struct decoder *d, enum decoder_part part)
 {
     struct decoded *out = &d->parts[part];
     struct slice bytes = out->bytes;
+    if (d->formats[part] == FORMAT_EDITABLE)
+        return;
     bool is_uuid =
         bytes.len == 16 && bytes.data[8] >> 6 == 2 && bytes.data[6] >= 0x10 && bytes.data[6] < 0x90;
     struct attempt a = {.format = is_uuid ? FORMAT_UUID : FORMAT_PROTOBUF, .bytes = bytes};
@@ -259,8 +264,10 @@ static struct decoded *decode(struct decoder *d, enum decoder_part part)
         out->format = FORMAT_TEXT;
     else if (format == FORMAT_TEXT || format == FORMAT_HEX)
         out->note = format == FORMAT_TEXT ? "it is not UTF-8" : NULL;
-    else if (format != FORMAT_AUTO || internal_topic_kind(d->topic, &kind))
-        read_as(d, part, format != FORMAT_AUTO ? format : FORMAT_INTERNAL);
+    else if (format == FORMAT_AUTO && internal_topic_kind(d->topic, &kind))
+        read_as(d, part, FORMAT_INTERNAL);
+    else if (format != FORMAT_AUTO && format != FORMAT_EDITABLE)
+        read_as(d, part, format);
     else if (find_schema_id(d, part, &a))
         read_named_schema(d, part, &a);
     else if (is_plain_text(out->bytes))
@@ -300,7 +307,7 @@ const struct datum *decoder_tree(struct decoder *d, enum decoder_part part)
         return out->format == FORMAT_NULL ? &null : out->tree;
     struct attempt a = {.format = FORMAT_TEXT, .bytes = out->bytes};
     struct slice start = out->bytes;
-    if (d->formats[part] == FORMAT_AUTO && (json_take(&start, "{") || json_take(&start, "[")) &&
+    if (d->formats[part] != FORMAT_TEXT && (json_take(&start, "{") || json_take(&start, "[")) &&
         attempt(d, part, &a))
         return out->tree;
     out->format = FORMAT_TEXT;

@@ -14,6 +14,7 @@ enum decoder_part { DECODER_KEY, DECODER_VALUE, DECODER_PARTS };
 
 enum data_format {
     FORMAT_AUTO,
+    FORMAT_EDITABLE, // what the encoder turns into the same record: by a schema, text or hex
     FORMAT_TEXT,
     FORMAT_HEX,
     FORMAT_INTEGER,
@@ -25,13 +26,13 @@ enum data_format {
     FORMAT_INTERNAL,
     FORMAT_NULL,
 };
-#define FORMAT_CHOICES "auto|text|hex|integer|float|uuid|protobuf"
+#define FORMAT_CHOICES "auto|editable|text|hex|integer|float|uuid|protobuf"
 const char *data_format_name(enum data_format format);
 bool data_format_parse(const char *name, enum data_format *out); // one of FORMAT_CHOICES
 
 // Valid until the next record begins.
 struct decoded {
-    enum data_format format; // never FORMAT_AUTO
+    enum data_format format; // never FORMAT_AUTO or FORMAT_EDITABLE
     struct slice bytes;
     const struct datum *tree;    // NULL for FORMAT_HEX, FORMAT_NULL and FORMAT_TEXT
     struct slice json;           // of `tree`, set by decoder_show
@@ -39,6 +40,7 @@ struct decoded {
     struct uuid schema_id;
     struct slice type_name; // in the schema; may be null
     bool guessed;
+    bool hides_branch;    // the JSON does not tell which branch an Avro union has
     bool registry_failed; // the part might be decoded at another time
     const char *note;     // why it is hex, or what is uncertain; may be NULL
 };

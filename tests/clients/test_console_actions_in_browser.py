@@ -285,3 +285,15 @@ def test_records_are_sent_and_edited_by_their_schema(cluster, background):
             shown = page.evaluate('document.querySelector("dialog [name=value]").value')
             page.enter('[name=value]', shown.replace('paid', 'failed'))
             assert send_and_run('resend-by-schema').endswith('{"id":7} {"status":"failed","total":9007199254740993,"customer":"Ada L"}\n' * 2)
+
+            fields = [{'name': 'status', 'type': 'string'}, {'name': 'note', 'type': ['bytes', 'string']}, {'name': 'count', 'type': ['int', 'long']}]
+            registry.avro({'type': 'record', 'name': 'Noted', 'fields': fields}, subject='noted')
+            noted = '{"status":"paid","note":{"string":"test"},"count":{"long":1}}'
+            viewing.Viewer(node).do('send_record', topic='orders', value={'schema': 'noted', 'json': noted})
+            page.visit('topic=orders&tab=records&partition=0&from=offset&at=4&open=1')
+            until('the record', lambda: 'Noted' in ''.join(page.texts('.detail')))
+            page.open('Edit and send again')
+            page.enter('[name=value]', page.evaluate('document.querySelector("dialog [name=value]").value').replace('paid', 'lost'))
+            send_and_run(None)
+            _, original, _ = records(node, 'orders')[4]
+            assert records(node, 'orders')[5] == [None, original.replace('paid', 'lost'), []]

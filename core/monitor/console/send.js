@@ -146,7 +146,8 @@ async function sendRecord(topic, original) {
 
 // The list has only the start of large fields, so the record is read again.
 async function resendRecord(topic, {partition, offset}) {
-  const {records: [record]} = await new Source({}).decoded({topic, partition, offset, end: offset + 1, show: 'all', preview: DETAIL_BYTES});
+  const {records: [record]} = await new Source({}).decoded({topic, partition, offset, end: offset + 1, show: 'all', preview: DETAIL_BYTES,
+    key_format: 'editable', value_format: 'editable'});
   if (!record) throw new Refusal('not_found', 'This record has been deleted meanwhile.');
   const {key, value, headers = [], headers_count: total = 0} = record;
   if ((key?.size ?? 0) + (value?.size ?? 0) > SEND_BYTES_MAX || headers.length < total || headers.some(header => header.key.truncated || header.value?.truncated))
@@ -156,7 +157,7 @@ async function resendRecord(topic, {partition, offset}) {
   const whole = async part => record[part] && (record[part].truncated
     ? new Uint8Array(await (await request('record', {topic, partition, offset, part})).arrayBuffer()) : bytesOf(record[part]));
   const bySchema = ({schema_id: id, format, type, text, truncated} = {}) =>
-    id && format !== 'json' && !truncated ? new BySchema(text, id, format === 'protobuf' && type) : undefined;
+    id && (format === 'avro' || type) && !truncated ? new BySchema(text, id, format === 'protobuf' && type) : undefined;
   return sendRecord(topic, {partition, key: await whole('key'), value: await whole('value'), decoded: {key: bySchema(key?.decoded), value: bySchema(value?.decoded)},
     headers: headers.map(header => ({key: bytesOf(header.key), value: header.value && bytesOf(header.value)}))});
 }

@@ -2,7 +2,9 @@
 """Records that kraft-admin and the console write from JSON, against confluent-kafka's serializers and deserializers."""
 import base64
 import json
+import math
 import random
+import struct
 import types
 import uuid
 
@@ -15,10 +17,11 @@ from confluent_kafka.schema_registry import Schema, SchemaReference, SchemaRegis
 from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from schema_registry import Registry
-from test_decoding_serializers import MONEY, ORDER, PROTO_FILES, built_in_types, context, message_classes, named_by, random_fields, random_order
+from test_decoding_serializers import MONEY, ORDER, PROTO_FILES, built_in_types, context, message_classes, named_by, random_fields, random_order, record
 from viewing import ORDER_SCHEMA, Viewer, avro_order, avro_text
 
 ORDER_JSON = '{"status": "paid", "total": 9007199254740993, "customer": "ada"}'
+EDITABLE = ['--key-format', 'editable', '--value-format', 'editable']
 ORDER_AVRO = avro_order('paid', 2 ** 53 + 1, 'ada')
 
 
@@ -58,7 +61,7 @@ def written_again(site, topic, values):
     create(site, topic, *((None, value, []) for value in values))
     page = site.viewer.decoded_page(topic, preview=1 << 16)
     produce(site, topic, consume(site, topic, '--schema-registry', site.registry.url), '-f', 'json')
-    for shown in (record['value']['decoded'] for record in page['records']):
+    for shown in (entry['value']['decoded'] for entry in page['records']):
         message = {'message': shown['type']} if shown['format'] == 'protobuf' else {}
         site.viewer.do('send_record', topic=topic, value={'json': shown['text'], 'schema': shown['schema_id'], **message})
     copies = [value for _, value, _ in stored(site, topic)[len(values):]]
@@ -117,8 +120,30 @@ def test_a_copy_keeps_ids_in_headers_and_what_stayed_hex(site):
     records = [(b'\xff\xfe', b'A', [(b'__value_schema_id', b'\1' + guid.bytes)]), (b'text', None, []), (None, site.registry.avro('null'), [])]
     create(site, 'headers', *records, (bytes(7) + b'\7', None, []))
     done = produce(site, 'headers', consume(site, 'headers', '--schema-registry', site.registry.url), '-f', 'json', check=False)
-    assert done.returncode == 1 and 'line 4: the key is decoded' in done.stderr and '--key-format hex' in done.stderr
+    assert done.returncode == 1 and 'line 4: the key is decoded' in done.stderr and '--key-format editable' in done.stderr
     assert stored(site, 'headers')[4:] == records
+    create(site, 'headers-copy')
+    produce(site, 'headers-copy', consume(site, 'headers', '--schema-registry', site.registry.url, *EDITABLE), '-f', 'json')
+    assert stored(site, 'headers-copy') == stored(site, 'headers')
+
+
+def test_unions_keep_their_branches(site):
+    texts = {'type': 'map', 'values': 'string'}
+    unions = [(['bytes', 'string'], b'\2\x08test'), (['string', 'bytes'], b'\2\2x'), (['int', 'long'], b'\2\2'),
+              (['long', 'double'], b'\2' + struct.pack('<d', 5)), (['double', 'float'], b'\2' + struct.pack('<f', 0.1)),
+              (['string', 'double'], b'\2' + struct.pack('<d', math.inf)), ([{'type': 'enum', 'name': 'E', 'symbols': ['A']}, 'string'], b'\2\2A'),
+              ([texts, 'string'], b'\0\2\x0cstring\2x\0'), ([texts, 'string'], b'\2\2x'), ([record('A', id='int'), record('B', id='int')], b'\2\x0e')]
+    records = [(None, site.registry.avro(record('R', x=union)) + value, []) for union, value in unions]
+    create(site, 'unions', *records)
+    plain = consume(site, 'unions', '--schema-registry', site.registry.url)
+    assert [index for index, line in enumerate(plain.splitlines()) if 'value_branches' not in line] == [8]
+    done = produce(site, 'unions', plain, '-f', 'json', check=False)
+    assert done.returncode == 1 and 'line 1: the value does not tell which branch a union has: consume it with --value-format editable' in done.stderr
+    editable = ['--schema-registry', site.registry.url, *EDITABLE]
+    assert [json.loads(line)['value'] for line in consume(site, 'unions', *editable, '--filter', 'value.x.id == 7 || value.x == "test"').splitlines()] == [
+        {'x': {'string': 'test'}}, {'x': {'B': {'id': 7}}}]
+    produce(site, 'unions', consume(site, 'unions', *editable), '-f', 'json')
+    assert stored(site, 'unions') == records * 2
 
 
 def test_without_a_schema_nothing_is_sent(site):

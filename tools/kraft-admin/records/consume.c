@@ -455,7 +455,8 @@ static const struct args_option consume_options[] = {
      "decode, with the Avro, Protobuf and JSON schemas of this registry (default for --decode and --filter: "
      "the client property "
      "schema.registry.url; none ignores that)"},
-    {"key-format", FORMAT_CHOICES, "decode, and read keys as this (default: auto)"},
+    {"key-format", FORMAT_CHOICES,
+     "decode, and read keys as this (default: auto); produce can write editable ones again"},
     {"value-format", FORMAT_CHOICES, "the same for values"},
     {"filter", "CONDITION", "print only the records for which this holds; repeatable, and all must hold"},
     {"key-separator", "TEXT", "printed between key and value (default: a tab)"},

@@ -13,11 +13,11 @@
 
 static const struct part_names {
     const char *part, *schema_option, *message_option;
-    const char *format, *schema_id, *message, *note; // members of a line that consume has decoded
-} names[DECODER_PARTS] = {
-    {"key", "key-schema", "key-message", "key_format", "key_schema_id", "key_message", "key_note"},
-    {"value", "value-schema", "value-message", "value_format", "value_schema_id", "value_message",
-     "value_note"}};
+    const char *format, *schema_id, *message, *branches, *note; // members of a line that consume has decoded
+} names[DECODER_PARTS] = {{"key", "key-schema", "key-message", "key_format", "key_schema_id", "key_message",
+                           "key_branches", "key_note"},
+                          {"value", "value-schema", "value-message", "value_format", "value_schema_id",
+                           "value_message", "value_branches", "value_note"}};
 
 // ---- schemas
 
@@ -194,6 +194,12 @@ static int write_member(const struct encoding *encoding, const struct datum *mem
     return err;
 }
 
+static int refuse_member(enum decoder_part part, const char *why, struct errmsg *msg)
+{
+    return err_set(msg, ERR_INVALID, "the %s %s: consume it with --%s-format editable", names[part].part, why,
+                   names[part].part);
+}
+
 // Leaves out->bytes null if the plain reader is to take the member. Only a null without a format is absent.
 static int encode_member(struct record_encoding *e, enum decoder_part part, struct datum *line,
                          struct arena *arena, struct encoded *out, struct errmsg *msg)
@@ -208,12 +214,11 @@ static int encode_member(struct record_encoding *e, enum decoder_part part, stru
         return 0;
     if (slice_equal_str(format, "hex"))
         return read_hex(member, part, arena, &out->bytes, msg);
+    if (!slice_is_null(take_text(line, n->branches)))
+        return refuse_member(part, "does not tell which branch a union has", msg);
     bool has_own = !p->is_named && !slice_is_null(id);
     if (!has_own && (!p->choice || (!p->is_named && !slice_is_null(format))))
-        return err_set(
-            msg, ERR_INVALID,
-            "the %s is decoded, and there is no schema to write it by: consume it with --%s-format hex",
-            n->part, n->part);
+        return refuse_member(part, "is decoded, and there is no schema to write it by", msg);
     int err = has_own ? 0 : load_chosen(e, part, msg);
     struct encoding encoding = encoding_of(e, part);
     if (err != 0 || (has_own && (err = acquire(e, part, id, &encoding.schema, msg)) != 0))

@@ -81,6 +81,8 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
         print_member(name, "_schema_id", json_string(id), out);
     if (d->format == FORMAT_PROTOBUF && d->type_name.len > 0)
         print_member(name, "_message", data_json(d->type_name), out);
+    if (d->format == FORMAT_AVRO && d->hides_branch)
+        print_member(name, "_branches", json_string("hidden"), out);
     if (d->note)
         print_member(name, "_note", data_json(slice_str(d->note)), out);
 }

@@ -145,7 +145,7 @@ static void avro_refusals_name_the_path(void **state)
     check(SCHEMA_AVRO, examples, COUNT_OF(examples));
 }
 
-static void records_that_look_alike_must_be_named(void **state)
+static void branches_that_look_alike_must_be_named(void **state)
 {
     const char *events = "[" EVENT("Created") "," EVENT("Deleted") ",'string','bytes']";
     assert_non_null(strstr(write_and_read(SCHEMA_AVRO, events, "{'id':1}", NULL),
@@ -154,6 +154,10 @@ static void records_that_look_alike_must_be_named(void **state)
     assert_payload("\2\2");
     (void)write_and_read(SCHEMA_AVRO, events, "{'bytes':'eA=='}", NULL);
     assert_payload("\6\2x");
+    assert_string_equal(write_and_read(SCHEMA_AVRO, events, "'test'", NULL),
+                        "value: it fits both \"string\" and \"bytes\"; choose one as in {\"bytes\": ...}");
+    (void)write_and_read(SCHEMA_AVRO, events, "'x'", NULL);
+    assert_payload("\4\2x");
 }
 
 #define SHOP                                                                                                 \
@@ -253,7 +257,7 @@ TEST_GROUP("encode")
 {
     const struct CMUnitTest tests[] = {TEST(avro_reads_back),
                                        TEST(avro_refusals_name_the_path),
-                                       TEST(records_that_look_alike_must_be_named),
+                                       TEST(branches_that_look_alike_must_be_named),
                                        TEST(protobuf_reads_back_or_names_the_path),
                                        TEST(the_features_of_an_edition_decide_the_bytes),
                                        TEST(defaults_and_trials_are_bounded),
