@@ -146,6 +146,17 @@ def test_unions_keep_their_branches(site):
     assert stored(site, 'unions') == records * 2
 
 
+def test_text_among_decoded_records_stays_text(site):
+    number = site.registry.add('mixed-value', {'schemaType': 'JSON', 'schema': '{}'})['id']
+    records = [(b'k', b'{"a": 1}', []), (None, b'\xff', []), (None, number.to_bytes(5, 'big') + b'{"a":1}', [])]
+    create(site, 'mixed', *records)
+    for line in consume(site, 'mixed').splitlines()[:2]:
+        done = produce(site, 'mixed', line, '-f', 'json', check=False)
+        assert done.returncode == 1 and 'line 1: the value was not decoded' in done.stderr
+    produce(site, 'mixed', consume(site, 'mixed', '--schema-registry', site.registry.url, *EDITABLE), '-f', 'json')
+    assert stored(site, 'mixed') == records * 2
+
+
 def test_without_a_schema_nothing_is_sent(site):
     create(site, 'bare')
     done = produce(site, 'bare', ORDER_JSON, check=False)

@@ -200,6 +200,13 @@ static int refuse_member(enum decoder_part part, const char *why, struct errmsg 
                    names[part].part);
 }
 
+// As consume prints the bytes themselves. A line that somebody has written has no offset.
+static bool was_not_decoded(const struct datum *line, const struct datum *member)
+{
+    return datum_member(line, SLICE_LIT("offset")) &&
+           (member->kind == DATUM_STRING || datum_member(member, SLICE_LIT("base64")));
+}
+
 // Leaves out->bytes null if the plain reader is to take the member. Only a null without a format is absent.
 static int encode_member(struct record_encoding *e, enum decoder_part part, struct datum *line,
                          struct arena *arena, struct encoded *out, struct errmsg *msg)
@@ -210,8 +217,16 @@ static int encode_member(struct record_encoding *e, enum decoder_part part, stru
     struct slice format = take_text(line, n->format), id = take_text(line, n->schema_id);
     struct slice message = take_text(line, n->message);
     (void)take_text(line, n->note);
-    if (!member || (slice_is_null(format) && slice_is_null(id) && (!p->choice || member->kind == DATUM_NULL)))
+    bool is_unmarked = slice_is_null(format) && slice_is_null(id);
+    if (!member || (is_unmarked && (!p->choice || member->kind == DATUM_NULL)))
         return 0;
+    if (slice_equal_str(format, "text") && !(p->is_named && p->choice))
+        return 0;
+    if (is_unmarked && !p->is_named && was_not_decoded(line, member))
+        return err_set(msg, ERR_INVALID,
+                       "the %s was not decoded: consume it with --%s-format editable to keep it, or give "
+                       "--%s to write it by one",
+                       n->part, n->part, n->schema_option);
     if (slice_equal_str(format, "hex"))
         return read_hex(member, part, arena, &out->bytes, msg);
     if (!slice_is_null(take_text(line, n->branches)))

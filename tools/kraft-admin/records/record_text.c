@@ -69,6 +69,8 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
     const struct decoded *d = f->decoder ? decoder_show(f->decoder, part) : NULL;
     if (!d || d->format == FORMAT_TEXT || d->format == FORMAT_NULL) {
         print_member(name, "", data_json(part == DECODER_KEY ? r->key : r->value), out);
+        if (d && d->format == FORMAT_TEXT && f->decoder->formats[part] == FORMAT_EDITABLE)
+            print_member(name, "_format", json_string(data_format_name(d->format)), out);
         return;
     }
     const char *quote = d->format == FORMAT_HEX ? "\"" : "";
