@@ -153,7 +153,8 @@ static void try_branch(struct avro_writer *a, const struct avro_type *t, size_t 
     avro_put_long(w, (int64_t)index);
     put_value(a, branch, d);
     unsigned defaults = a->defaults_used - defaults_before;
-    unsigned distance = w->b->problem ? 0 : defaults + avro_distance(w, branch, d);
+    // A default belongs to the first branch that it fits.
+    unsigned distance = w->b->problem || a->in_default ? 0 : defaults + avro_distance(w, branch, d);
     a->defaults_used = defaults_before;
     if (w->b->exhausted || a->is_ambiguous)
         return;

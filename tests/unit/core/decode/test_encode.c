@@ -145,6 +145,15 @@ static void avro_refusals_name_the_path(void **state)
     check(SCHEMA_AVRO, examples, COUNT_OF(examples));
 }
 
+static void a_default_takes_the_first_branch_that_fits(void **state)
+{
+    (void)write_and_read(
+        SCHEMA_AVRO,
+        "{'type':'record','name':'R','fields':[{'name':'x','type':['float','long'],'default':2}]}", "{}",
+        NULL);
+    assert_payload("\0\0\0\0\x40");
+}
+
 static void branches_that_look_alike_must_be_named(void **state)
 {
     const char *events = "[" EVENT("Created") "," EVENT("Deleted") ",'string','bytes']";
@@ -257,6 +266,7 @@ TEST_GROUP("encode")
 {
     const struct CMUnitTest tests[] = {TEST(avro_reads_back),
                                        TEST(avro_refusals_name_the_path),
+                                       TEST(a_default_takes_the_first_branch_that_fits),
                                        TEST(branches_that_look_alike_must_be_named),
                                        TEST(protobuf_reads_back_or_names_the_path),
                                        TEST(the_features_of_an_edition_decide_the_bytes),
