@@ -81,6 +81,7 @@ static void check(enum schema_type type, const struct example *examples, size_t 
 #define assert_payload(bytes) assert_true(slice_equal(t.payload, SLICE_LIT(bytes)))
 #define LOGICAL(type, name) "{'type':'" type "','logicalType':'" name "'}"
 #define DECIMAL "{'type':'bytes','logicalType':'decimal','precision':5,'scale':2}"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEF"
 #define SMALL_DECIMAL "{'type':'fixed','name':'D','size':1,'logicalType':'decimal','scale':4}"
 #define UUID "{'type':'fixed','name':'U','size':16,'logicalType':'uuid'}"
 #define EVENT(name) "{'type':'record','name':'" name "','fields':[{'name':'id','type':'int'}]}"
@@ -129,6 +130,9 @@ static void avro_refusals_name_the_path(void **state)
         {"'long'", "1.5", "value: expected an integer, not a fraction"},
         {"'float'", "1e39", "value: the number is too large for a float"},
         {DECIMAL, "'AQ=='", "value: expected a number, not the text 'AQ=='"},
+        {DECIMAL, "''", "value: expected a number, not the text ''"},
+        {DECIMAL, "'" LETTERS LETTERS LETTERS "'",
+         "value: expected a number, not the text '" LETTERS LETTERS "'..."},
         {DECIMAL, "0.001", "value: the number may have only 2 decimals"},
         {DECIMAL, "1000", "value: the number may have only 5 digits, 2 of them decimals"},
         {SMALL_DECIMAL, "0.0128", "value: the number is too large"},
