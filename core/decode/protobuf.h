@@ -90,10 +90,8 @@ const struct proto_type *proto_compile(struct tree_builder *b, const struct prot
 const struct proto_type *proto_take_path(struct tree_builder *b, const struct proto_type *file,
                                          struct slice *in);
 const struct datum *proto_read(struct tree_builder *b, const struct proto_type *type,
-                               struct slice bytes); // type may be NULL
-// By the last components of its name; NULL if there is none.
-const struct proto_type *proto_message_named(struct tree_builder *b, const struct proto_type *scope,
-                                             struct slice name);
+                               struct slice bytes);              // type may be NULL
+bool proto_name_ends_with(struct slice full, struct slice name); // in whole components
 
 // Writes the indexes of the message with this name, or of the first if it is empty. NULL: refused.
 const struct proto_type *proto_put_path(struct writer *w, const struct proto_type *file, struct slice name);

@@ -307,20 +307,23 @@ static const struct proto_type *take_indexes(struct tree_builder *b, const struc
     return b->problem ? NULL : t;
 }
 
-// An outer message wins over those inside its siblings.
-const struct proto_type *proto_message_named(struct tree_builder *b, const struct proto_type *scope,
-                                             struct slice name)
+bool proto_name_ends_with(struct slice full, struct slice name)
 {
-    for (size_t i = 0; i < scope->messages_count && tree_spend(b, 1); i++) {
-        struct slice full = scope->messages[i].name;
-        size_t start = full.len - name.len;
-        if (full.len >= name.len && (start == 0 || full.data[start - 1] == '.') &&
-            memcmp(full.data + start, name.data, name.len) == 0)
+    size_t start = full.len - name.len;
+    return full.len >= name.len && (start == 0 || full.data[start - 1] == '.') &&
+           memcmp(full.data + start, name.data, name.len) == 0;
+}
+
+// By the last components of its name. An outer message wins over those inside its siblings.
+static const struct proto_type *message_named(struct tree_builder *b, const struct proto_type *scope,
+                                              struct slice name)
+{
+    for (size_t i = 0; i < scope->messages_count && tree_spend(b, 1); i++)
+        if (proto_name_ends_with(scope->messages[i].name, name))
             return &scope->messages[i];
-    }
     const struct proto_type *found = NULL;
     for (size_t i = 0; i < scope->messages_count && !found && !b->problem; i++)
-        found = proto_message_named(b, &scope->messages[i], name);
+        found = message_named(b, &scope->messages[i], name);
     return found;
 }
 
@@ -335,8 +338,7 @@ static const struct proto_type *take_name(struct tree_builder *b, const struct p
     if (tree_take_varint(&trial, &reference) != (1 << 3 | WIRE_SIZED))
         return NULL;
     struct slice name = tree_take(&trial, &reference, tree_take_varint(&trial, &reference));
-    const struct proto_type *t =
-        name.len > 0 && reference.len == 0 ? proto_message_named(b, file, name) : NULL;
+    const struct proto_type *t = name.len > 0 && reference.len == 0 ? message_named(b, file, name) : NULL;
     *in = t ? rest : *in;
     return t;
 }

@@ -327,12 +327,32 @@ static const struct proto_type *message_with_full_name(const struct proto_type *
     return found;
 }
 
+// A message other than `known` whose name also ends with `name`; NULL if there is none.
+static const struct proto_type *namesake_of(const struct proto_type *scope, const struct proto_type *known,
+                                            struct slice name)
+{
+    const struct proto_type *found = NULL;
+    for (size_t i = 0; !found && i < scope->messages_count; i++) {
+        const struct proto_type *t = &scope->messages[i];
+        found = t != known && proto_name_ends_with(t->name, name) ? t : namesake_of(t, known, name);
+    }
+    return found;
+}
+
 // NULL: refused.
 static const struct proto_type *find_message(struct writer *w, const struct proto_type *file,
                                              struct slice name)
 {
     const struct proto_type *message = message_with_full_name(file, name);
-    message = message ? message : proto_message_named(w->b, file, name);
+    if (message)
+        return message;
+    message = namesake_of(file, NULL, name);
+    const struct proto_type *other = namesake_of(file, message, name);
+    if (other) {
+        writer_refuse(w, "%s may be %s or %s; give the message's full name", writer_quote(w, name),
+                      writer_quote(w, message->name), writer_quote(w, other->name));
+        return NULL;
+    }
     if (message)
         return message;
     const char *names = "";

@@ -210,6 +210,16 @@ static void the_features_of_an_edition_decide_the_bytes(void **state)
                         "value: the schema has no message \"O\", but \"First\", \"M\"");
 }
 
+static void a_name_that_two_messages_have_is_refused(void **state)
+{
+    const char *file = "message Order { message Line {} } message Refund { message Line {} }";
+    assert_string_equal(
+        write_and_read(SCHEMA_PROTOBUF, file, "{}", "Line"),
+        "value: \"Line\" may be \"Order.Line\" or \"Refund.Line\"; give the message's full name");
+    (void)write_and_read(SCHEMA_PROTOBUF, file, "{}", "Refund.Line");
+    assert_payload("\4\2\0");
+}
+
 static void defaults_and_trials_are_bounded(void **state)
 {
     const char *endless = "{'type':'record','name':'R','fields':[{'name':'r','type':'R','default':{}}]}";
@@ -274,6 +284,7 @@ TEST_GROUP("encode")
                                        TEST(branches_that_look_alike_must_be_named),
                                        TEST(protobuf_reads_back_or_names_the_path),
                                        TEST(the_features_of_an_edition_decide_the_bytes),
+                                       TEST(a_name_that_two_messages_have_is_refused),
                                        TEST(defaults_and_trials_are_bounded),
                                        TEST(the_latest_version_expires_unless_it_is_in_use)};
     return cmocka_run_group_tests(tests, NULL, NULL);
