@@ -211,6 +211,8 @@ static void apply(struct supervisor *s)
         exec_apply(s);
     while (goes_on(s) && s->children[APPLY].pid != 0)
         (void)wait_for_event(s, NO_DEADLINE);
+    if (s->stop_requests > 0)
+        fail(s, EXIT_FAILED, "--apply was interrupted, and may have made only some of its changes");
 }
 
 static void print_addresses(struct supervisor *s)

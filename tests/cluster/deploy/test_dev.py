@@ -119,6 +119,17 @@ def test_a_mistake_ends_it_and_leaves_nothing(temporary, options, message):
     assert message in errors
 
 
+def test_an_interrupted_apply_is_a_failure():
+    os.mkfifo('endless.yaml')
+    with subprocess.Popen([*COMMAND, '--data', 'kept', '--apply', 'endless.yaml'], stderr=subprocess.PIPE, text=True) as process:
+        try:
+            with open('endless.yaml', 'w'):  # returns once kraft-admin has opened it
+                process.terminate()
+                assert '--apply was interrupted' in process.communicate(timeout=60)[1] and process.returncode == 1
+        finally:
+            process.kill()
+
+
 def test_a_port_in_use_is_named():
     with socket.create_server((kraft.HOST, 0)) as taken:
         status, errors = refusal('--console-port', str(taken.getsockname()[1]))
