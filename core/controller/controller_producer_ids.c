@@ -10,13 +10,16 @@
 #include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
-#include "core/record/crc32c.h"
 
 #define LANES (PRODUCER_SHARED_END / PRODUCER_RANGE_IDS)
 
+// By FNV-1a. Each site works out the other's pair, so this can never change.
 static int64_t first_lane(struct slice cluster)
 {
-    return 2 * (crc32c(cluster.data, cluster.len) % (LANES / 2));
+    uint32_t hash = 2166136261U;
+    for (size_t i = 0; i < cluster.len; i++)
+        hash = (hash ^ cluster.data[i]) * 16777619U;
+    return 2 * ((hash ^ (hash >> 16)) % (LANES / 2));
 }
 
 static bool yields_to(struct slice own, struct slice source)
