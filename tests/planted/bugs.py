@@ -56,6 +56,7 @@ JOURNAL_TESTS = 'tests/unit/storage/test_storage journal'
 MIRROR = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 8000 --fault none --seeds 10'
 MIRROR_IDS = 'tests/sim/runner/sim_run --quiet --jobs 1 --mirror --faults-ms 12000 --fault none --seeds 60'
 MIRROR_OWNERS = 'tests/unit/core/server/test_server mirror_owners'
+SWITCHES = 'tests/unit/core/controller/test_controller mirror_switches'
 TIER_REPLICAS = 'tests/unit/core/server/test_server tier_replicas'
 HOLES = 'tests/unit/storage/test_storage patch'
 
@@ -252,6 +253,10 @@ BUGS = [
     Bug('copied-offset-rewinds-a-reader', 'core/server/mirror/mirror_sync_owners.c', 'source->offset > local->offset;', 'true;', MIRROR_OWNERS),
     Bug('copied-config-replaces-a-newer-one', 'core/server/mirror/mirror_sync_owners.c', 'return source_changed && source_first;', 'return true;',
         MIRROR_OWNERS),
+    Bug('released-fence-is-lifted', 'core/metadata/mirror_switches.c', 's->phase <= SWITCH_FENCING', 's->phase <= SWITCH_RELEASED', SWITCHES),
+    Bug('switch-goes-on-after-its-deadline', 'core/controller/controller_mirror_switches.c', 'to < SWITCH_DONE &&', 'false &&', SWITCHES),
+    Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror_fork.c', 'if (!other.waited)', 'if (true)', SWITCHES),
+    Bug('tail-begins-where-the-log-is-cut', 'storage/log/log_keep.c', '|| s->base < k->copied_below', '', 'tests/unit/storage/test_storage aside'),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
         's->log_end', 'tests/unit/core/server/test_server follower_backlog'),

@@ -114,6 +114,43 @@ static void a_restart_keeps_the_segments_that_the_new_start_has_not_passed(void 
     store_fini(&s);
 }
 
+static void a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evicted(void **state)
+{
+    for (int run = 0; run < 2 * RECORDS; run++) {
+        struct store s;
+        struct partition_log *log = three_segments(&s, 1);
+        log_offset fork = run / 2;
+        bool anew = run % 2;
+        struct plog_keep keep = {
+            .reason = ASIDE_TAIL, .fork = fork, .offset = anew ? 0 : fork, .restart = anew};
+        assert_false(log_aside_has_tail(log));
+        assert_int_equal(cut(log, &keep), 0);
+        assert_int_equal(plog_end_offset(log), keep.offset);
+        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(fork, RECORDS));
+        assert_true(log_aside_has_tail(log));
+        struct aside_list list;
+        assert_int_equal(log_aside_list(s.dir, &list, NULL), 0);
+        assert_int_equal(list.items[0].reason, ASIDE_TAIL);
+        assert_int_equal(log_aside_evict(s.dir, &list, UINT64_MAX, ASIDE_STRAY), 0);
+        aside_list_fini(&list);
+        plog_drop(log);
+        store_fini(&s);
+    }
+}
+
+static void a_leader_without_room_for_the_tail_cuts_nothing(void **state)
+{
+    struct store s;
+    struct partition_log *log = three_segments(&s, 1);
+    vfs_faulty_set_capacity(s.disk, vfs_faulty_used(s.disk));
+    assert_int_equal(
+        cut(log, &(struct plog_keep){.reason = ASIDE_TAIL, .fork = 15, .offset = 15, .needs_room = true}),
+        ERR_NOSPACE);
+    assert_int_equal(store_verify(log), RECORDS);
+    plog_drop(log);
+    store_fini(&s);
+}
+
 // The machine stops at each call in turn.
 static void no_crash_loses_a_record(void **state)
 {
@@ -263,6 +300,8 @@ TEST_GROUP("aside")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_cut_at_any_offset_keeps_exactly_the_records_behind_it),
         cmocka_unit_test(a_restart_keeps_the_segments_that_the_new_start_has_not_passed),
+        cmocka_unit_test(a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evicted),
+        cmocka_unit_test(a_leader_without_room_for_the_tail_cuts_nothing),
         cmocka_unit_test(no_crash_loses_a_record),
         cmocka_unit_test(a_log_that_changes_during_the_copy_is_not_cut),
         cmocka_unit_test(a_full_disk_evicts_older_files_or_else_drops_the_copy),

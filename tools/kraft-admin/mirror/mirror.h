@@ -77,6 +77,7 @@ bool mirror_matches(struct slice pattern, struct slice name); // an empty or bad
 // Reads an option in seconds. False: a usage error was printed.
 bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64_t otherwise_ms,
                     int32_t *out);
+int mirror_check_upgraded(struct admin *a, const char *name); // the cluster can store switches
 // Begins a switch of the selection. The caller has filled in the action and what else that needs.
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id);

@@ -371,7 +371,8 @@ static int reverse(struct admin *a)
     if (r.mirror->topics_count == 0)
         return admin_refused(a, "mirror %s has no topics yet; see 'kraft-admin mirror status %s'", r.name,
                              r.name);
-    if ((status = mirror_select(a, r.mirror, &r.selection)) != ADMIN_OK)
+    if ((status = mirror_check_upgraded(a, r.name)) != ADMIN_OK ||
+        (status = mirror_select(a, r.mirror, &r.selection)) != ADMIN_OK)
         return status;
     r.mirror = mirror_narrow(a, r.mirror, &r.selection);
     r.cluster_id = metadata.cluster_id;

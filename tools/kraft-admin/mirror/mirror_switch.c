@@ -94,16 +94,25 @@ bool mirror_read_ms(struct admin *a, const char *option, int64_t least_ms, int64
     return true;
 }
 
+int mirror_check_upgraded(struct admin *a, const char *name)
+{
+    mirrors_report cluster;
+    int status = mirror_survey(a, name, &cluster);
+    return status != ADMIN_OK || cluster.stores_switches
+               ? status
+               : admin_refused(
+                     a, "nothing was changed: this needs Kraft 0.4 or later on every node. Until then, "
+                        "'mirror promote' works for a whole mirror, and 'mirror create --failback' at its "
+                        "source");
+}
+
 int mirror_begin(struct admin *a, const char *name, const struct mirror_selection *s,
                  struct kp_alter_mirror_request *q, int64_t *switch_id)
 {
     q->name = slice_str(name);
     q->topics = s->names;
     q->topics_count = s->count;
-    mirrors_report cluster;
-    int status = q->action >= MIRROR_PROMOTE_TOPICS ? mirror_survey(a, name, &cluster) : ADMIN_OK;
-    if (status == ADMIN_OK && q->action >= MIRROR_PROMOTE_TOPICS && !cluster.stores_switches)
-        return admin_refused(a, "nothing was changed: this needs Kraft 0.4 or later on every node");
+    int status = q->action >= MIRROR_PROMOTE_TOPICS ? mirror_check_upgraded(a, name) : ADMIN_OK;
     return status == ADMIN_OK ? mirror_send(a, q, switch_id) : status;
 }
 

@@ -16,6 +16,7 @@ groups = [
   'given_up',
   'losses',
   'min_isr',
+  'mirror_switches',
   'move_plan',
   'partition_invariant',
   'partitions',

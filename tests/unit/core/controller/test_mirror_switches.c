@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+// The stored switch of a mirror: its deadline, its point of no return, its forks, and switches of many
+// partitions.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/controller/controller_mirrors.h"
+#include "core/protocol/gen/alter_mirror_request.h"
+#include "core/protocol/gen/alter_mirror_response.h"
+#include "core/protocol/gen/commit_mirror_request.h"
+#include "core/protocol/gen/commit_mirror_response.h"
+#include "tests/unit/core/controller/cluster.h"
+#include "tests/unit/test_group.h"
+
+#define NAME SLICE_LIT("dr")
+#define PEER SLICE_LIT("peer")
+#define LIMIT_MS 1000
+#define NO_MIRROR (-1)
+
+static struct cluster *k;
+
+static int start(void **state)
+{
+    static struct cluster one;
+    cluster_init(k = &one);
+    cluster_brokers(k, 1, 1);
+    k->c.wall = 1000000;
+    return 0;
+}
+
+static int stop(void **state)
+{
+    cluster_fini(k);
+    return 0;
+}
+
+static int alter(enum mirror_action action, const char *topic)
+{
+    struct kp_alter_mirror_request_setting settings[] = {
+        {.name = SLICE_LIT(MIRROR_SOURCE), .value = SLICE_LIT("peer:1")},
+        {.name = SLICE_LIT(MIRROR_TOPICS), .value = SLICE_LIT(".*")}};
+    struct slice name = slice_str(topic);
+    const struct kp_alter_mirror_request in = {.name = NAME,
+                                               .action = (int8_t)action,
+                                               .settings = settings,
+                                               .settings_count =
+                                                   action == MIRROR_CREATE || action == MIRROR_GIVE ? 2 : 0,
+                                               .topics = &name,
+                                               .topics_count = topic != NULL,
+                                               .limit_ms = LIMIT_MS,
+                                               .quiet_ms = 1,
+                                               .switch_id = 77,
+                                               .source_cluster_id = PEER};
+    struct kp_alter_mirror_response out;
+    controller_alter_mirror(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    return out.error_code;
+}
+
+static int commit(struct kp_commit_mirror_request in)
+{
+    struct mirror m;
+    if (in.reports_count == 0) {
+        assert_true(mirror_find(k->img, NAME, &m));
+        in.name = NAME;
+        in.version = m.version;
+        in.source_cluster_id = PEER;
+    }
+    struct kp_commit_mirror_response out = {0};
+    controller_commit_mirror(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    return out.results_count > 0 ? out.results[0].error_code : out.error_code;
+}
+
+static int go_to(enum switch_phase phase)
+{
+    return commit((struct kp_commit_mirror_request){.switch_phase = (int8_t)phase});
+}
+
+static int commit_topic(const char *name, int32_t partitions, bool adopt)
+{
+    struct kp_commit_mirror_request_topic topic = {
+        .name = slice_str(name), .source_topic_id = uuid_number(9), .partitions = partitions, .adopt = adopt};
+    return commit((struct kp_commit_mirror_request){.topics = &topic, .topics_count = 1});
+}
+
+static void report_fork(const char *name, partition_id index, log_offset offset)
+{
+    struct kp_commit_mirror_request_report r = {.topic_id =
+                                                    topic_id(image_topic_named(k->img, slice_str(name))),
+                                                .partition_index = index,
+                                                .leader_epoch = cluster_part(k, name, index)->epoch,
+                                                .fork_offset = offset};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+}
+
+// Returns how many batches the controller has written by itself.
+static int pass(int64_t ms)
+{
+    int steps = 0;
+    for (k->c.wall += ms; controller_mirrors_are_due(k->img, k->c.wall); steps++) {
+        controller_step_mirrors(cluster_op(k), &k->records);
+        assert_in_range(k->records.count, 1, CONTROLLER_RECORDS_MAX);
+        cluster_commit(k);
+    }
+    return steps;
+}
+
+static int state_now(void)
+{
+    struct mirror m;
+    return mirror_find(k->img, NAME, &m) ? (int)m.state : NO_MIRROR;
+}
+
+static struct mirrored_partition part(const char *name, partition_id index)
+{
+    struct uuid id = topic_id(image_topic_named(k->img, slice_str(name)));
+    struct mirrored_topic origin;
+    return mirrored_topic_of(k->img, id, &origin) ? mirrored_partition_of(k->img, id, &origin, index)
+                                                  : (struct mirrored_partition){.mode = MIRROR_MODE_NONE};
+}
+
+static void fence(const char *name)
+{
+    assert_int_equal(alter(MIRROR_GIVE, NULL), KE_NONE);
+    assert_int_equal(commit_topic(name, 1, true), KE_NONE);
+    assert_int_equal(part(name, 0).mode, MIRROR_MODE_WAITING);
+}
+
+static void promoted_copy(const char *name, log_offset fork)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic(name, 1, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    report_fork(name, 0, fork);
+}
+
+static void a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes(void **state)
+{
+    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
+    for (int direction = 1; direction >= -1; direction -= 2) {
+        fence("t");
+        assert_int_equal(pass(direction * (LIMIT_MS - 1)), 0);
+        k->c.wall += direction;
+        assert_int_equal(go_to(SWITCH_RELEASED), KE_INVALID_UPDATE_VERSION);
+        assert_int_equal(pass(0), 1);
+        assert_int_equal(part("t", 0).mode, MIRROR_MODE_NONE);
+        assert_false(mirror_in_use(k->img));
+    }
+}
+
+static void after_the_release_only_the_standby_or_force_ends_the_switch(void **state)
+{
+    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
+    fence("t");
+    assert_int_equal(go_to(SWITCH_RELEASED), KE_NONE);
+    assert_int_equal(pass(100 * LIMIT_MS), 0);
+    assert_int_equal(alter(MIRROR_RESUME, NULL), KE_POLICY_VIOLATION);
+    assert_int_equal(part("t", 0).mode, MIRROR_MODE_WAITING);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    report_fork("t", 0, 12);
+    assert_true(part("t", 0).waited && part("t", 0).fork_offset == 12);
+}
+
+static void an_undone_switch_gives_a_promoted_source_its_fork_back(void **state)
+{
+    promoted_copy("t", 5);
+    fence("t");
+    assert_int_equal(part("t", 0).earlier.shared, 5);
+    assert_int_equal(go_to(SWITCH_UNDONE), KE_NONE);
+    assert_int_equal(state_now(), MIRROR_PROMOTED);
+    assert_int_equal(part("t", 0).fork_offset, 5);
+}
+
+static void a_source_adopts_only_the_topics_of_its_switch(void **state)
+{
+    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
+    assert_int_equal(cluster_create(k, "u", 1, 1), KE_NONE);
+    assert_int_equal(alter(MIRROR_GIVE, "t"), KE_NONE);
+    assert_int_equal(commit_topic("u", 1, true), KE_TOPIC_ALREADY_EXISTS);
+    assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, true), KE_TOPIC_ALREADY_EXISTS);
+}
+
+static void a_standby_is_promoted_only_in_order_and_in_time(void **state)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, false), KE_NONE);
+    for (int late = 1; late >= 0; late--) {
+        assert_int_equal(alter(MIRROR_TAKE, NULL), KE_NONE);
+        assert_int_equal(go_to(SWITCH_DRAINING), KE_NONE);
+        assert_int_equal(go_to(SWITCH_APPLYING), KE_INVALID_UPDATE_VERSION);
+        assert_int_equal(go_to(SWITCH_READY), KE_NONE);
+        k->c.wall += late * LIMIT_MS;
+        assert_int_equal(go_to(SWITCH_APPLYING), late ? KE_INVALID_UPDATE_VERSION : KE_NONE);
+        (void)pass(0);
+        assert_int_equal(state_now(), late ? MIRROR_MIRRORING : MIRROR_PROMOTED);
+    }
+}
+
+static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
+{
+    enum { PARTITIONS = 4000 };
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", PARTITIONS, false), KE_NONE);
+    assert_int_equal(commit_topic("u", 1, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_DRILL, "t"), KE_NONE);
+    assert_int_equal(pass(0), 1);
+    assert_true(part("t", PARTITIONS - 1).drill && part("u", 0).mode == MIRROR_MODE_COPY);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_POLICY_VIOLATION);
+    assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_POLICY_VIOLATION); // the forks are not known
+    for (partition_id i = 0; i < PARTITIONS; i++)
+        report_fork("t", i, i);
+    assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_NONE);
+    assert_int_equal(part("t", PARTITIONS - 1).mode, MIRROR_MODE_PROMOTED);
+    assert_int_equal(pass(0), 1);
+    for (partition_id i = 0; i < PARTITIONS; i++) {
+        struct mirrored_partition p = part("t", i);
+        assert_true(p.mode == MIRROR_MODE_COPY && p.discards && p.cut_offset == i);
+        assert_int_equal(p.cut_epoch, cluster_part(k, "t", i)->epoch);
+    }
+    assert_int_equal(state_now(), MIRROR_MIRRORING);
+}
+
+static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
+{
+    const struct mirror_fork first = {10, -1, false}, second = {20, 10, false};
+    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, first), 10);
+    assert_int_equal(mirror_fork_meet(first, second), 20);
+    assert_int_equal(mirror_fork_meet(second, first), 20);
+    assert_int_equal(mirror_fork_meet(second, (struct mirror_fork){10, -1, true}), 20);
+    assert_int_equal(mirror_fork_meet(first, (struct mirror_fork){-1, -1, true}), 10);
+    assert_int_equal(mirror_fork_meet((struct mirror_fork){20, -1, true}, (struct mirror_fork){10, -1, true}),
+                     10);
+    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, (struct mirror_fork){-1, -1, true}), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
+
+TEST_GROUP("mirror_switches")
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes),
+        TEST(after_the_release_only_the_standby_or_force_ends_the_switch),
+        TEST(an_undone_switch_gives_a_promoted_source_its_fork_back),
+        TEST(a_source_adopts_only_the_topics_of_its_switch),
+        TEST(a_standby_is_promoted_only_in_order_and_in_time),
+        TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
+        cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
