@@ -109,6 +109,7 @@ void mirror_sum_add(struct mirror_sum *sum, const mirror_partition_report *p)
 
 static void add_topic(struct mirror_sum *sum, const mirror_topic_report *t)
 {
+    sum->unmeasured += slice_equal_str(t->promotion, "drill"); // the source goes on meanwhile
     for (int32_t i = 0; i < t->partitions_count; i++)
         mirror_sum_add(sum, &t->partitions[i]);
 }

@@ -132,7 +132,7 @@ void sync__read_copied(struct sync_task *t)
                                         .take = take_theirs,
                                         .fail = fail_theirs};
     struct sync_round *r = &t->round;
-    if (!r->thorough || t->state == MIRROR_PROMOTED)
+    if (!r->thorough || t->state == MIRROR_PROMOTED || sync__exists_for_switch(r))
         return;
     if (r->unmatched.count > 0)
         sync__omit(t, "topics that do not match: %s", sync_names_text(&r->unmatched, &r->arena));

@@ -6,7 +6,7 @@
 #ifndef KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
 #define KRAFT_SERVER_MIRROR_SYNC_OWNERS_H
 
-#include "core/base/strbuf.h"
+#include "core/metadata/seen_configs.h"
 #include "core/protocol/copied_offset.h"
 
 // ---- offsets
@@ -24,27 +24,8 @@ bool sync_offset_gives_way(const struct sync_offset *local, const struct sync_of
 
 // ---- configs
 
-enum seen_kind {
-    SEEN_NONE,      // it has no value that would be copied
-    SEEN_INHERITED, // from the brokers
-    SEEN_OWN,
-    SEEN_OVERRIDE, // a setting of the mirror decides
-};
-struct seen_value {
-    enum seen_kind kind;
-    struct slice text; // null for SEEN_NONE
-};
-struct seen_config {
-    struct seen_value source, local;
-};
-
 // Whether the local value is replaced. If both have changed, it stays unless `source_first` is set.
 bool sync_config_gives_way(struct seen_config now, struct seen_config before, bool source_first);
-
-// The configs of one topic or group are stored as one text. `swapped`: the other cluster has written it.
-void sync_seen_add(struct strbuf *text, struct slice name, struct seen_config seen);
-bool sync_seen_next(struct slice *text, bool swapped, struct slice *name, struct seen_config *out);
-struct seen_config sync_seen_find(struct slice text, bool swapped, struct slice name); // both none if absent
 
 // Takes a number and the space behind it off a stored text; -1 if there is none.
 int64_t sync_take_number(struct slice *text);

@@ -17,6 +17,11 @@ static bool is_giving(const struct sync_round *r)
     return r->sw.kind == SWITCH_GIVE && mirror_switch_is_open(&r->sw);
 }
 
+bool sync__exists_for_switch(const struct sync_round *r)
+{
+    return is_giving(r) && r->sw.before != MIRROR_MIRRORING;
+}
+
 static enum switch_phase phase_of(const mirror_report *m)
 {
     enum switch_phase phase = 0;
@@ -110,6 +115,7 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
             r->peer.version = m->version;
             r->peer.in_switch = has_other_half(t, m);
             r->peer.phase = phase_of(m);
+            r->peer.forced = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_FORCE));
             r->peer.busy = r->peer.phase == SWITCH_APPLYING;
         }
         for (int32_t i = 0; i < m->topics_count; i++)
@@ -184,8 +190,8 @@ bool sync__plan_for_switch(struct sync_task *t, const struct sync_topic *topic, 
     }
     if (topic->local.promoted || !topic->source.matches)
         return true;
-    if (is_giving(r) && r->sw.before != MIRROR_MIRRORING)
-        return true; // undoing the switch must leave no copies
+    if (sync__exists_for_switch(r))
+        return true;
     if (topic->source.from_here)
         return !r->mirror.failback || topic->source.drill; // the source's mirror looks after it
     return topic->source.copies_us;                        // the original was deleted here

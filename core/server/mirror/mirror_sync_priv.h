@@ -34,6 +34,7 @@ struct sync_peer {
     bool in_switch;          // that one has the other half of this one's switch,
     enum switch_phase phase; // in this phase
     bool busy;               // or it is writing the records of another switch
+    bool forced;             // its last switch is a forced promotion
     bool may_lift_fence;     // some switch there has made topics read-only, but not for this one
 };
 
@@ -158,6 +159,8 @@ struct kp_describe_mirrors_response_partition;
 
 // mirror_sync_peer.c. False: the rules of a mirror without a switch decide about the topic.
 bool sync__plan_for_switch(struct sync_task *t, const struct sync_topic *topic, enum sync_action *action);
+// The mirror runs only for a switch that may be undone, so it must copy nothing yet.
+bool sync__exists_for_switch(const struct sync_round *r);
 
 // mirror_sync_steps.c
 bool sync__is_promoting(const struct sync_task *t, const struct sync_topic *topic); // it is being drained

@@ -158,7 +158,9 @@ static void step_promotion(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     bool takes = r->sw.kind == SWITCH_TAKE;
-    if (takes && r->peer.in_switch && r->peer.phase == SWITCH_UNDONE) {
+    bool given_up =
+        r->peer.in_switch ? r->peer.phase == SWITCH_UNDONE : r->peer.forced && r->sw.phase != SWITCH_CHECKING;
+    if (takes && given_up) {
         go_to(t, SWITCH_UNDONE);
         return;
     }

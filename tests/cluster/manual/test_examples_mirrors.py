@@ -54,7 +54,7 @@ def test_switching_sites(cluster, both):
         producer = txn_wire.Producer(east.nodes, 'job')
         assert producer.send('orders', 'open') == 0
         wait_equal(east, west, 'orders')
-        page.run('--deadline', status=1)
+        page.until('--deadline', status=1)
         assert producer.end() == 0
         page.run('--topics payments', 'mirror promote')
 

@@ -142,6 +142,7 @@ def test_a_switch_that_lost_its_command_after_the_fence_leaves_one_site_writable
             west.admin('mirror', 'resume', name)
         if ending == 'force':
             assert east.promote(name, '--force')['partitions'][0]['fork_offset'] == 4
+            until('the end at the standby', lambda: phase(west, name) == 'undone')
         assert producer.end() == 0
     writer, reader = (west, east) if ending == 'finish' else (east, west)
     until('writes', lambda: writer.wait_partition(name, name, state='promoted') if ending == 'finish' else phase(east, name) in (None, 'done'))
@@ -374,3 +375,23 @@ def test_a_promotion_by_mistake_can_be_discarded_and_keeps_its_records(east, wes
     west.admin('mirror', 'discard', 'oops', '--force')
     wait_equal(east, west, 'oops')
     assert [b'stray' in path.read_bytes() for path in cutoff_files(west, 'oops')] == [True]
+
+
+def test_the_plan_names_the_starts_and_configs_that_the_source_takes_over(east, west):
+    east.create_topic('plan', [[1]])
+    east.write('plan', b'a', b'b', b'c')
+    west.mirror('plan', east)
+    wait_equal(east, west, 'plan')
+    until('a whole round', lambda: west.status('plan')['offsets_age_ms'] is not None)
+    west.promote('plan')
+    east.admin('topics', 'alter', 'plan', '-c', 'segment.ms=7200000')
+    west.admin('topics', 'alter', 'plan', '-c', 'retention.ms=3600000')
+    with wire.Client(west[1].port) as client:
+        assert client.delete_records('plan', 2) == (2, wire.NONE)
+    assert json.loads(west.admin('mirror', 'reverse', 'plan', '--keep', '--dry-run', '-o', 'json').stdout)['plan']['starts'] == []
+    plan = json.loads(west.admin('mirror', 'reverse', 'plan', '-o', 'json').stdout)['plan']
+    assert plan['starts'] == [{'topic': 'plan', 'partition': 0, 'now': 0, 'then': 2, 'records': 2}]
+    assert plan['configs'] == [{'topic': 'plan', 'config': 'retention.ms', 'now': '604800000', 'then': '3600000'}]
+    wait_equal(west, east, 'plan')
+    until('the config', lambda: json.loads(east.admin('topics', 'describe', 'plan', '-o', 'json').stdout)[0]['configs'] ==
+          {'retention.ms': '3600000', 'segment.ms': '7200000'})

@@ -4,7 +4,11 @@
 //
 // Records are counted by their offsets, and their bytes are estimated from the size of the replica.
 #include "core/config/resolve.h"
+#include "core/metadata/copied.h"
 #include "core/metadata/mirror_configs.h"
+#include "core/metadata/seen_configs.h"
+#include "core/protocol/gen/describe_copied_request.h"
+#include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "tools/kraft-admin/mirror/mirror.h"
@@ -26,6 +30,7 @@ struct planner {
     json_t *plan;
     struct inventory sizes; // of the source
     bool measured;
+    struct kp_describe_copied_response seen; // what this cluster's mirror has last seen of the source
 };
 
 // One topic, as the source has it.
@@ -99,6 +104,24 @@ static struct slice next_value(const struct planner *p, const topic_config *ther
     return here->value;
 }
 
+// The source takes over only what has changed here since. Without a row, it takes whatever differs.
+static bool is_as_last_seen(const struct planner *p, struct slice topic, const topic_config *here)
+{
+    for (int32_t i = 0; i < p->seen.rows_count; i++) {
+        struct slice text = p->seen.rows[i].value;
+        const uint8_t *space = text.len > 0 ? memchr(text.data, ' ', text.len) : NULL; // behind the era
+        if (p->seen.rows[i].kind != COPIED_TOPIC || p->seen.rows[i].part.len > 0 || !space ||
+            !slice_equal(p->seen.rows[i].name, topic))
+            continue;
+        text = slice_of(space + 1, text.len - (size_t)(space + 1 - text.data));
+        bool counts =
+            here->config_source == CONFIG_SOURCE_TOPIC || mirror_config_is_always_copied(here->name);
+        return slice_equal(sync_seen_find(text, false, here->name).local.text,
+                           counts ? here->value : SLICE_NULL);
+    }
+    return false;
+}
+
 static int plan_configs(struct planner *p, const struct original *o)
 {
     topic_configs own;
@@ -107,7 +130,7 @@ static int plan_configs(struct planner *p, const struct original *o)
         const topic_config *here = &own.configs[i], *there = find_config(&o->configs, here->name);
         struct slice next =
             there && !slice_equal(there->value, here->value) ? next_value(p, there, here) : SLICE_NULL;
-        if (!slice_is_null(next))
+        if (!slice_is_null(next) && !is_as_last_seen(p, o->copy->name, here))
             (void)add_row(p, "configs", o->copy->name,
                           json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
                                     admin_text(there->value), "then", admin_text(next)));
@@ -236,7 +259,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     return plan_configs(p, &o);
 }
 
-// The source's topic follows already, or has gone on from a promotion by waiting for its cut.
+// Whether the source's topic has been cut already.
 static bool follows(const struct planner *p, const mirror_topic_report *copy)
 {
     const mirror_topic_report *back = mirror_find_topic(p->theirs, copy->name);
@@ -250,6 +273,9 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     struct planner p = {.here = here, .source = source, .ours = ours, .theirs = theirs, .keeps = keeps};
     *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "starts", "configs",
                                "notes", "obstacles");
+    const struct kp_describe_copied_request q = {.cluster_id = ours->source_cluster_id};
+    if (admin_call(here, KP_API_DESCRIBE_COPIED, &q, &p.seen) != 0)
+        p.seen.rows_count = 0;
     struct kp_metadata_response all;
     int status = admin_metadata(source, NULL, &all);
     for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
