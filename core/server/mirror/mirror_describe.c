@@ -67,6 +67,11 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
     if (p && partition_mirror_status(p, mirror__now(s), &status)) {
         if (c && c->source)
             bounds__correct(c, &status);
+        // The phase is that of the epoch before, until the next review.
+        if (c && state->mode == MIRROR_MODE_COPY && c->epoch != partition_snapshot(p).epoch) {
+            status.phase = MIRROR_PHASE_CHECKING;
+            status.reason[0] = '\0';
+        }
         add_progress(&status, arena, out);
         if (c && c->source && !c->stop && (c->state == COPY_HELD || !status.reason[0]))
             name_full_follower(p, arena, out);

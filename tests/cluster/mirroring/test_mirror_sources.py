@@ -14,6 +14,7 @@ import replicated
 import sites
 import wire
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ResourceType
+from releases import FOURTH_RELEASE, release_tools
 from sites import until, wait_equal
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(900)]
@@ -23,6 +24,13 @@ TIERED = {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'loca
 def wait_uploaded(site, topic, offset):
     with wire.Client(site[1].port) as client:
         until('local retention', lambda: remote_wire.list_offset(client, topic, remote_wire.LOCAL_START).offset > offset)
+
+
+def idempotent_producer_id(site, topic):
+    producer = confluent_kafka.Producer({'bootstrap.servers': site.bootstrap, 'enable.idempotence': True})
+    producer.produce(topic, b'own', partition=0)
+    assert producer.flush(moving.PATIENCE) == 0
+    return int.from_bytes(site.batches(topic)[-1][43:51], 'big')
 
 
 def test_a_tiered_topic_over_tls_with_a_login_skips_a_deleted_range_and_is_promoted(east, west, cluster, tmp_path):
@@ -78,10 +86,7 @@ def test_a_move_from_three_nodes_of_kafka_keeps_replicas_groups_and_producers_ap
         configs = AdminClient({'bootstrap.servers': west.bootstrap})
         (described,) = configs.describe_configs([ConfigResource(ResourceType.TOPIC, 'moved')]).values()
         assert described.result(moving.PATIENCE)['min.insync.replicas'].value == '2'
-        producer = confluent_kafka.Producer({'bootstrap.servers': west.bootstrap, 'enable.idempotence': True})
-        producer.produce('moved', b'own', partition=0)
-        assert producer.flush(moving.PATIENCE) == 0
-        assert 1 << 46 <= int.from_bytes(west.batches('moved')[-1][43:51], 'big') < 1 << 53
+        assert 1 << 46 <= idempotent_producer_id(west, 'moved') < 1 << 53
 
 
 def test_a_follower_with_a_small_disk_leaves_room_and_catches_up_when_the_source_shrinks(east, cluster, tmp_path):
@@ -112,3 +117,30 @@ def test_a_follower_with_a_small_disk_leaves_room_and_catches_up_when_the_source
         for node in cluster.nodes:
             node.kill()
         disk.remove()
+
+
+def test_a_standby_of_0_3_is_upgraded_and_takes_over_from_a_source_that_is_not(cluster):
+    old_server = str(release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server')
+
+    def old_site(owner):
+        node = owner.add(1, extra=dict(sites.SINGLE))
+        node.format(owner.cluster_id, '--standalone')
+        new_server, node.program = node.program, old_server
+        return sites.Site([node.start()]), new_server
+    with kraft.Cluster() as other:
+        (east, _), (west, new_server) = old_site(other), old_site(cluster)
+        east.create_topic('old', [[1]], {'retention.ms': 99999999999})
+        east.write('old', b'a', b'b', b'c')
+        monitoring.commit(east.nodes, 'old', 'old', 2)
+        west.mirror('old', east)
+        until('the offset', lambda: west.committed('old', 'old') == 2)
+        west[1].stop()
+        monitoring.commit(east.nodes, 'old', 'old', 1)
+        east.admin('topics', 'alter', 'old', '-c', 'retention.ms=88888888888')
+        west[1].program = new_server
+        west[1].start()
+        until('the lower offset', lambda: west.committed('old', 'old') == 1)
+        assert '88888888888' in west.admin('configs', 'describe', '--topic', 'old').stdout
+        until('a round without problems', lambda: west.admin('mirror', 'status', 'old', check=False).returncode == 0)
+        west.promote('old')
+        assert idempotent_producer_id(west, 'old') >= 1 << 46
