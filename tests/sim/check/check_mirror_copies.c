@@ -138,8 +138,8 @@ static void compare(const struct mirror_pair *p)
     struct leader_log copy, source;
     open_log(&copy, p->sim, p->copy);
     open_log(&source, p->sim->peer, p->source);
-    compare_batches(p, &copy, &source,
-                    p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset);
+    log_offset end = p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset;
+    compare_batches(p, &copy, &source, mirror_pair_is_uncut(p) ? p->state.cut_offset : end);
     if (follows && copy.compacted)
         compare_keys(p, &copy, &source);
     if (follows && !p->sim->plan->keeps && copy.replica->state.log_start < source.replica->state.log_start)
@@ -215,7 +215,7 @@ static bool stop_is_true(const struct mirror_pair *p)
         return true;
     if (says(p, "has deleted records")) // `count` is where readers of the copy have come to
         return p->sim->plan->keeps && p->source->trimmed > (log_offset)p->copy->count;
-    if (says(p, "uploaded"))
+    if (mirror_pair_is_uncut(p))
         return p->sim->plan->tiered && p->origin.adopted > 0;
     return says(p, "purged") && sim_topic_is_compacted(p->sim, p->copy->topic);
 }

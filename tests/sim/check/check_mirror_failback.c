@@ -21,6 +21,7 @@ struct tail {
     struct ledger_slot *slots; // from there on; the flags of one that was found are cleared
     size_t count;
     bool of_drill; // so it need not be kept
+    bool uploaded; // so the partition has stopped instead, and keeps it in its log
 };
 
 struct failbacks {
@@ -69,7 +70,7 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
     size_t count = p->count > (size_t)from ? p->count - (size_t)from : 0;
     struct tail *t = malloc(sizeof *t);
     MUST(t != NULL);
-    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count, of_drill};
+    *t = (struct tail){f->tails, p, epoch, from, calloc(count + 1, sizeof *t->slots), count, of_drill, false};
     MUST(t->slots != NULL);
     f->tails = t;
     for (; count > 0; count--) {
@@ -91,9 +92,12 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     struct failbacks *f = state;
     if (!(what & CHANGED_IMAGE))
         return;
-    for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);)
+    for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);) {
         if (p.state.cut_epoch >= 0)
             cut(f, p.copy, p.state.cut_epoch, p.state.cut_offset, p.state.discards);
+        for (struct tail *t = f->tails; t && mirror_pair_is_uncut(&p); t = t->next)
+            t->uploaded |= t->partition == p.copy && t->epoch == p.state.cut_epoch;
+    }
 }
 
 static void note(void *state, const struct sim_note *n)
@@ -156,7 +160,7 @@ static void at_end(void *state)
 {
     struct failbacks *f = state;
     for (struct tail *t = f->tails; t && !f->disks_lost; t = t->next)
-        if (!t->of_drill && t->partition->machine_ms == 0 &&
+        if (!t->of_drill && !t->uploaded && t->partition->machine_ms == 0 &&
             image_topic(sim_committed(f->sim), t->partition->topic_id))
             check_tail(f, t);
 }

@@ -58,6 +58,12 @@ bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
            (back.origin.promoted && back.origin.promotion != PROMOTION_DRILL);
 }
 
+bool mirror_pair_is_uncut(const struct mirror_pair *p)
+{
+    return p->state.stop.len > 0 &&
+           memmem(p->state.stop.data, p->state.stop.len, "uploaded", strlen("uploaded"));
+}
+
 const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p)
 {
     const struct image_partition *ip = image_partition(sim_committed(s), p->topic_id, p->partition);

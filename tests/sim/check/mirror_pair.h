@@ -28,6 +28,8 @@ bool mirror_pair_named(struct sim *s, const char *topic, partition_id index, str
 bool mirror_pair_has_lost(const struct mirror_pair *p);
 // Whether it is promoted for good, and its source is no copy of it.
 bool mirror_pair_is_writable_twice(const struct mirror_pair *p);
+// Whether it has stopped because records beyond its cut were uploaded.
+bool mirror_pair_is_uncut(const struct mirror_pair *p);
 // The replica of the committed leader; NULL unless it runs and knows that it leads.
 const struct partition *sim_leader_of(const struct sim *s, const struct ledger_partition *p);
 
