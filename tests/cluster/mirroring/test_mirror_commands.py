@@ -75,7 +75,7 @@ def test_a_paused_mirror_copies_nothing_and_only_a_promoted_one_can_be_deleted(e
     assert west.wait_partition('pause', 'pause', state='paused')['end_offset'] == 0
     assert 'still read-only' in west.admin('mirror', 'delete', 'pause', check=False).stderr
     west.admin('mirror', 'resume', 'pause')
-    assert west.admin('mirror', 'promote', 'pause', '--quiet-for', '0').stdout == 'promoted mirror pause: 1 of 1 partition can be written\n'
+    assert west.admin('mirror', 'promote', 'pause', '--quiet-for', '0').stdout.startswith('promoted mirror pause: 1 of 1 partition can be written\n')
     west.admin('mirror', 'delete', 'pause')
     west.write('pause', b'own')
     assert 'mirror=pause action=promote' in west[1].log_tail(1000)

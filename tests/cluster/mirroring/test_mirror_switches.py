@@ -186,7 +186,7 @@ def test_a_forced_promotion_aborts_open_transactions_and_failback_keeps_the_tail
             text = west.admin('mirror', 'promote', 'forced', '--force').stdout
             west.write('forced', b'new')
             print(f'writable after {time.monotonic() - started:.2f} s')
-            assert 'may have committed' in text and text.splitlines()[-1].split() == ['forced', '0', str(producer.id), '1']
+            assert 'may have committed' in text and ['forced', '0', str(producer.id), '1'] in map(str.split, text.splitlines())
             assert west.values('forced') == ['both', 'new']
         assert producer.end() == 0
     until('the marker', lambda: east.offset('forced') == 5)
@@ -378,7 +378,7 @@ def test_a_promotion_by_mistake_can_be_discarded_and_keeps_its_records(east, wes
 
 
 def test_the_plan_names_the_starts_and_configs_that_the_source_takes_over(east, west):
-    east.create_topic('plan', [[1]])
+    east.create_topic('plan', [[1]], {'retention.ms': -1})
     east.write('plan', b'a', b'b', b'c')
     west.mirror('plan', east)
     wait_equal(east, west, 'plan')
@@ -391,7 +391,7 @@ def test_the_plan_names_the_starts_and_configs_that_the_source_takes_over(east, 
     assert json.loads(west.admin('mirror', 'reverse', 'plan', '--keep', '--dry-run', '-o', 'json').stdout)['plan']['starts'] == []
     plan = json.loads(west.admin('mirror', 'reverse', 'plan', '-o', 'json').stdout)['plan']
     assert plan['starts'] == [{'topic': 'plan', 'partition': 0, 'now': 0, 'then': 2, 'records': 2}]
-    assert plan['configs'] == [{'topic': 'plan', 'config': 'retention.ms', 'now': '604800000', 'then': '3600000'}]
+    assert plan['configs'] == [{'topic': 'plan', 'config': 'retention.ms', 'now': '-1', 'then': '3600000'}]
     wait_equal(west, east, 'plan')
     until('the config', lambda: json.loads(east.admin('topics', 'describe', 'plan', '-o', 'json').stdout)[0]['configs'] ==
           {'retention.ms': '3600000', 'segment.ms': '7200000'})

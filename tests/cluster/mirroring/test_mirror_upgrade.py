@@ -34,7 +34,8 @@ def test_the_mirrors_of_0_3_go_on(cluster, monkeypatch):
             producers = {name: txn_wire.Producer(east.nodes, name) for name in ('halfway', 'undone')}
             for name, producer in producers.items():
                 assert producer.send(name, 'open') == 0
-                until('draining', lambda name=name: west.admin('mirror', 'reverse', name, '--wait', '1', check=False) and west.status(name)['state'] == 'draining')
+                until('draining', lambda name=name: west.admin('mirror', 'reverse', name, '--wait', '1', check=False)
+                      and west.status(name)['state'] == 'draining')
             east.admin('mirror', 'promote', 'undone', '--force')
         east.write('promoted', b'tail')
         assert 'Kraft 0.4 or later on every node' in west.admin('mirror', 'drill', 'running', check=False).stderr

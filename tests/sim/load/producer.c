@@ -13,6 +13,7 @@
 // clients: when its site becomes writable, one takes over the id, the epochs and the sequences of the other.
 #include <stdio.h>
 #include <stdlib.h>
+#include "core/metadata/producer_range.h"
 #include "core/protocol/gen/errors.h"
 #include "core/protocol/gen/init_producer_id_request.h"
 #include "core/protocol/gen/init_producer_id_response.h"
@@ -631,13 +632,15 @@ static bool runs_over_switches(const struct client *c)
            c->state;
 }
 
-// One of the other site that has an id from there, and nothing under way.
+// One of the other site that has an id from there, and nothing under way. What the standby gave out before
+// it had a mirror was for no topic of the source, where that id may be another producer's.
 static struct producer *find_twin(const struct client *c)
 {
     const struct sim_load *other = c->load->sim->peer->load;
     for (unsigned i = 0; i < other->count; i++) {
         struct producer *p = runs_over_switches(other->clients[i]) ? producer_of(other->clients[i]) : NULL;
-        if (p && p->id >= 0 && !p->foreign && p->under_way == 0 && !is_used_up(p))
+        if (p && p->id >= 0 && !p->foreign && p->under_way == 0 && !is_used_up(p) &&
+            (other->sim->site == 0 || p->id >= PRODUCER_SHARED_END))
             return p;
     }
     return NULL;
