@@ -69,6 +69,8 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
     const struct decoded *d = f->decoder ? decoder_show(f->decoder, part) : NULL;
     if (!d || d->format == FORMAT_TEXT || d->format == FORMAT_NULL) {
         print_member(name, "", data_json(part == DECODER_KEY ? r->key : r->value), out);
+        if (d && d->format == FORMAT_TEXT && f->decoder->formats[part] == FORMAT_EDITABLE)
+            print_member(name, "_format", json_string(data_format_name(d->format)), out);
         return;
     }
     const char *quote = d->format == FORMAT_HEX ? "\"" : "";
@@ -81,6 +83,8 @@ static void print_json_part(const struct record_format *f, enum decoder_part par
         print_member(name, "_schema_id", json_string(id), out);
     if (d->format == FORMAT_PROTOBUF && d->type_name.len > 0)
         print_member(name, "_message", data_json(d->type_name), out);
+    if (d->format == FORMAT_AVRO && d->hides_branch)
+        print_member(name, "_branches", json_string("hidden"), out);
     if (d->note)
         print_member(name, "_note", data_json(slice_str(d->note)), out);
 }

@@ -81,6 +81,7 @@ static void check(enum schema_type type, const struct example *examples, size_t 
 #define assert_payload(bytes) assert_true(slice_equal(t.payload, SLICE_LIT(bytes)))
 #define LOGICAL(type, name) "{'type':'" type "','logicalType':'" name "'}"
 #define DECIMAL "{'type':'bytes','logicalType':'decimal','precision':5,'scale':2}"
+#define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEF"
 #define SMALL_DECIMAL "{'type':'fixed','name':'D','size':1,'logicalType':'decimal','scale':4}"
 #define UUID "{'type':'fixed','name':'U','size':16,'logicalType':'uuid'}"
 #define EVENT(name) "{'type':'record','name':'" name "','fields':[{'name':'id','type':'int'}]}"
@@ -129,6 +130,9 @@ static void avro_refusals_name_the_path(void **state)
         {"'long'", "1.5", "value: expected an integer, not a fraction"},
         {"'float'", "1e39", "value: the number is too large for a float"},
         {DECIMAL, "'AQ=='", "value: expected a number, not the text 'AQ=='"},
+        {DECIMAL, "''", "value: expected a number, not the text ''"},
+        {DECIMAL, "'" LETTERS LETTERS LETTERS "'",
+         "value: expected a number, not the text '" LETTERS LETTERS "'..."},
         {DECIMAL, "0.001", "value: the number may have only 2 decimals"},
         {DECIMAL, "1000", "value: the number may have only 5 digits, 2 of them decimals"},
         {SMALL_DECIMAL, "0.0128", "value: the number is too large"},
@@ -145,7 +149,16 @@ static void avro_refusals_name_the_path(void **state)
     check(SCHEMA_AVRO, examples, COUNT_OF(examples));
 }
 
-static void records_that_look_alike_must_be_named(void **state)
+static void a_default_takes_the_first_branch_that_fits(void **state)
+{
+    (void)write_and_read(
+        SCHEMA_AVRO,
+        "{'type':'record','name':'R','fields':[{'name':'x','type':['float','long'],'default':2}]}", "{}",
+        NULL);
+    assert_payload("\0\0\0\0\x40");
+}
+
+static void branches_that_look_alike_must_be_named(void **state)
 {
     const char *events = "[" EVENT("Created") "," EVENT("Deleted") ",'string','bytes']";
     assert_non_null(strstr(write_and_read(SCHEMA_AVRO, events, "{'id':1}", NULL),
@@ -154,6 +167,10 @@ static void records_that_look_alike_must_be_named(void **state)
     assert_payload("\2\2");
     (void)write_and_read(SCHEMA_AVRO, events, "{'bytes':'eA=='}", NULL);
     assert_payload("\6\2x");
+    assert_string_equal(write_and_read(SCHEMA_AVRO, events, "'test'", NULL),
+                        "value: it fits both \"string\" and \"bytes\"; choose one as in {\"bytes\": ...}");
+    (void)write_and_read(SCHEMA_AVRO, events, "'x'", NULL);
+    assert_payload("\4\2x");
 }
 
 #define SHOP                                                                                                 \
@@ -191,6 +208,16 @@ static void the_features_of_an_edition_decide_the_bytes(void **state)
     assert_payload("\4\2\0\x0b\x0c\x12\2\1\2\x18\1\x18\2");
     assert_string_equal(write_and_read(SCHEMA_PROTOBUF, file, "{}", "O"),
                         "value: the schema has no message \"O\", but \"First\", \"M\"");
+}
+
+static void a_name_that_two_messages_have_is_refused(void **state)
+{
+    const char *file = "message Order { message Line {} } message Refund { message Line {} }";
+    assert_string_equal(
+        write_and_read(SCHEMA_PROTOBUF, file, "{}", "Line"),
+        "value: \"Line\" may be \"Order.Line\" or \"Refund.Line\"; give the message's full name");
+    (void)write_and_read(SCHEMA_PROTOBUF, file, "{}", "Refund.Line");
+    assert_payload("\4\2\0");
 }
 
 static void defaults_and_trials_are_bounded(void **state)
@@ -253,9 +280,11 @@ TEST_GROUP("encode")
 {
     const struct CMUnitTest tests[] = {TEST(avro_reads_back),
                                        TEST(avro_refusals_name_the_path),
-                                       TEST(records_that_look_alike_must_be_named),
+                                       TEST(a_default_takes_the_first_branch_that_fits),
+                                       TEST(branches_that_look_alike_must_be_named),
                                        TEST(protobuf_reads_back_or_names_the_path),
                                        TEST(the_features_of_an_edition_decide_the_bytes),
+                                       TEST(a_name_that_two_messages_have_is_refused),
                                        TEST(defaults_and_trials_are_bounded),
                                        TEST(the_latest_version_expires_unless_it_is_in_use)};
     return cmocka_run_group_tests(tests, NULL, NULL);
