@@ -38,15 +38,16 @@ stamp=$(git log -1 --format=%ct)
 git -c tar.umask=022 archive --prefix="$name/" -o "$files/$name-source.tar.gz" HEAD
 tar -xpzf "$files/$name-source.tar.gz" --no-same-owner -C "$work"
 
+# The build stage runs on this machine's platform, whichever the image is for.
+sed '/ AS build$/s|^FROM|FROM --platform=linux/amd64|' "$tree/deploy/Dockerfile" >"$work/Dockerfile"
+
 build() { DOCKER_BUILDKIT=1 docker build "$@" >&2; }
 
 make_architecture() { # make_architecture ARCH [BUILD-OPTION...]
     local arch=$1 image=kraft:$version-$1
     say "building for $arch"
-    # Only the last stage is for that platform. The build stage runs on this one.
-    sed "s|^FROM scratch|FROM --platform=linux/$arch scratch|" "$tree/deploy/Dockerfile" >"$work/Dockerfile"
     build "${@:2}" -f "$work/Dockerfile" --target build -t "kraft-build:$arch" "$tree"
-    build "${@:2}" -f "$work/Dockerfile" -t "$image" "$tree"
+    build "${@:2}" -f "$work/Dockerfile" --platform "linux/$arch" -t "$image" "$tree"
     [ "$(docker image inspect --format '{{.Architecture}}' "$image")" = "$arch" ] || die "the engine has not marked $image as $arch"
     docker save "$image" | gzip >"$files/$name-image-$arch.tar.gz"
     tar -C "$tree" -c README.md SECURITY.md docs deploy |
