@@ -19,7 +19,7 @@ static void write_both(struct record_list *records, const struct mirror *m, cons
 
 static enum mirror_state state_after(const struct mirror_switch *s)
 {
-    if (s->kind == SWITCH_DISCARD && s->before == MIRROR_PROMOTED)
+    if (s->kind == SWITCH_DISCARD) // the leaders of a paused mirror would not make the cut
         return MIRROR_MIRRORING;
     return mirror_switch_promotes_all(s) ? MIRROR_PROMOTED : (enum mirror_state)s->before;
 }

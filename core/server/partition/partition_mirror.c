@@ -252,6 +252,16 @@ bool partition_mirror_will_cut_locked(struct partition *p)
                                      plog_is_loaded(p->log) && is_cut_due(p));
 }
 
+bool partition_mirror_holds_readers_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_mirror *m = p->mirror;
+    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
+        m->progress.phase != MIRROR_PHASE_CHECKING)
+        return false;
+    return plog_is_loaded(p->log) ? is_cut_due(p) : !m->role.cut_done;
+}
+
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
 // anew. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,

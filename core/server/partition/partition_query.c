@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include "core/base/arena.h"
 #include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/request/error_map.h"
 #include "storage/compaction/compaction.h"
@@ -121,6 +122,8 @@ int16_t partition_end_of_epoch(struct partition *p, leader_epoch current_epoch, 
 {
     mutex_lock(&p->lock);
     int16_t error = partition_check_locked(p, current_epoch, leader_only);
+    if (error == KE_NONE && p->mirror != NULL && partition_mirror_holds_readers_locked(p))
+        error = KE_NOT_LEADER_OR_FOLLOWER;
     if (error == KE_NONE)
         error = partition_know_end_locked(p); // "unknown" would say that records are lost
     if (error != KE_NONE || !partition_end_of_epoch_locked(p, epoch, found, end))

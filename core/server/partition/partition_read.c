@@ -8,6 +8,7 @@
 #include "core/server/request/error_map.h"
 #include "core/server/partition/partition.h"
 #include "core/server/partition/partition_isr.h"
+#include "core/server/partition/partition_mirror.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/remote_read.h"
 #include "storage/repair/log_patch.h"
@@ -267,6 +268,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         error = known                      ? KE_NONE
                 : args->current_epoch >= 0 ? KE_UNKNOWN_LEADER_EPOCH
                                            : KE_NOT_LEADER_OR_FOLLOWER;
+    }
+    if (error == KE_NONE && !reader_is_replica(args->reader) && p->mirror != NULL &&
+        partition_mirror_holds_readers_locked(p)) {
+        error = KE_NOT_LEADER_OR_FOLLOWER;
     }
     bool repairs = reader_is_repair(args->reader);
     if (error == KE_NONE && partition_is_apart_locked(p) && !(repairs && p->adoption.may_repair)) {

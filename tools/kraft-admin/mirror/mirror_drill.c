@@ -118,7 +118,7 @@ static json_t *losses_json(const mirror_report *m)
 
 static bool is_copy(const mirror_partition_report *p)
 {
-    return slice_equal_str(p->state, "copying") || slice_equal_str(p->state, "paused");
+    return slice_equal_str(p->state, "copying");
 }
 
 static const char *until_copying(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
@@ -128,8 +128,7 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
     return mirror_first_failing(a, part, is_copy);
 }
 
-static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
-                     int64_t limit_ms)
+static int carry_out(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
 {
     const char *name = args_value(&a->args, "mirror");
     bool takes_all_drills =
@@ -139,8 +138,7 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
                               &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD}, &id);
     if (status != ADMIN_OK)
         return status;
-    if ((mirror_is(m, MIRROR_PAUSED) ||
-         mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id}) == ADMIN_OK) &&
+    if (mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id}) == ADMIN_OK &&
         mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK)
         return ADMIN_OK;
     return admin_refused(
@@ -171,7 +169,7 @@ static int discard(struct admin *a)
     if (!dry_run && !admin_confirm(a, "%d topic%s lose what was written here since the promotion.",
                                    chosen.count, chosen.count == 1 ? " is to" : "s are to"))
         return admin_refused(a, "nothing was changed");
-    if (!dry_run && (status = carry_out(a, m, &chosen, limit_ms)) != ADMIN_OK)
+    if (!dry_run && (status = carry_out(a, &chosen, limit_ms)) != ADMIN_OK)
         return status;
     return admin_print(a,
                        json_pack("{s:o, s:s, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
