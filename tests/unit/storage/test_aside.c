@@ -123,6 +123,8 @@ static void a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evict
         bool anew = run % 2;
         struct plog_keep keep = {
             .reason = ASIDE_TAIL, .fork = fork, .offset = anew ? 0 : fork, .restart = anew};
+        if (fork % 2) // so that a segment which is kept by mistake would be found
+            assert_int_equal(plog_flush_all(log, NULL), 0);
         assert_false(log_aside_has_tail(log));
         assert_int_equal(cut(log, &keep), 0);
         assert_int_equal(plog_end_offset(log), keep.offset);
