@@ -15,7 +15,7 @@ describe() {
     install -D -m 644 "/usr/share/doc/$1/copyright" "$root/usr/share/doc/$1/copyright"
 }
 describe libsnappy-dev # linked statically
-shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent /usr/bin/jq)
+shell=(/bin/bash /bin/busybox /bin/nc /usr/bin/getent /usr/bin/jq /usr/bin/openssl)
 libraries=$(needed_libraries "${shell[@]}" "$root"/usr/bin/kraft-*)
 # shellcheck disable=SC2086
 packages=$(packages_of "${shell[@]}" $libraries)

@@ -3,6 +3,7 @@
 # What the pods and the Helm chart's hooks run around a node. It comes from a ConfigMap, so it also works with the previous release's image.
 #
 #   start-controller   starts a controller, which founds the quorum, joins it or replaces its lost self
+#   read-zone DIR FILE writes the label ZONE_LABEL of the host HOST_NAME to FILE; DIR has the API server's ca.crt and a token. Needs 0.4.0.
 #   wait-to-stop       returns when this node can stop without an outage
 #   before-change      fails if the cluster is unhealthy (with REQUIRE_HEALTHY), and drains the brokers beyond BROKER_COUNT (with DRAIN, or else fails)
 #   after-change       unregisters the brokers beyond BROKER_COUNT, and applies APPLY_FILE
@@ -74,6 +75,33 @@ start_controller() {
     KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE=true exec $run --config="$properties" --format-option=--no-initial-controllers
 }
 
+# get_host DIR: the API server's whole answer. The token is sent only once the certificate is verified.
+get_host() {
+    local address=$KUBERNETES_SERVICE_HOST
+    [[ $address != *:* ]] || address=[$address]
+    printf 'GET /api/v1/nodes/%s HTTP/1.0\r\nHost: kubernetes.default.svc\r\nAuthorization: Bearer %s\r\n\r\n' "$HOST_NAME" "$(<"$1/token")" |
+        timeout 20 openssl s_client -quiet -connect "$address:$KUBERNETES_SERVICE_PORT" -CAfile "$1/ca.crt" -no-CApath -no-CAstore \
+            -verify_hostname kubernetes.default.svc -verify_return_error -verify_quiet
+}
+
+# A broker without its rack would take replicas that belong in another zone. So this fails, and the kubelet tries again.
+read_zone() {
+    local answer body zone
+    command -v openssl >/dev/null || die "this image cannot read its host's zone: use release 0.4.0 or later, or set zones.enabled=false"
+    answer=$(get_host "$1") || true
+    body=${answer#*$'\r\n\r\n'}
+    case $answer in
+    HTTP/1.?" 200 "*) ;;
+    HTTP/1.?" 403 "*) die "the pod's service account may not get nodes: grant that, or set zones.createClusterRole=true" ;;
+    '') die "cannot read host $HOST_NAME: no answer from a verified API server at $KUBERNETES_SERVICE_HOST, port $KUBERNETES_SERVICE_PORT" ;;
+    *) die "cannot read host $HOST_NAME: ${answer%%$'\r'*}" ;;
+    esac
+    zone=$(jq -r --arg name "$ZONE_LABEL" '.metadata.labels[$name] // ""' <<<"$body")
+    [ -n "$zone" ] || die "host $HOST_NAME has no zone: run 'kubectl label node $HOST_NAME $ZONE_LABEL=ZONE', or correct zones.label"
+    echo "$zone" >"$2"
+    say "host $HOST_NAME is in zone $zone"
+}
+
 # It does not wait for a node that serves nobody, or while the cluster is being deleted.
 wait_to_stop() {
     local ordinal=${HOSTNAME%%.*} unready=0 answer own=$BROKERS
@@ -125,6 +153,6 @@ after_change() {
 }
 
 case ${1:-} in
-start-controller | wait-to-stop | before-change | after-change) "${1//-/_}" ;;
-*) die "usage: lifecycle.sh start-controller|wait-to-stop|before-change|after-change" ;;
+start-controller | read-zone | wait-to-stop | before-change | after-change) "${1//-/_}" "${@:2}" ;;
+*) die "usage: lifecycle.sh start-controller|read-zone|wait-to-stop|before-change|after-change" ;;
 esac

@@ -3,6 +3,7 @@
 image:
   repository: kraft # the image in your registry
   tag: latest # in quotes if it looks like a number
+  digest: "" # such as sha256:4f2a...; it takes the place of the tag
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
@@ -28,6 +29,7 @@ controllers:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 2Gi}
   onePerHost: false # true requires what is otherwise only preferred
+  priorityClassName: ""
   nodeSelector: {}
   tolerations: []
   topologySpreadConstraints: []
@@ -45,6 +47,7 @@ brokers:
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 2Gi} # the memory budget is sized from this; it also bounds the page cache
   onePerHost: false
+  priorityClassName: ""
   nodeSelector: {}
   tolerations: []
   topologySpreadConstraints: []
@@ -53,6 +56,19 @@ brokers:
   env: []
   volumes: []
   volumeMounts: []
+
+# Each broker takes its host's zone as its rack, and serves the consumers of that zone. See docs/zones.md.
+zones:
+  enabled: false # needs serviceAccount.create or serviceAccount.name
+  label: topology.kubernetes.io/zone # of the hosts
+  spread: preferred # or required: a pod stays pending rather than crowd a zone
+  createClusterRole: true # false if the service account may already get nodes
+
+# Only the cluster's own pods reach the controllers. The lists take peers of a NetworkPolicy; an empty one means this namespace.
+networkPolicy:
+  enabled: false
+  clients: [] # who reaches port 9092, such as [{namespaceSelector: {matchLabels: {team: shop}}}]
+  monitoring: [] # who reaches the metrics and the console on port 9404
 
 # Answer a write only once it is on the disk of every in-sync replica, so that it survives a power cut of all of them.
 syncWrites: false

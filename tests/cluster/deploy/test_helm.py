@@ -1,8 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Helm chart: its defaults equal the plain manifests, and a Kubernetes API server accepts both."""
+import http.server
 import json
+import os
 import re
+import shutil
+import ssl
 import subprocess
+import threading
 
 import pytest
 
@@ -12,6 +17,10 @@ import kraft
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 PLAIN = f'{kraft.TOP}/deploy/kubernetes'
+ZONE = 'topology.kubernetes.io/zone'
+ZONED = {'zones': {'enabled': True}, 'serviceAccount': {'create': True}}
+DIGEST = 'sha256:' + 'ab' * 32
+SHOP = {'namespaceSelector': {'matchLabels': {'team': 'shop'}}}
 VARIANTS = {
     'default': {},
     'secured': chart.SECURED,
@@ -24,6 +33,8 @@ VARIANTS = {
                'brokers': {'podLabels': {'team': 'shop'}, 'volumes': [{'name': 'ca', 'configMap': {'name': 'ca'}}],
                            'volumeMounts': [{'name': 'ca', 'mountPath': '/ca'}]},
                'apply': {'topics': [{'name': 'orders', 'configs': {'retention.ms': 604800000}}], 'secretName': 'passwords', 'prune': ['acls']}},
+    'zoned': ZONED | {'zones': {'enabled': True, 'spread': 'required'}, 'networkPolicy': {'enabled': True, 'clients': [SHOP]}, 'image': {'digest': DIGEST},
+                      'brokers': {'priorityClassName': 'high'}, 'controllers': {'priorityClassName': 'higher'}},
 }
 
 
@@ -76,6 +87,13 @@ def test_lint(name, tmp_path):
     ({'config': {'http.listener': ':8080'}}, 'port 9404'),
     ({'config': {'listener.name.http.ssl.client.auth': 'required'}}, 'no certificate'),
     ({'config': {'kraft.http.metrics': 'token'}, 'monitoring': {'podMonitor': True}}, 'consoleSecretName'),
+    ({'zones': {'enabled': True}}, 'serviceAccount.create=true'),
+    ({'zones': {'spread': 'required'}}, 'needs zones.enabled'),
+    (ZONED | {'config': {'broker.rack': 'one'}}, 'remove broker.rack'),
+    (ZONED | {'brokers': {'env': [{'name': 'KAFKA_BROKER_RACK', 'value': 'one'}]}}, 'remove broker.rack'),
+    ({'image': {'digest': 'abcd'}}, 'digest'),
+    ({'networkPolicy': {'clients': [SHOP]}}, 'need networkPolicy.enabled'),
+    ({'networkPolicy': {'enabled': True, 'clients': [{'podSelector': {'app': 'shop'}}]}}, 'podSelector'),
 ])
 def test_bad_values_are_refused(values, message):
     assert message in chart.template(values, check=False)
@@ -132,6 +150,92 @@ def test_a_rollback_does_not_apply_the_older_file():
     applies = {event: any(variable['name'] == 'APPLY_FILE' for variable in pod_of(found, name)['spec']['containers'][0]['env'])
                for (kind, name), job in found.items() if kind == 'Job' for event in job['metadata']['annotations']['helm.sh/hook'].split(',')}
     assert applies == {'pre-upgrade': False, 'pre-rollback': False, 'post-install': True, 'post-upgrade': True, 'post-rollback': False}
+
+
+def test_brokers_read_their_zone_and_both_roles_spread():
+    found = chart.objects(chart.template(ZONED))
+    broker, controller = (pod_of(found, name)['spec'] for name in ('kraft-broker', 'kraft-controller'))
+    for role, pod in ('broker', broker), ('controller', controller):
+        spread, = pod['topologySpreadConstraints']
+        assert (spread['topologyKey'], spread['whenUnsatisfiable'], spread['labelSelector']['matchLabels']['role']) == (ZONE, 'ScheduleAnyway', role)
+    (reader,), (server,) = broker['initContainers'], broker['containers']
+    assert {'name': 'ZONE_LABEL', 'value': ZONE} in reader['env'] and 'initContainers' not in controller
+    assert [any(mount['name'] == 'kraft-api' for mount in one['volumeMounts']) for one in (reader, server)] == [True, False]
+    assert not broker['automountServiceAccountToken']
+    assert any(variable.get('value', '').endswith('.RackAwareReplicaSelector') for variable in server['env'])
+    assert found['ClusterRole', 'kraft.shop.zones']['rules'] == [{'apiGroups': [''], 'resources': ['nodes'], 'verbs': ['get']}]
+    assert found['ClusterRoleBinding', 'kraft.shop.zones']['subjects'] == [{'kind': 'ServiceAccount', 'name': 'kraft', 'namespace': 'shop'}]
+
+
+def test_own_constraints_selectors_and_rights_take_the_place_of_the_charts():
+    own = {'topologyKey': 'example.com/room', 'maxSkew': 2, 'whenUnsatisfiable': 'ScheduleAnyway'}
+    text = chart.template({'zones': {'enabled': True, 'label': 'example.com/room', 'spread': 'required', 'createClusterRole': False},
+                           'serviceAccount': {'name': 'granted'}, 'brokers': {'topologySpreadConstraints': [own]},
+                           'config': {'replica.selector.class': 'none'}})
+    found = chart.objects(text)
+    assert pod_of(found, 'kraft-broker')['spec']['topologySpreadConstraints'] == [own]
+    assert pod_of(found, 'kraft-controller')['spec']['topologySpreadConstraints'][0]['whenUnsatisfiable'] == 'DoNotSchedule'
+    assert 'RackAware' not in text and 'kind: ClusterRole' not in text
+
+
+def test_values_that_an_upgrade_reuses_may_lack_the_newer_keys():
+    absent = {'zones': None, 'networkPolicy': None, 'image': {'digest': None}, 'brokers': {'priorityClassName': None}}
+    assert chart.template(absent) == chart.template({})
+    assert chart.template(ZONED | {'zones': {'enabled': True, 'label': None, 'spread': None, 'createClusterRole': None}}) == chart.template(ZONED)
+
+
+def test_the_digest_and_the_priority_class_reach_every_pod():
+    found = chart.objects(chart.template(VARIANTS['zoned']))
+    pods = {name: pod_of(found, name)['spec'] for kind, name in found if kind in ('Job', 'StatefulSet')}
+    assert {one['image'] for pod in pods.values() for one in pod['containers'] + pod.get('initContainers', [])} == {f'kraft@{DIGEST}'}
+    assert pods.pop('kraft-controller')['priorityClassName'] == 'higher' and {pod['priorityClassName'] for pod in pods.values()} == {'high'}
+
+
+def test_the_network_policy_admits_nodes_and_hooks_and_others_only_to_their_ports():
+    found = chart.objects(chart.template(chart.SECURED | {'networkPolicy': {'enabled': True, 'clients': [SHOP]}}))
+    policy = found['NetworkPolicy', 'kraft']['spec']
+    inside, *others = policy['ingress']
+    apps = {pod_of(found, name)['metadata']['labels']['app'] for kind, name in found if kind in ('Job', 'StatefulSet')}
+    assert {peer['podSelector']['matchLabels']['app'] for peer in inside['from']} == apps and 'ports' not in inside
+    assert {rule['ports'][0]['port']: rule.get('from') for rule in others} == {9092: [SHOP], 9404: [{'podSelector': {}}], 9094: None}
+    assert policy['policyTypes'] == ['Ingress'] and policy['podSelector'] == {'matchLabels': {'app': 'kraft'}}
+
+
+@pytest.mark.parametrize('name, status, labels, message', [
+    ('kubernetes.default.svc', 200, {ZONE: 'eu-1a'}, 'is in zone eu-1a'),
+    ('kubernetes.default.svc', 200, {'other': 'eu-1a'}, f'kubectl label node host-1 {ZONE}=ZONE'),
+    ('kubernetes.default.svc', 403, {}, 'may not get nodes'),
+    ('kubernetes.default.svc', 500, {ZONE: 'eu-1a'}, '500'),
+    ('other.example.com', 200, {ZONE: 'eu-1a'}, 'no answer from a verified API server'),
+])
+def test_a_broker_starts_only_with_the_zone_that_a_verified_server_names(name, status, labels, message, tmp_path):
+    if not shutil.which('jq'):
+        pytest.skip('needs jq')
+    requests = []
+
+    class Hosts(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            requests.append((self.path, self.headers['Authorization']))
+            self.send_response(status)
+            self.end_headers()
+            self.wfile.write(json.dumps({'metadata': {'labels': labels}}).encode())
+
+    authority = certificates.Authority(tmp_path)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(authority.issue('api', names=f'DNS:{name}').pem)
+    access, zone = tmp_path / 'access', tmp_path / 'zone'
+    access.mkdir()
+    (access / 'token').write_text('of-the-pod')
+    certificates.install(access / 'ca.crt', authority.cert)
+    with http.server.HTTPServer((kraft.HOST, 0), Hosts) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        done = subprocess.run(['bash', f'{PLAIN}/lifecycle.sh', 'read-zone', access, zone], capture_output=True, text=True, env={
+            'PATH': os.environ['PATH'], 'KRAFT_HEALTH_PROPERTIES': 'unused', 'HOST_NAME': 'host-1', 'ZONE_LABEL': ZONE,
+            'KUBERNETES_SERVICE_HOST': kraft.HOST, 'KUBERNETES_SERVICE_PORT': str(server.server_port)})
+    assert message in done.stderr
+    assert (done.returncode, zone.exists() and zone.read_text()) == ((0, 'eu-1a\n') if 'is in zone' in message else (1, False))
+    assert requests == ([] if 'verified' in message else [('/api/v1/nodes/host-1', 'Bearer of-the-pod')])
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ imagePullSecrets: {{- range . }}
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
-{{- range $key, $value := pick .values "nodeSelector" "tolerations" }}
+{{- range $key, $value := pick .values "nodeSelector" "tolerations" "priorityClassName" }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
 {{- end }}
@@ -28,7 +28,7 @@ securityContext:
 
 {{- define "kraft.container" }}
 {{- with .root.Values.image }}
-image: {{ print .repository ":" .tag | quote }}
+image: {{ empty .digest | ternary (print .repository ":" .tag) (print .repository "@" .digest) | quote }}
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 securityContext:

@@ -7,6 +7,7 @@
 {{- $name := print $app "-" $role }}
 {{- $broker := eq $role "broker" }}
 {{- $external := and $broker $.Values.external.type }}
+{{- $zoned := and $broker (include "kraft.zoneLabel" $) }}
 {{- $selector := dict "app" $app "role" $role | toJson }}
 {{- $pod := dict "root" $ "role" $role "values" $values "account" (include "kraft.serviceAccount" $) }}
 {{- $https := eq (include "kraft.setting" (list $ $values "kraft.http.tls")) "true" | ternary ", scheme: HTTPS" "" }}
@@ -60,11 +61,14 @@ spec:
       labels: {{ merge (fromJson $selector) ($values.podLabels | default dict) | toJson }}
       annotations:
         kraft/config: {{ include "kraft.properties" $ | sha256sum | quote }} # a change restarts the pods
+        {{- if and $zoned (not (hasKey ($values.podAnnotations | default dict) "kubectl.kubernetes.io/default-container")) }}
+        kubectl.kubernetes.io/default-container: kraft
+        {{- end }}
         {{- with $values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "kraft.pod" $pod | trim | nindent 6 }}
       terminationGracePeriodSeconds: {{ add (dig "waitSeconds" 86400 $update) 120 }}
-      {{- with $values.topologySpreadConstraints }}
+      {{- with include "kraft.spread" $pod | fromJsonArray }}
       topologySpreadConstraints: {{ toJson . }}
       {{- end }}
       affinity:
@@ -75,11 +79,16 @@ spec:
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ $apart }}}]
           {{- end }}
+      {{- if $zoned }}
+      initContainers: {{- include "kraft.zoneReader" $pod | trim | nindent 8 }}
+      {{- end }}
       containers:
         - name: kraft
           {{- include "kraft.container" $pod | trim | nindent 10 }}
           {{- if not $broker }}
           args: [bash, /etc/kraft/lifecycle.sh, start-controller]
+          {{- else if $zoned }}{{/* not in lifecycle.sh, which a rollback replaces under running pods */}}
+          args: [bash, -ec, 'read -r zone </etc/kraft-zone/zone; KAFKA_BROKER_RACK=$zone exec /etc/kafka/docker/run']
           {{- end }}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
@@ -93,6 +102,9 @@ spec:
             - {name: KAFKA_CFG_ADVERTISED_LISTENERS, value: {{ quote $advertised }}}
             {{- with and (not $broker) (dig "initialMode" "" ($.Values.autopilot | default dict)) }}
             - {name: KRAFT_AUTOPILOT_INITIAL_MODE, value: {{ . }}}
+            {{- end }}
+            {{- if and $zoned (not (include "kraft.setting" (list $ $values "replica.selector.class"))) }}
+            - {name: KAFKA_REPLICA_SELECTOR_CLASS, value: org.apache.kafka.common.replica.RackAwareReplicaSelector}
             {{- end }}
             {{- include "kraft.env" $pod | trim | nindent 12 }}
           ports:
@@ -118,10 +130,14 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: lifecycle, mountPath: /etc/kraft}
+            {{- if $zoned }}
+            - {name: kraft-zone, mountPath: /etc/kraft-zone, readOnly: true}
+            {{- end }}
             {{- include "kraft.volumeMounts" $pod | trim | nindent 12 }}
       volumes:
         - {name: lifecycle, configMap: {name: {{ $app }}-lifecycle}}
         - {name: config, configMap: {name: {{ $app }}}}
+        {{- if $zoned }}{{ include "kraft.zoneVolumes" $pod | trim | nindent 8 }}{{ end }}
         {{- include "kraft.volumes" $pod | trim | nindent 8 }}
   volumeClaimTemplates:
     - metadata:

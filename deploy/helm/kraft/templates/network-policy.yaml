@@ -1,0 +1,29 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+{{/* Who may connect to the nodes. What they connect to, such as a store or a mirror's source, is not limited. */}}
+{{- $app := include "kraft.name" . }}
+{{- $policy := .Values.networkPolicy | default dict }}
+{{- $namespace := list (dict "podSelector" dict) }}{{/* an empty `from` would admit everybody */}}
+{{- if $policy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $app }}
+  labels: {{- include "kraft.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {app: {{ $app }}}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector: {matchLabels: {app: {{ $app }}}}
+        - podSelector: {matchLabels: {app: {{ $app }}-hook}}
+    - ports: [{port: 9092}]
+      from: {{ $policy.clients | default $namespace | toJson }}
+    - ports: [{port: 9404}]
+      from: {{ $policy.monitoring | default $namespace | toJson }}
+    {{- if .Values.external.type }}
+    - ports: [{port: 9094}] # a Service hides the client's address, so external.sourceRanges limits this port
+    {{- end }}
+{{- else if or $policy.clients $policy.monitoring }}
+{{- fail "networkPolicy.clients and networkPolicy.monitoring need networkPolicy.enabled=true" }}
+{{- end }}
