@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Helm chart under a real kubelet, while a default producer writes. The two tests can run at the same time.
+"""The Helm chart under a real kubelet, while a default producer writes. The tests can run at the same time.
 
 The image is made from the built programs. KRAFT_IMAGE_ARCHIVE names another one instead: the output of `docker save kraft:latest`.
 """
@@ -16,28 +16,36 @@ import certificates
 import chart
 import kraft
 import kubelet
-from releases import THIRD_RELEASE, release_tools
+from releases import FOURTH_RELEASE, THIRD_RELEASE, release_tools
 
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3
 PATIENCE = 600
+RELEASES = {'0.2.0': (THIRD_RELEASE, 'KRAFT_0_2_TOOLS'), '0.3.0': (FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')}
+ZONE = 'topology.kubernetes.io/zone'
 
 
 @pytest.fixture(scope='module')
-def previous(tmp_path_factory):
-    """The previous release's tree."""
+def earlier(request):
+    """The commit of the release that a test starts from, and the variable that may name its programs."""
+    return RELEASES[getattr(request, 'param', '0.2.0')]
+
+
+@pytest.fixture(scope='module')
+def previous(earlier, tmp_path_factory):
+    """That release's tree."""
     kubelet.search_path()
     tree = tmp_path_factory.mktemp('previous')
-    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', THIRD_RELEASE, 'deploy', 'LICENSE'], capture_output=True)
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier[0], 'deploy', 'LICENSE'], capture_output=True)
     if archive.returncode:
-        pytest.skip(f'commit {THIRD_RELEASE} is not in this checkout')
+        pytest.skip(f'commit {earlier[0]} is not in this checkout')
     subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
     return tree
 
 
 @pytest.fixture(scope='module')
-def images(previous, tmp_path_factory):
-    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS'))
+def images(earlier, previous, tmp_path_factory):
+    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(*earlier))
     return [old, os.environ.get('KRAFT_IMAGE_ARCHIVE') or kubelet.make_image(tmp_path_factory.mktemp('new'), 'kraft:latest', kraft.TOP, f'{kraft.BUILD}/tools')]
 
 
@@ -110,6 +118,12 @@ class Release:
         assert [row['broker'] for row in self.json('brokers', 'list')] == [100, 101, 102]
         assert {name: pod['uid'] for name, pod in self.pods().items()} == {name: pod['uid'] for name, pod in before.items()}
 
+    def racks(self):
+        return [row['rack'] for row in self.json('brokers', 'list')]
+
+    def label_host(self, zone):
+        self.node.run('kubectl', 'label', '--overwrite', 'node/node', f'{ZONE}={zone}' if zone else f'{ZONE}-')
+
     def lose_volumes(self, *pods):
         step(f'losing the volumes of {pods}')
         self.node.run('kubectl', 'delete', 'pvc', '--wait=false', *(f'data-{pod}' for pod in pods))
@@ -141,6 +155,47 @@ def test_the_previous_chart_upgrades_and_changes_without_a_stall(start, previous
         release.grow_and_shrink(lambda: release.node.run('helm', 'rollback', 'kraft', '--timeout', f'{PATIENCE}s'))
         release.lose_volumes('kraft-controller-1', 'kraft-broker-1')
         assert not release.is_dynamic()
+
+
+@pytest.mark.parametrize('earlier', ['0.3.0'], indirect=True)
+def test_an_installation_upgrades_in_place_and_brokers_get_their_hosts_zone(start, previous):
+    """The one host changes its label between the starts of pods, and so stands for three."""
+    release = start(dns_seconds=2)
+    release.change('--set', 'image.tag=previous', source=previous / 'deploy/helm/kraft', update={'dnsCacheSeconds': 4})
+    release.admin('topics', 'create', 'events', '--partitions', 12)
+    claims = [claim['metadata']['uid'] for claim in release.node.get('pvc')['items']]
+    upgrade = '--reuse-values', '--set', 'image.tag=latest,zones.enabled=true,serviceAccount.create=true,networkPolicy.enabled=true'
+    with release.writing():
+        assert 'its host has no zone' in release.helm(*upgrade).stderr
+
+        step('upgrading one broker')
+        release.label_host('a')
+        done = release.helm(*upgrade, update={'strategy': 'OnDelete'})
+        assert done.returncode == 0, done.stderr
+        release.node.run('kubectl', 'delete', 'pod', 'kraft-broker-2')
+        kraft.wait_for('one rack', lambda: release.racks() == [None, None, 'a'], PATIENCE, 2)
+        release.admin('health', '--wait', PATIENCE)
+        release.admin('topics', 'create', 'meanwhile', '--partitions', 3)
+
+        step('upgrading the others')
+        release.change('--reuse-values', update={'strategy': 'RollingUpdate'})
+        assert release.racks() == ['a', 'a', 'a'] and '0.3.0' not in release.admin('brokers', 'list')
+
+        step('starting a broker on a host without a zone')
+        release.label_host(None)
+        release.node.run('kubectl', 'delete', 'pod', 'kraft-broker-1')
+        kraft.wait_for('the refusal', lambda: 'has no zone' in release.node.attempt('kubectl', 'logs', 'kraft-broker-1', '-c', 'zone').stdout, PATIENCE, 1)
+        step('moving it to another zone')
+        release.label_host('b')
+        release.settle()
+        assert release.racks() == ['a', 'b', 'a']
+    assert [claim['metadata']['uid'] for claim in release.node.get('pvc')['items']] == claims
+
+    step('reading in that zone')
+    release.admin('topics', 'create', 'near', '--replica-assignment', '100:101:102')
+    release.admin('produce', 'near', input='one\n')
+    assert release.node.run(sys.executable, kubelet.FILES / 'reader.py', 'near', 'b').split() == ['101']
+    print(release.admin('brokers', 'list'))
 
 
 def secure(release, directory):

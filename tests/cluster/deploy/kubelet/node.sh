@@ -94,13 +94,13 @@ kubectl config use-context test
 launch containerd --config containerd.toml
 launch etcd --data-dir /run/etcd --unsafe-no-fsync
 launch kube-apiserver --advertise-address $gateway --cert-dir certificates --etcd-servers http://127.0.0.1:2379 --token-auth-file tokens.csv \
-    --kubelet-preferred-address-types InternalIP --service-cluster-ip-range $services \
+    --authorization-mode RBAC --kubelet-preferred-address-types InternalIP --service-cluster-ip-range $services \
     --service-account-issuer test --service-account-{key,signing-key}-file=accounts.key
 await ctr version
 for archive; do ctr --namespace k8s.io images import "$archive"; done
 await kubectl get --raw /readyz
 launch kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --service-account-private-key-file accounts.key \
-    --flex-volume-plugin-dir /var/lib/volume-plugins --node-monitor-grace-period 10m
+    --root-ca-file certificates/apiserver.crt --flex-volume-plugin-dir /var/lib/volume-plugins --node-monitor-grace-period 10m
 launch kube-scheduler --kubeconfig kubeconfig --leader-elect=false --secure-port 0
 launch kubelet --kubeconfig kubeconfig --config kubelet.yaml --node-ip $gateway
 launch kube-proxy --kubeconfig kubeconfig --cluster-cidr ${gateway%.1}.0/24 --oom-score-adj 0 \
