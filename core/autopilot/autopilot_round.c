@@ -6,10 +6,12 @@
 #include <stdlib.h>
 
 #include "core/autopilot/autopilot_goals.h"
+#include "core/base/strbuf.h"
 #include "core/base/unit_text.h"
 #include "core/controller/plan_runner.h"
 
 #define ROOM_PLENTY (INT64_MAX / 2)
+#define NAMED_BYTES 200 // a line of the history names no further move once its names are this long
 
 // ---- the planner ----
 
@@ -236,6 +238,35 @@ static void add_concerned(const struct autopilot_decision *d, const struct plan_
             add_once(brokers, some.ids[i]);
 }
 
+static void name_partition(struct strbuf *out, const struct image *img, struct uuid topic, partition_id index)
+{
+    strbuf_printf(out, "%s" SLICE_FMT "-%d", out->len > 0 ? ", " : "",
+                  SLICE_ARG(topic_name(image_topic(img, topic))), index);
+}
+
+// "orders-0 to 1,2,4, orders-1 to 2,3,4 and 7 more", with the replicas that each partition will have.
+static const char *name_moves(const struct model *m)
+{
+    const struct autopilot_decision *d = m->d;
+    struct strbuf text = {0};
+    int32_t left = d->moves.count + d->transfers_count;
+    for (int32_t i = 0; i < d->moves.count && text.len < NAMED_BYTES; i++, left--) {
+        const struct plan_move *move = &d->moves.items[i];
+        name_partition(&text, d->image, move->topic, move->index);
+        for (int32_t k = 0; k < move->to.count; k++)
+            strbuf_printf(&text, "%s%d", k == 0 ? " to " : ",", move->to.ids[k]);
+    }
+    for (int32_t i = 0; i < d->transfers_count && text.len < NAMED_BYTES; i++, left--) {
+        name_partition(&text, d->image, d->transfers[i].topic, d->transfers[i].index);
+        strbuf_printf(&text, " on %d", d->transfers[i].broker);
+    }
+    if (left > 0)
+        strbuf_printf(&text, " and %d more", left);
+    const char *names = text.len > 0 ? arena_printf(m->context.arena, " (%s)", strbuf_text(&text)) : "";
+    strbuf_fini(&text);
+    return names;
+}
+
 const char *autopilot__summarize(const struct model *m)
 {
     struct autopilot_decision *d = m->d;
@@ -257,7 +288,8 @@ const char *autopilot__summarize(const struct model *m)
     for (int32_t i = 1; i < brokers.count; i++)
         names = arena_printf(m->context.arena, "%s,%d", names, brokers.ids[i]);
     int32_t count = d->moves.count + d->transfers_count;
-    return arena_printf(
-        &d->arena, "%s: %s%s, %s to copy%s", autopilot_goal_name(d->goal), units_count(count, "move").text,
-        d->transfers_count > 0 ? " between log directories" : "", units_bytes(bytes).text, names);
+    return arena_printf(&d->arena, "%s: %s%s, %s to copy%s%s", autopilot_goal_name(d->goal),
+                        units_count(count, "move").text,
+                        d->transfers_count > 0 ? " between log directories" : "", units_bytes(bytes).text,
+                        names, name_moves(m));
 }

@@ -9,7 +9,7 @@
 #include "core/controller/plan_store.h"
 #include "core/metadata/release.h"
 
-#define HISTORY_MAX 20
+#define HISTORY_MAX 200 // a night of rounds, in at most 200 kB of every image
 #define SWEEP_RECORDS_MAX 100
 
 static int64_t number_of(struct slice text)

@@ -440,3 +440,15 @@ def test_an_upgraded_cluster_only_advises(cluster):
     run(brokers, 'brokers unregister 14')
     run(brokers, 'autopilot mode heal')
     wait_in_sync(brokers, 3, without=14)
+
+
+@pytest.mark.slow
+def test_the_history_keeps_200_decisions_and_the_status_shows_20(cluster):
+    brokers = replicated.Brokers([cluster.single()])
+    for _ in range(102):
+        run(brokers, 'autopilot pause')
+        run(brokers, 'autopilot resume')
+    assert len(ask(brokers)['history']) == 200
+    shown = run(brokers, 'autopilot').stdout
+    assert shown.count('Z  ') == 20 and 'and 180 older' in shown
+    assert run(brokers, 'autopilot --all').stdout.count('Z  ') == 200

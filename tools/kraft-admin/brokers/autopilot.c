@@ -13,6 +13,7 @@
 #define DECISION_WAIT_MS 2000 // for a decision under new settings
 #define DECISION_POLL_MS 100
 #define MOVES_SHOWN 10
+#define DECISIONS_SHOWN 20
 
 typedef struct kp_describe_autopilot_response status_response;
 
@@ -91,7 +92,7 @@ static json_t *status_json(const status_response *r)
                      waits, "brokers", brokers, "history", history);
 }
 
-static void print_status(const status_response *r, json_t *status)
+static void print_status(const status_response *r, json_t *status, bool all)
 {
     static const struct view mode = {.line = "mode: {mode}{paused? (paused):}"},
                              pinned = {.line = "pinned: {pinned}"};
@@ -134,7 +135,11 @@ static void print_status(const status_response *r, json_t *status)
     }
     if (r->history_count > 0)
         puts("\nrecent decisions:");
-    view_print(&event, json_object_get(status, "history"), stdout);
+    int32_t shown = all || r->history_count < DECISIONS_SHOWN ? r->history_count : DECISIONS_SHOWN;
+    for (int32_t i = 0; i < shown; i++)
+        view_print(&event, json_array_get(json_object_get(status, "history"), (size_t)i), stdout);
+    if (shown < r->history_count)
+        printf("  and %d older; --all lists them\n", r->history_count - shown);
 }
 
 static int show(struct admin *a)
@@ -146,7 +151,7 @@ static int show(struct admin *a)
     json_t *document = status_json(&r);
     if (a->json)
         return admin_print_json(document);
-    print_status(&r, document);
+    print_status(&r, document, args_flag(&a->args, "all"));
     json_decref(document);
     return ADMIN_OK;
 }
@@ -217,8 +222,8 @@ static int unpin(struct admin *a)
     return change_pins(a, AUTOPILOT_UNPIN);
 }
 
-static const struct args_option show_options[] = {{"all", NULL, "list every move that it would make next"},
-                                                  {0}};
+static const struct args_option show_options[] = {
+    {"all", NULL, "list every move that it would make next, and its last 200 decisions"}, {0}};
 static const struct args_option mode_options[] = {
     {"mode", "advise|heal|balance", "advise moves nothing; heal repairs; balance also evens out the brokers"},
     {0}};
