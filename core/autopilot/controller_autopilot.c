@@ -24,7 +24,8 @@ bool autopilot_settings_hold(const struct autopilot_decision *d, const struct im
 {
     return is_same_section(d->image, img, AUTOPILOT_SECTION) &&
            is_same_section(d->image, img, AUTOPILOT_PINNED) &&
-           is_same_section(d->image, img, AUTOPILOT_CONFIRMED);
+           is_same_section(d->image, img, AUTOPILOT_CONFIRMED) &&
+           is_same_section(d->image, img, AUTOPILOT_VOTERS);
 }
 
 static bool has_same_brokers(const struct image *a, const struct image *b)

@@ -93,11 +93,12 @@ static void examine_administrators(struct problems *list, struct controller_node
         problems_add(list, PROBLEM_NO_ADMINISTRATOR, OF_CLUSTER, NULL);
 }
 
+// The last decision may be older than a voter's return, so examine_membership judges the voters.
 static void examine_autopilot(struct problems *list, struct controller_node *cn)
 {
     const struct autopilot_decision *last = autopilot_host_of(cn)->last;
     for (int32_t i = 0; last && i < last->waits_count; i++)
-        if (last->waits[i].blocked)
+        if (last->waits[i].blocked && !slice_equal_str(last->waits[i].reason, "voter"))
             problems_add(list, PROBLEM_AUTOPILOT_BLOCKED, OF_CLUSTER, SLICE_FMT,
                          SLICE_ARG(last->waits[i].message));
 }

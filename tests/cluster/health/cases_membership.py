@@ -93,8 +93,11 @@ def shrunken_quorum(cluster, operator, by_hand=False):
 
 @case('quorum_shrunk')
 def successor_of_a_voter_that_returns_late(cluster, operator):
-    _, wiped = shrunken_quorum(cluster, operator, by_hand=True)
+    """The autopilot's last decision still names the voter when it has returned."""
+    broker, wiped = shrunken_quorum(cluster, operator, by_hand=True)
+    kraft.wait_for('the wait for the voter', lambda: 'has not joined' in kraft.admin(broker.address, 'autopilot', check=False).stdout, 60, 0.1)
     wiped.start(wait=False)
+    assert 'autopilot_blocked' not in operator.wait('the voter', lambda found: not found.keys() & {'quorum_shrunk', 'no_controller'})
 
 
 @case('quorum_shrunk')

@@ -246,6 +246,19 @@ static void a_voter_without_its_successor_is_reported_whatever_is_confirmed(void
     assert_true(autopilot_replaces_voter(f->k.img, 102));
 }
 
+static void the_return_of_a_voter_outdates_the_decision_that_waits_for_it(void **state)
+{
+    struct flight *f = *state;
+    flight_begin(f, AUTOPILOT_HEAL, 1, 0, 1, 1);
+    autopilot_set_replacement(cluster_op(&f->k)->image, 102, 3, &f->k.records);
+    cluster_commit(&f->k);
+    fly(f, 10);
+    assert_true(autopilot_settings_hold(&f->last, f->k.img));
+    autopilot_set_replacement(cluster_op(&f->k)->image, 102, 0, &f->k.records);
+    cluster_commit(&f->k);
+    assert_false(autopilot_settings_hold(&f->last, f->k.img));
+}
+
 // ---- holding still ----
 
 static void rolling_restarts_and_flapping_move_nothing(void **state)
@@ -917,6 +930,7 @@ TEST_GROUP("autopilot")
         flight_test(healing_goes_on_after_a_moving_partition_had_no_leader),
         flight_test(an_operators_copy_to_a_lost_broker_gets_a_new_target_once_there_is_one),
         flight_test(a_voter_without_its_successor_is_reported_whatever_is_confirmed),
+        flight_test(the_return_of_a_voter_outdates_the_decision_that_waits_for_it),
         flight_test(rolling_restarts_and_flapping_move_nothing),
         flight_test(an_absent_rack_holds_everything_until_it_is_confirmed),
         flight_test(an_absent_rack_blocks_only_once_healing_is_due),
