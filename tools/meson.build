@@ -65,6 +65,7 @@ admin_sources = files(
   'kraft-admin/apply/scalars.c', 'kraft-admin/apply/sources.c', 'kraft-admin/apply/strimzi.c', 'kraft-admin/apply/topics.c',
   'kraft-admin/apply/users.c',
   'kraft-admin/groups/clients.c', 'kraft-admin/groups/groups.c', 'kraft-admin/groups/groups_describe.c',
+  'kraft-admin/groups/groups_health.c',
   'kraft-admin/groups/groups_lag.c', 'kraft-admin/groups/groups_reset.c', 'kraft-admin/groups/groups_share.c',
   'kraft-admin/groups/groups_streams.c', 'kraft-admin/groups/txn.c', 'kraft-admin/groups/txn_blockers.c',
   'kraft-admin/access/acls.c', 'kraft-admin/access/acls_explain.c', 'kraft-admin/access/acls_options.c',

@@ -68,6 +68,10 @@ PROBLEM(HIDDEN_PROBLEMS, "hidden_problems", CRITICAL, "brokers",
 PROBLEM(LOG_DIR_OFFLINE, "log_dir_offline", CRITICAL, "disks",
     "a disk of broker {node} has failed", "{count} disks have failed",
     "repair or replace the disk, then run 'kraft-admin log-dirs retry --broker {node}'")
+PROBLEM(LOG_DIR_MISSING, "log_dir_missing", CRITICAL, "disks",
+    "a log directory of broker {node} is gone or not mounted", "{count} log directories are gone or not mounted",
+    "mount its disk or put it back before the broker restarts, which would take the path for a new disk; "
+    "'kraft-admin log-dirs --broker {node}' shows what it held")
 PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "a disk of broker {node} is full", "{count} disks are full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")
@@ -199,6 +203,11 @@ PROBLEM(RESTORE_UNCONFIRMED, "restore_unconfirmed", WARNING, "partitions",
     "{count} partitions were restored, and nothing expires from their topics",
     "'kraft-admin restores confirm {topic} --dry-run' shows what retention would now delete; without "
     "--dry-run it lifts the hold")
+PROBLEM(COMMIT_BEYOND_END, "commit_beyond_end", WARNING, "groups",
+    "a group has committed an offset beyond the end of a log, and can skip new records",
+    "groups have committed {count} offsets beyond the ends of logs, and can skip new records",
+    "before producers write there, stop that group and reset its offset to the end, which "
+    "'kraft-admin topics offsets {topic}' shows; kraft-admin groups describe prints the options for that")
 PROBLEM(GIVE_UP_UNFINISHED, "give_up_unfinished", WARNING, "partitions",
     "1 partition has given-up records that a replica may still hold",
     "{count} partitions have given-up records that a replica may still hold",
@@ -227,6 +236,12 @@ PROBLEM(NO_ADMINISTRATOR, "no_administrator", WARNING, "quorum",
     "no user can grant rights on the cluster or manage other users",
     "no user can grant rights on the cluster or manage other users",
     "put an administrator in super.users on every node, and restart them one by one")
+PROBLEM(LOG_DIR_REPLACED, "log_dir_replaced", WARNING, "disks",
+    "broker {node} uses a new log directory in place of a former one",
+    "{count} new log directories are in place of former ones",
+    "if the former disk is only unmounted, stop the broker, move the new directory's files away, mount the disk "
+    "and start the broker; 'kraft-admin losses' lists what only that disk has. If you have replaced the disk, "
+    "delete the file .kraft-new-disk on the new one")
 PROBLEM(LOG_DIR_LOW, "log_dir_low", WARNING, "disks",
     "a disk of broker {node} is almost full", "{count} disks are almost full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")

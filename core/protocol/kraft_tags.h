@@ -50,6 +50,10 @@ static inline struct slice kp_tag_get(const struct kp_unknown_tags *tags, uint32
 
 // DescribeLogDirs response, per directory: it is full.
 #define KP_TAG_DIR_FULL 10010
+// The same: it is gone or not mounted, although no write has failed yet.
+#define KP_TAG_DIR_MISSING 10011
+// The same: it is in place of a former directory, and the operator has not accepted that.
+#define KP_TAG_DIR_REPLACED 10012
 // BrokerRegistration request: this process has had the id before, under `previous_broker_epoch`.
 #define KP_TAG_REGISTERS_AGAIN 10001
 // BrokerRegistration request: the operator wants this machine to have the id, although it was superseded.

@@ -7,6 +7,7 @@ storage_sources += files(
   'epoch_cache.c',
   'foreign.c',
   'journal_record.c',
+  'known_dirs.c',
   'manifest.c',
   'mark.c',
   'meta_properties.c',

@@ -442,7 +442,7 @@ static int renew_files(struct log_dir *d, struct errmsg *msg)
     struct log_journal *j = journal_of(d);
     char path[LAYOUT_PATH_BYTES];
     log_dir__path(d, JOURNAL_NAME, path);
-    if (log_dir_is_offline(d) || !log_dir__is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
+    if (log_dir_is_offline(d) || !log_dir_is_mounted(d) || !has_room_for(d, j->ring.header.ring_bytes))
         return 0;
     mutex_lock(&j->lock);
     int rc = journal_ring_renew(&j->ring, path);

@@ -53,7 +53,7 @@ static bool is_missing_or_short(struct vfs *fs, const char *path, uint64_t size)
     return rc == ERR_NOTFOUND || (rc == 0 && st.size < size);
 }
 
-bool log_dir__is_mounted(const struct log_dir *d)
+bool log_dir_is_mounted(const struct log_dir *d)
 {
     return !is_missing(d->fs, d->path, LOG_DIR_LOCK_NAME) ||
            !is_missing(d->fs, d->path, META_PROPERTIES_NAME);
@@ -71,7 +71,7 @@ bool plog__directory_was_deleted(const struct partition_log *log)
     struct vfs *fs = log_dir_fs(log->dir);
     plog__dir(log, dir);
     return log->on_disk && !log->future && fs->ops->stat(fs, dir, &st) == ERR_NOTFOUND &&
-           log_dir__is_mounted(log->dir);
+           log_dir_is_mounted(log->dir);
 }
 
 static bool is_declared_a_copy(struct vfs *fs, const char *dir)
@@ -119,7 +119,7 @@ void plog_presence_fini(struct plog_presence *p)
 
 static int restore_directory(struct review *r, struct errmsg *msg)
 {
-    if (!log_dir__is_mounted(r->log->dir))
+    if (!log_dir_is_mounted(r->log->dir))
         return err_set(msg, ERR_NOTFOUND, "%s is gone or not mounted", log_dir_path(r->log->dir));
     int rc = r->has_dir ? 0 : r->fs->ops->mkdir(r->fs, r->dir);
     if (rc == 0 && !r->has_dir)

@@ -41,7 +41,7 @@ void plog_review_files(const struct plog_owner *owner, struct plog_presence *p, 
 void plog_presence_fini(struct plog_presence *p);
 
 // The mount point of a disk that was unmounted is empty, and nothing may be written there.
-bool log_dir__is_mounted(const struct log_dir *d);
+bool log_dir_is_mounted(const struct log_dir *d);
 // Whether the partition's directory is gone from a log directory that is still there.
 bool plog__directory_was_deleted(const struct partition_log *log);
 

@@ -24,6 +24,7 @@
 #include "net/certificates.h"
 #include "net/net.h"
 #include "net/sasl/posix.h"
+#include "storage/format/known_dirs.h"
 #include "storage/format/meta_properties.h"
 #include "tools/cli/load_config.h"
 #include "tools/kraft-server/dev.h"
@@ -247,6 +248,11 @@ static int create(struct program *p, struct errmsg *msg)
         err = http_start(&p->http, p->node, c, &p->loggers, p->tls, msg);
     if (err != 0)
         return err;
+    struct errmsg why;
+    if (known_dirs_update(vfs_posix(), p->dirs, c->metadata_log_dir, &why) != 0)
+        log_warn(&p->loggers.sink, "server",
+                 "cannot compare the log directories with those of the last start", "reason=\"%s\"",
+                 why.text);
     next_start_init(&p->next_start, &p->options, c, p->dirs);
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);
     for (uint32_t i = 0; i < c->log_dirs_count; i++)

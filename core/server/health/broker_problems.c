@@ -13,6 +13,7 @@
 #include "core/server/replicas/replica_manager.h"
 #include "core/server/replicas/replica_retention.h"
 #include "core/server/upkeep/file_watch.h"
+#include "storage/format/known_dirs.h"
 #include "storage/log/journal_replay.h"
 #include "storage/log/log_journal.h"
 
@@ -43,12 +44,16 @@ static void examine_found_files(struct problems *list, struct broker *b)
         problems_add(list, PROBLEM_FILES_REPLACED, OF_NODE(b->settings.id), "%lld bytes", (long long)bytes);
 }
 
-static void examine_journals(struct problems *list, struct broker *b)
+static void examine_directories(struct problems *list, struct broker *b)
 {
     for (unsigned i = 0; i < replica_manager_dirs(b->replicas); i++) {
         if (!replica_manager_dir_is_online(b->replicas, i))
             continue;
         const char *path = replica_manager_dir_path(b->replicas, i);
+        if (!log_dir_is_mounted(b->env.dirs[i].dir))
+            problems_add(list, PROBLEM_LOG_DIR_MISSING, OF_NODE(b->settings.id), "%s", path);
+        if (known_dirs_is_new_disk(b->vfs, path))
+            problems_add(list, PROBLEM_LOG_DIR_REPLACED, OF_NODE(b->settings.id), "%s", path);
         if (log_journal_was_damaged(b->env.dirs[i].dir))
             problems_add(list, PROBLEM_JOURNAL_DAMAGED, OF_NODE(b->settings.id), "%s", path);
         if (journal_replay_was_passed_over(b->env.dirs[i].dir))
@@ -141,7 +146,7 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     examine_damage(list, b, image);
     file_watch_list(b->replicas, add_deleted_files, &(struct file_examination){list, image, b->settings.id});
     examine_found_files(list, b);
-    examine_journals(list, b);
+    examine_directories(list, b);
     examine_access(list, b, image);
     problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;

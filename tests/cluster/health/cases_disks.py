@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of disks and logs."""
+import json
 import os
 
 import kraft
@@ -24,6 +25,65 @@ def unplugged_disk(cluster, operator):
     assert operator.sees(disks.node).endswith(disks.a)
     os.rename(disks.a + '-unplugged', disks.a)
     operator.follows()
+
+
+def states(node):
+    return [row['status'] for row in json.loads(kraft.admin(node.address, 'log-dirs', '-o', 'json').stdout)]
+
+
+@case('log_dir_missing', slow=False)
+def idle_disk_that_is_unmounted(cluster, operator):
+    disks = Disks(cluster)
+    disks.node.stop()
+    disks.node.extra |= {'replica.high.watermark.checkpoint.interval.ms': 3600000}  # a write would take it offline
+    disks.node.write_config()
+    disks.node.start()
+    os.rename(disks.b, disks.b + '-unplugged')
+    assert states(disks.node) == ['online', 'missing']
+    os.mkdir(disks.b)
+    assert states(disks.node) == ['online', 'missing']
+    assert operator.sees(disks.node).endswith(disks.b)
+    operator.follows()
+    os.rename(disks.b + '-unplugged', disks.b)
+
+
+def start_without_the_second_disk(cluster, operator):
+    disks = Disks(cluster)
+    disks.brokers.create_topic('t', [[1], [1]])
+    for partition in 0, 1:
+        disks.brokers.produce('t', wire.batch([b'saved']), partition)
+    disks.node.stop()
+    os.rename(disks.b, disks.b + '-unplugged')
+    disks.node.start()
+    assert states(disks.node) == ['online', 'replaced']
+    disks.node.stop()
+    assert operator.sees(disks.node.start()).endswith(disks.b)
+    operator.follows()
+    return disks
+
+
+@case('log_dir_replaced', slow=False)
+def disk_that_is_mounted_after_the_start(cluster, operator):
+    disks = start_without_the_second_disk(cluster, operator)
+    disks.node.stop()
+    os.rename(disks.b, disks.b + '-stand-in')
+    os.rename(disks.b + '-unplugged', disks.b)
+    disks.node.start()
+    assert kraft.admin(disks.node.address, 'consume', 't', '--from-beginning', '-e').stdout.split() == ['saved'] * 2
+
+
+@case('log_dir_replaced', slow=False)
+def disk_that_was_replaced(cluster, operator):
+    """Neither an added directory nor paths that are swapped count as a replacement."""
+    disks = start_without_the_second_disk(cluster, operator)
+    os.remove(os.path.join(disks.b, '.kraft-new-disk'))
+    assert states(disks.node) == ['online', 'online']
+    disks.node.stop()
+    for old, new in (disks.a, disks.a + '-moved'), (disks.b, disks.a), (disks.a + '-moved', disks.b):
+        os.rename(old, new)
+    disks.node.extra |= {'log.dirs': f'{disks.a},{disks.b},{disks.b}-added'}
+    disks.node.write_config()
+    assert states(disks.node.start()) == ['online'] * 3
 
 
 def node_on_a_small_disk(cluster, stack):

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of partitions that were restored from a copy."""
+import json
+import re
+
+import kraft
+import monitoring
 import test_topic_backup
 from problem_cases import case
 
@@ -19,3 +24,18 @@ def copy_on_one_of_two_replicas(cluster, operator):
     assert operator.sees(site.nodes[0]).endswith(': orders-0')
     assert 'put the same' in operator.follows()
     site.admin('restores', 'confirm', 'orders')
+
+
+@case('commit_beyond_end')
+def group_that_has_read_more_than_was_restored(cluster, operator):
+    site = test_topic_backup.restored_topic(cluster)
+    node = site.nodes[0]
+    for group, offset in ('billing', 320), ('audit', 300):
+        monitoring.commit([node], group, 'orders', offset)
+    assert operator.sees(node).endswith(': billing in orders-0 (320, end 300)')
+    operator.follows()
+    described = kraft.admin(node.address, 'groups', 'describe', 'billing', '-o', 'json')
+    row, = json.loads(described.stdout)['partitions']
+    assert (row['lag'], row['beyond_end']) == (None, True)
+    advice = kraft.admin(node.address, 'groups', 'describe', 'billing').stderr
+    site.admin('groups', 'reset-offsets', 'billing', *re.search('reset-offsets with (.*)', advice)[1].split())

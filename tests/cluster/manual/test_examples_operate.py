@@ -104,6 +104,12 @@ def test_disks(site):
         unplugged.rename(disk)
         page.run('retry')
         site.wait_healthy()
+        node.stop()
+        disk.rename(unplugged)
+        site.start_nodes(node)
+        page.until('health', figures=['new log directory in place of a former one'])
+        page.script('.kraft-new-disk')
+        site.wait_healthy()
         page.run('drain', 'undrain')
 
 
@@ -117,6 +123,7 @@ def test_replacing_a_controller(site):
         page.run('kraft-format format')
         site[2].start(wait=False)
         page.run('quorum replace', 'health')
+        assert 'has not joined' not in site.admin('health', check=False).stdout
 
 
 def test_tiered_storage(site):
@@ -156,7 +163,7 @@ def test_what_the_autopilot_did(site):
     site.start_nodes(node)
     until('the replicas back', lambda: site.replicas_of(4) == 3)
     with site.page('autopilot', {'journalctl -u kraft --since yesterday': journal_of(*site.nodes)}) as page:
-        page.until('kraft-admin autopilot')
+        page.until('kraft-admin autopilot', figures=[r'to broker 4 \((orders-\d to \d,\d,\d(, |\))){3}'])
         page.until('journalctl')
 
 

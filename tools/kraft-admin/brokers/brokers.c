@@ -160,9 +160,8 @@ static json_t *log_dirs_json(const struct inventory_broker *b)
     json_t *dirs = json_object();
     for (int32_t i = 0; i < b->dirs.results_count; i++) {
         const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir = &b->dirs.results[i];
-        const char *state = dir->is_cordoned ? "cordoned" : "online";
         json_object_setn_new(dirs, (const char *)dir->log_dir.data, dir->log_dir.len,
-                             json_string(dir->error_code ? "offline" : state));
+                             json_string(dir->error_code ? "offline" : inventory_dir_state(dir)));
     }
     return dirs;
 }

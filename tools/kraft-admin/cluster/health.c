@@ -18,6 +18,7 @@
 #include "core/protocol/gen/reach_report.h"
 #include "core/protocol/kraft_tags.h"
 #include "core/recovery/founding.h"
+#include "tools/kraft-admin/groups/groups_health.h"
 #include "tools/kraft-admin/session/no_quorum.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
@@ -40,7 +41,7 @@ struct health {
     json_t *moving;        // table of the partitions that are being moved, with their "adding" replicas
     struct problems found; // by the last check
     int64_t asked_ms;      // when the active controller was last asked
-    bool is_in_doubt;      // the last check did not reach it, but another one may
+    bool is_in_doubt;      // the last check did not reach it or a coordinator, but another one may
 };
 
 static void set_number(struct health *h, const char *key, int64_t value)
@@ -288,6 +289,28 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
     set_number(h, "under_replicated_partitions", under_replicated);
 }
 
+static bool has_found(const struct health *h, enum problem problem)
+{
+    for (const struct finding *f = h->found.first; f; f = f->next)
+        if (f->type == &problem_types[problem])
+            return true;
+    return false;
+}
+
+// Each request to a node that does not answer would take another timeout, and the check has failed already.
+static void check_groups(struct health *h)
+{
+    if (has_found(h, PROBLEM_BROKER_UNREACHABLE) || has_found(h, PROBLEM_NO_CONTROLLER))
+        return;
+    int rc = groups_check_health(h->a, &h->found);
+    bool has_failed = h->found.first && h->found.first->type->severity != SEVERITY_WARNING;
+    if (rc == 0 || has_failed)
+        return;
+    leave_unchecked(h, "commits", -1,
+                    arena_printf(&h->a->arena, "the commits of some groups: %s", h->a->err.text));
+    h->is_in_doubt = rc == ERR_AGAIN;
+}
+
 // Those that fail the command are `problems`, and the others `warnings`.
 static void report_problems(struct health *h)
 {
@@ -345,6 +368,8 @@ static int survey(struct health *h)
     check_brokers(h, &cluster);
     if (has_controller || !h->may_describe)
         ask_controller(h);
+    if (h->has_kraft && m.topics_count > 0)
+        check_groups(h);
     report_problems(h);
     json_object_set_new(h->report, "complete", json_boolean(!field_at(h->report, "not_checked", 0)));
     return ADMIN_OK;

@@ -180,7 +180,14 @@ static void explain_stalls(struct admin *a, const json_t *rows)
     const json_t *row;
     for (size_t i = 0; (row = json_array_get(rows, i)); i++) {
         const char *topic = field_text(row, "topic"), *error = field_text(row, "dead_letter_error");
-        if (*error)
+        if (json_is_true(json_object_get(row, "beyond_end")))
+            (void)admin_refused(
+                a,
+                "%s-%lld: offset %lld is beyond the log's end, so the group can skip new records. "
+                "Stop it, and run groups reset-offsets with --topic=%s:%lld --to-offset %lld",
+                topic, field_number(row, "partition"), field_number(row, "committed_offset"), topic,
+                field_number(row, "partition"), field_number(row, "end_offset"));
+        else if (*error)
             (void)admin_refused(a,
                                 "%s-%lld: dead letters cannot be written (%s), %lld waiting; the log of the "
                                 "partition's leader says why",
@@ -224,6 +231,7 @@ static void print_group(struct admin *a, json_t *group)
     view_print(args_flag(&a->args, "members") ? members : share ? &share_view : &offsets_view, group, stdout);
     if (field_at(group, "uncommitted", 0))
         view_print(&uncommitted, group, stdout);
+    (void)fflush(stdout); // the explanations follow the table, also in a pipe
     explain_stalls(a, json_object_get(group, "partitions"));
 }
 

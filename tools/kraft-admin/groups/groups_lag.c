@@ -50,9 +50,18 @@ static int64_t distance(int64_t from, int64_t to)
     return to > from ? to - from : 0;
 }
 
+// The ends are read after the commits, so this is no race with a consumer.
+static bool is_beyond_end(const json_t *row)
+{
+    int64_t end = field_number(row, "end_offset");
+    return end >= 0 && field_number(row, "committed_offset") > end;
+}
+
 // The coordinator computes a share group's lag, because records after its start offset may be finished.
 static int64_t lag_of(const json_t *row)
 {
+    if (is_beyond_end(row)) // the commit is of another log, and says nothing about what was read of this one
+        return -1;
     if (json_object_get(row, "lag"))
         return field_number(row, "lag");
     return distance(field_number(row, "committed_offset"), field_number(row, "end_offset"));
@@ -69,6 +78,7 @@ static void sum_lag(json_t *group, json_t *rows)
         int64_t lag = lag_of(row), ms = lag > 0 ? distance(field_number(row, "next_timestamp"), now) : lag;
         json_object_update_missing(row, unknown);
         set_lag(row, lag, ms);
+        json_object_set_new(row, "beyond_end", json_boolean(is_beyond_end(row)));
         if (lag >= 0)
             total = total < 0 ? lag : total + lag;
         worst_ms = ms > worst_ms ? ms : worst_ms;

@@ -77,6 +77,15 @@ struct inventory_partition *inventory_partition(const struct inventory *inv, str
     return bsearch(&key, inv->partitions, (size_t)inv->partitions_count, sizeof key, compare_partitions);
 }
 
+const char *inventory_dir_state(const struct kp_describe_log_dirs_response_describe_log_dirs_result *dir)
+{
+    if (kp_tag_has(&dir->unknown_tags, KP_TAG_DIR_MISSING))
+        return "missing";
+    if (dir->is_cordoned)
+        return "cordoned";
+    return kp_tag_has(&dir->unknown_tags, KP_TAG_DIR_REPLACED) ? "replaced" : "online";
+}
+
 const char *inventory_broker_state(const struct inventory_broker *b)
 {
     if (!b->registered)

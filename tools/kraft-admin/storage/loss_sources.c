@@ -101,6 +101,19 @@ static void add_directory(json_t *by_name, const restore_list *restores, broker_
     }
 }
 
+static void mark_restored(struct admin *a, json_t *by_name, const restore_list *restores)
+{
+    for (int32_t i = 0; i < restores->restores_count; i++) {
+        const struct kp_describe_restores_response_restore *r = &restores->restores[i];
+        if (!slice_equal_str(r->state, restore_state_name(RESTORE_HELD)))
+            continue;
+        const json_t *losses = json_object_get(
+            by_name, arena_printf(&a->arena, SLICE_FMT "-%d", SLICE_ARG(r->topic), r->partition_index));
+        for (size_t k = 0; k < json_array_size(losses); k++)
+            (void)json_object_set_new(json_array_get(losses, k), "restored_end", json_integer(r->end_offset));
+    }
+}
+
 static void ask_brokers(struct admin *a, json_t *by_name)
 {
     const struct kp_describe_cluster_request q = {.endpoint_type = 1};
@@ -112,6 +125,7 @@ static void ask_brokers(struct admin *a, json_t *by_name)
     restore_list restores;
     if (admin_call(a, KP_API_DESCRIBE_RESTORES, &of_all, &restores) != 0)
         restores.restores_count = 0;
+    mark_restored(a, by_name, &restores);
     for (int32_t i = 0; i < cluster.brokers_count; i++) {
         broker_id id = cluster.brokers[i].broker_id;
         struct kp_manage_set_aside_response r;
@@ -131,6 +145,7 @@ void loss_sources_add(struct admin *a, json_t *losses)
             arena_printf(&a->arena, "%s-%lld", json_string_value(json_object_get(loss, "topic")),
                          (long long)json_integer_value(json_object_get(loss, "partition")));
         (void)json_object_set_new(loss, "set_aside", json_array());
+        (void)json_object_set_new(loss, "restored_end", json_null());
         if (!json_object_get(by_name, name))
             (void)json_object_set_new(by_name, name, json_array());
         (void)json_array_append(json_object_get(by_name, name), loss);
@@ -140,8 +155,35 @@ void loss_sources_add(struct admin *a, json_t *losses)
     json_decref(by_name);
 }
 
+// A restore that was confirmed has left no entry, so any log that is shorter may be a restored one.
+// Returns whether restores are known to explain all losses.
+static bool print_restores(const json_t *losses)
+{
+    static const struct view restored = {
+        .line = "{topic}-{partition} was restored from a copy that ends before offset {restored_end}."};
+    size_t explained = 0, shorter = 0;
+    for (size_t i = 0; i < json_array_size(losses); i++) {
+        json_t *loss = json_array_get(losses, i);
+        if (strcmp(json_string_value(json_object_get(loss, "cause")), LOSS_LOG_LOST) != 0)
+            continue;
+        if (shorter++ == 0)
+            (void)putchar('\n');
+        if (json_is_integer(json_object_get(loss, "restored_end"))) {
+            view_print(&restored, loss, stdout);
+            explained++;
+        }
+    }
+    if (shorter > 0)
+        (void)printf(
+            "If you have restored a backup, these are the records that it lacks. If the directory that you\n"
+            "moved away has them, put them back with 'kraft-admin replay', as backup.md shows. First\n"
+            "move back the groups that 'kraft-admin health' lists, or they can skip records.\n");
+    return explained == json_array_size(losses);
+}
+
 void loss_sources_print(const json_t *losses)
 {
+    bool are_restored = print_restores(losses);
     static const struct view view = {.line = "  # broker {broker}: {reason}, {bytes/size}\n  {replay}"};
     json_t *all = json_array();
     for (size_t i = 0; i < json_array_size(losses); i++)
@@ -151,7 +193,7 @@ void loss_sources_print(const json_t *losses)
             "\nThese files may still have the records, so do not delete them. To put the records back,\n"
             "run the command on that broker's machine, for one copy only (--dry-run counts them):\n");
         view_print(&view, all, stdout);
-    } else {
+    } else if (!are_restored) {
         (void)printf(
             "\nNo running broker has set aside records of these partitions. If a broker is down, or a\n"
             "disk was unmounted, swapped or left out of log.dirs, bring it back as it is. This command\n"

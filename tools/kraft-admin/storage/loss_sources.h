@@ -5,7 +5,8 @@
 
 #include "tools/kraft-admin/session/admin.h"
 
-// Asks the brokers, and gives each of the `losses` (rows with "topic" and "partition") the key "set_aside".
+// Asks the brokers, and gives each of the `losses` (rows with "topic" and "partition") the keys "set_aside"
+// and "restored_end", which is null unless the partition has an unconfirmed restore.
 // Prints nothing and cannot fail; a broker that does not answer is left out.
 void loss_sources_add(struct admin *a, json_t *losses);
 void loss_sources_print(const json_t *losses); // how to get the records back

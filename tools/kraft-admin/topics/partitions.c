@@ -6,6 +6,7 @@
 #include "core/protocol/gen/elect_leaders_request.h"
 #include "core/protocol/gen/elect_leaders_response.h"
 #include "core/protocol/kraft_tags.h"
+#include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/storage/log_dirs_aside.h"
 #include "tools/kraft-admin/topics/impact_facts.h"
 
@@ -129,7 +130,9 @@ static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs
 {
     int64_t bytes = 0;
     int replicas = 0;
-    const char *state = d->error_code ? kafka_error_name(d->error_code) : "online";
+    const char *status = d->error_code ? kafka_error_name(d->error_code) : inventory_dir_state(d);
+    bool works = d->error_code == KE_NONE && !kp_tag_has(&d->unknown_tags, KP_TAG_DIR_MISSING);
+    const char *state = works ? "online" : status;
     for (int32_t i = 0; i < d->topics_count; i++)
         for (int32_t k = 0; k < d->topics[i].partitions_count; k++, replicas++)
             bytes += d->topics[i].partitions[k].partition_size;
@@ -137,9 +140,8 @@ static void add_dir(const struct kp_describe_log_dirs_response_describe_log_dirs
                           json_pack("{s:i, s:o, s:s, s:i, s:I, s:I, s:I, s:s, s:o}", "broker", broker,
                                     "directory", admin_text(d->log_dir), "state", state, "replicas", replicas,
                                     "bytes", (json_int_t)bytes, "total_bytes", (json_int_t)d->total_bytes,
-                                    "usable_bytes", (json_int_t)d->usable_bytes, "status",
-                                    d->is_cordoned && !d->error_code ? "cordoned" : state, "uncleanable",
-                                    uncleanable_of(d, broker)));
+                                    "usable_bytes", (json_int_t)d->usable_bytes, "status", status,
+                                    "uncleanable", uncleanable_of(d, broker)));
 }
 
 static int log_dirs(struct admin *a)

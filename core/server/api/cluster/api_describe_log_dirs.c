@@ -8,6 +8,8 @@
 #include "core/server/broker/broker.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/replicas/replica_manager.h"
+#include "storage/format/known_dirs.h"
+#include "storage/log/log_presence.h"
 #include "storage/vfs.h"
 
 typedef struct kp_describe_log_dirs_response_describe_log_dirs_result dir_answer;
@@ -141,12 +143,18 @@ static void answer_dir(struct finding *f, struct broker *b, unsigned index, dir_
         return;
     }
     a->is_cordoned = replica_manager_dir_is_cordoned(b->replicas, index);
+    bool is_mounted = log_dir_is_mounted(dir);
+    if (!is_mounted) {
+        kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_MISSING, &f->rq->arena);
+    } else if (known_dirs_is_new_disk(b->vfs, log_dir_path(dir))) {
+        kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_REPLACED, &f->rq->arena);
+    }
     if (log_dir_is_full(dir)) {
         kp_tag_add_flag(&a->unknown_tags, KP_TAG_DIR_FULL, &f->rq->arena);
     }
     uint64_t free_bytes = 0;
     uint64_t total_bytes = 0;
-    if (log_dir_space(dir, &free_bytes, &total_bytes) == 0) {
+    if (is_mounted && log_dir_space(dir, &free_bytes, &total_bytes) == 0) {
         a->total_bytes = (int64_t)total_bytes;
         a->usable_bytes = (int64_t)free_bytes;
         tag_file_system(f, b, index, a);
