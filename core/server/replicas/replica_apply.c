@@ -23,6 +23,7 @@
 #include "core/server/replicas/replica_aside.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/topic_needs.h"
+#include "storage/format/known_dirs.h"
 #include "storage/log/log_aside.h"
 #include "core/server/scheduler/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
@@ -248,8 +249,21 @@ static bool is_left_by_power_failure(const struct stored_log *s)
     return plog_high_watermark(s->log) <= 0 && log_witness_intact_epoch(plog_dir(s->log)) < 0;
 }
 
+// Whether this start has found an empty directory in place of a former one.
+static bool has_lost_a_disk(const struct replica_manager *m)
+{
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        struct log_dir *dir = m->dirs[i].dir;
+        if (replica_manager_dir_is_online(m, i) && log_dir_is_blank(dir) &&
+            known_dirs_is_new_disk(log_dir_fs(dir), log_dir_path(dir))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. A
-// replaced directory does not count here. *cut_end becomes that of the stored log.
+// replaced directory that the image names does not count here. *cut_end becomes that of the stored log.
 static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
                                 struct uuid wanted, log_offset *cut_end)
 {
@@ -277,6 +291,10 @@ static log_offset loss_at_start(struct replica_manager *m, const struct delta_pa
     *cut_end = own != NULL ? own->cut_end : 0;
     if (own != NULL && plog_end_offset(own->log) > 0) {
         return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
+    }
+    // The controller never learned where this log was. It deals with such replicas unless they are alone.
+    if (own == NULL && uuid_is_reserved(wanted) && d->after->replicas_count == 1 && has_lost_a_disk(m)) {
+        return LOG_LOST_WHOLE;
     }
     if (recreated || dir == m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
         return 0;

@@ -11,6 +11,7 @@ import kraft
 import pytest
 import replicated
 import wire
+from test_log_dirs import Disks
 
 SEGMENT = 't-0/00000000000000000000.log'
 
@@ -248,3 +249,22 @@ def test_a_confirmation_must_say_what_it_means(cluster):
                                        (['--all', '--partition', '0'], 2, 'needs a topic'), (['missing'], 1, 'no such topic')):
         done = kraft.admin(node.address, 'losses', 'confirm', *arguments, check=False)
         assert done.returncode == status and message in done.stderr
+
+
+@pytest.mark.parametrize('is_replaced', [True, False])
+def test_a_disk_that_goes_before_the_controller_knows_its_replicas(cluster, is_replaced):
+    """The broker stops right after the writes. A disk that is only added explains no missing log."""
+    disks = Disks(cluster)
+    disks.brokers.create_topic('t', [[1]] * 4)
+    for partition in 0, 1:
+        disks.brokers.produce('t', wire.batch(), partition)
+    disks.node.stop()
+    gone = {path.name for path in Path(disks.b).glob('t-*')} & {'t-0', 't-1'}
+    assert gone
+    if is_replaced:
+        os.rename(disks.b, disks.b + '-unplugged')
+    else:
+        disks.node.extra |= {'log.dirs': f'{disks.a},{disks.b},{disks.b}-added'}
+        disks.node.write_config()
+    listed = {row[0] for row in losses(disks.node.start())}
+    assert listed >= gone if is_replaced else not listed
