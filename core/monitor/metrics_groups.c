@@ -19,7 +19,7 @@ static const struct family {
     {"kafka_consumergroup_lag", "consumergroup", LAG, false,
      "The high watermark minus the committed offset."},
     {"kafka_consumergroup_lag_sum", "consumergroup", LAG, true,
-     "Lag over the partitions with a commit; absent while a leader is silent."},
+     "Lag over the partitions with a commit; absent while one of those lags is unknown."},
     {"kraft_consumer_group_lag_seconds", "group", LAG_TIME, false,
      "Age of the oldest batch that is not consumed."},
     {"kraft_consumer_group_uncommitted_partitions", "group", UNCOMMITTED, true,

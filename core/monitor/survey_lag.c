@@ -140,6 +140,8 @@ void round_take_backlogs(const struct report *leader, const stats_response *resp
             o->lag = o->lag_ms = o->end == 0 ? 0 : UNKNOWN;
             continue;
         }
+        if (o->committed > o->end) // of another log, so it says nothing about what was read of this one
+            continue;
         o->lag = o->end - o->committed > o->finished ? o->end - o->committed - o->finished : 0;
         if (o->timed)
             o->lag_ms = o->lag == 0 && o->finished > 0 ? 0 : response->backlogs[i].age_ms;

@@ -143,7 +143,8 @@ def test_names_stay_text(node):
     assert text.isascii() and '<' not in text and len(text) < 4000
     metrics = Metrics(node)
     assert metrics.values('kafka_consumergroup_members', consumergroup=AWKWARD) == [1]
-    assert metrics.values('kafka_consumergroup_lag_sum') == [0] * 4 and 'forged' not in metrics.series
+    assert len(metrics.values('kafka_consumergroup_current_offset')) == 7 and 'forged' not in metrics.series
+    assert metrics.values('kafka_consumergroup_lag_sum') == [0]  # the other commits are beyond the end
 
 
 def test_the_token_guards_the_console_and_is_never_shown(cluster):

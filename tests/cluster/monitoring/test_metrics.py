@@ -153,6 +153,17 @@ def test_an_open_transaction_shows_and_its_marker_is_no_time_lag(cluster):
     assert Metrics(node).values(ERRORS, request='EndTxn', error='NONE') == [1]
 
 
+def test_a_commit_beyond_the_end_has_no_lag(cluster):
+    node = monitoring.single(cluster)
+    brokers = replicated.Brokers([node])
+    brokers.create_topic('t', [[1], [1]])
+    brokers.produce('t', wire.batch([b'v'] * 5), 1)
+    monitoring.commit([node], 'reader', 't', 2, partitions=2)
+    until('both ends', lambda: {row['end_offset']: row['lag'] for row in rows(node, 'offsets')} == {0: None, 5: 3})
+    assert [(row['lag'], row['lag_reported']) for row in rows(node, 'groups')] == [(None, 3)]
+    until('the one series', lambda: Metrics(node).values('kafka_consumergroup_lag') == [3])
+
+
 @pytest.mark.slow
 def test_a_secured_cluster_is_surveyed_and_shows_no_secret(cluster, tmp_path):
     settings = node_settings('PLAIN') | certificates.Authority(tmp_path).issue('node').properties() | AUTHORIZER | {'offsets.topic.replication.factor': 2}
