@@ -16,6 +16,7 @@ server_sources += files(
   'partition_query.c',
   'partition_read.c',
   'partition_read_ahead.c',
+  'partition_retry.c',
   'partition_realign.c',
   'partition_search.c',
   'partition_tier.c',

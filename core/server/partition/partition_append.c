@@ -15,9 +15,9 @@
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_mirror.h"
+#include "core/server/partition/partition_retry.h"
 #include "core/server/partition/traffic.h"
 #include "core/base/prefetch.h"
-#include "core/metadata/producer_range.h"
 #include "core/record/builder.h"
 #include "storage/log/log_prepare.h"
 
@@ -99,14 +99,17 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
     return NULL;
 }
 
-// Whether a producer of another cluster may have stored `dup` under the same id: one of the cluster that a
-// restored copy came from, or one that has gone on after a switch between the sites of a mirror.
-static bool may_be_namesake(const struct partition *p, const uint8_t *batch,
-                            const struct producer_duplicate *dup)
+// Whether check_producer would read the log.
+static bool is_compared_with_log(const struct stretch *s, const struct append_entry *e)
 {
-    return dup->last_offset < p->adoption.copy_end ||
-           (p->mirror != NULL && batch_producer_id(batch) < PRODUCER_SHARED_END &&
-            !batch_is_append_time(batch));
+    struct partition *p = s->p;
+    if ((p->mirror == NULL && p->adoption.copy_end <= 0) || s->failed != KE_NONE)
+        return false;
+    const struct producer_states *states = plog_producers(p->log);
+    struct producer_batch b = producer_of(e->batch);
+    struct producer_duplicate dup;
+    return states != NULL && producer_states_check(states, &b, &dup) == PRODUCER_DUPLICATE &&
+           partition_may_be_namesake_locked(p, e->batch, &dup);
 }
 
 // True: append it. False: the entry has its outcome.
@@ -147,8 +150,7 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     if (verdict == PRODUCER_OK) {
         return true;
     }
-    if (verdict == PRODUCER_DUPLICATE && may_be_namesake(s->p, e->batch, &dup) &&
-        dup.timestamp != b.max_timestamp) {
+    if (verdict == PRODUCER_DUPLICATE && !partition_is_retry_locked(s->p, e->batch, &dup)) {
         verdict = PRODUCER_OUT_OF_ORDER;
     }
     if (verdict == PRODUCER_DUPLICATE) {
@@ -250,6 +252,8 @@ static int append_locked(struct partition *p, struct append_entry **rest, bool p
             fail(p, e, refused);
         } else if (e->only_in_epoch && e->epoch != p->state.epoch) {
             fail(p, e, KE_NOT_LEADER_OR_FOLLOWER);
+        } else if (!(prepared && e == first) && is_compared_with_log(&s, e)) {
+            break;
         } else if (p->mirror != NULL && !check_mirror(&s, e)) {
             continue;
         } else if (e->acks == -1 && partition_state_under_min_isr(&p->state)) {

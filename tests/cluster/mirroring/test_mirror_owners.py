@@ -32,13 +32,17 @@ def wait_whole_round(source, copy, topic):
 
 
 def test_a_batch_of_a_namesake_from_the_other_site_is_refused_and_a_retry_is_not(east, west):
-    east.create_topic('namesake', [[1]])
+    topics = {f'namesake-{kind}': kind for kind in ('CreateTime', 'LogAppendTime')}
+    for topic, kind in topics.items():
+        east.create_topic(topic, [[1]], {'message.timestamp.type': kind})
     west.mirror('namesake', east)
     west.promote('namesake')
     first = wire.batch([b'first'], producer=(7, 0, 0), time=1000)
-    assert west.produce('namesake', first) == west.produce('namesake', first)
-    with wire.Client(west[1].port) as client:
-        assert client.produce('namesake', wire.batch([b'other'], producer=(7, 0, 0), time=2000))[0] == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+    for topic in topics:
+        assert west.produce(topic, first) == west.produce(topic, first)
+        with wire.Client(west[1].port) as client:
+            for value, time in (b'first', 2000), (b'other', 1000):
+                assert client.produce(topic, wire.batch([value], producer=(7, 0, 0), time=time))[0] == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
 
 
 def test_what_was_changed_on_the_standby_stays_there_over_a_restart_and_a_reversal(east, west):

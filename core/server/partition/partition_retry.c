@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares a batch with the stored one that it seems to repeat.
+#include "core/server/partition/partition_retry.h"
+
+#include "core/base/mem.h"
+#include "core/metadata/producer_range.h"
+#include "core/record/batch.h"
+#include "core/server/partition/partition_priv.h"
+
+bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *batch,
+                                      const struct producer_duplicate *dup)
+{
+    MUST_HOLD(&p->lock);
+    return dup->last_offset < p->adoption.copy_end ||
+           (p->mirror != NULL && batch_producer_id(batch) < PRODUCER_SHARED_END);
+}
+
+// By mem_alloc. NULL unless the local log has that batch as it was appended.
+static uint8_t *read_stored(struct partition *p, const struct producer_duplicate *dup)
+{
+    struct plog_read_args args = {
+        .offset = dup->base_offset, .bound = dup->last_offset + 1, .max_bytes = 1, .min_one = true};
+    struct plog_range range;
+    bool found = plog_read(p->log, &args, &range, NULL) == 0 && range.len > 0;
+    uint8_t *stored = found ? mem_alloc(range.len) : NULL;
+    size_t size;
+    found = found && plog_range_copy(&range, stored) == 0 &&
+            batch_parse(slice_of(stored, range.len), &size, NULL) == 0 &&
+            batch_check_crc(stored, NULL) == 0 && batch_base_offset(stored) == dup->base_offset &&
+            batch_count(stored) == dup->last_offset - dup->base_offset + 1 &&
+            !batch_has_delete_horizon(stored);
+    plog_range_release(&range);
+    if (found)
+        return stored;
+    mem_free(stored);
+    return NULL;
+}
+
+static struct slice records_of(const uint8_t *batch)
+{
+    return slice_of(batch + BATCH_HEADER_BYTES, batch_size(batch) - BATCH_HEADER_BYTES);
+}
+
+// LogAppendTime changes only the max timestamp. Without the stored records that one must do, and such a topic
+// then refuses the retry: its producer may repeat a record, but loses none.
+bool partition_is_retry_locked(struct partition *p, const uint8_t *batch,
+                               const struct producer_duplicate *dup)
+{
+    if (!partition_may_be_namesake_locked(p, batch, dup))
+        return true;
+    uint8_t *stored = read_stored(p, dup);
+    bool is_retry = dup->timestamp == batch_max_timestamp(batch);
+    if (stored != NULL && batch_codec(stored) == batch_codec(batch))
+        is_retry = batch_base_timestamp(stored) == batch_base_timestamp(batch) &&
+                   slice_equal(records_of(stored), records_of(batch));
+    mem_free(stored);
+    return is_retry;
+}
