@@ -3,6 +3,7 @@
 #include "core/controller/controller_mirrors.h"
 
 #include "core/controller/controller_priv.h"
+#include "core/controller/controller_producer_ids.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/security/authorize.h"
@@ -135,6 +136,7 @@ static struct refusal give(struct controller *c, const request *in, const struct
     if (!fits)
         m = (struct mirror){.name = in->name, .id = c->next_offset};
     m.source_cluster = in->source_cluster_id;
+    controller__take_producer_range(c, m.source_cluster, records);
     for (int32_t i = 0; fits && i < m.settings->entries_count; i++)
         if (mirror_foreign_key(m.settings->entries[i].key).len > 0)
             mirror_write_setting(records, m.name, m.settings->entries[i].key, SLICE_NULL);

@@ -7,12 +7,15 @@
 #include <cmocka.h>
 
 #include "core/controller/controller_copies.h"
+#include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_producer_ids.h"
 #include "core/metadata/copied.h"
 #include "core/metadata/mirrors.h"
 #include "core/metadata/producer_range.h"
 #include "core/protocol/gen/allocate_producer_ids_request.h"
 #include "core/protocol/gen/allocate_producer_ids_response.h"
+#include "core/protocol/gen/alter_mirror_request.h"
+#include "core/protocol/gen/alter_mirror_response.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
 
@@ -69,6 +72,24 @@ static void a_mirror_of_an_older_release_gets_a_range_with_the_next_controller(v
     controller_activate(cluster_op(k), NULL, 0, &k->records);
     cluster_commit(k);
     assert_int_equal(allocate(k), first + CONTROLLER_PRODUCER_IDS_BLOCK);
+}
+
+static void the_source_of_a_reversal_gets_a_range_with_its_half_of_the_switch(void **state)
+{
+    struct cluster *k = *state;
+    struct kp_alter_mirror_request_setting settings[] = {
+        {.name = SLICE_LIT(MIRROR_SOURCE), .value = SLICE_LIT("west:1")},
+        {.name = SLICE_LIT(MIRROR_TOPICS), .value = SLICE_LIT(".*")}};
+    const struct kp_alter_mirror_request in = {.name = SLICE_LIT("dr"),
+                                               .action = MIRROR_GIVE,
+                                               .settings = settings,
+                                               .settings_count = 2,
+                                               .source_cluster_id = SLICE_LIT("west")};
+    struct kp_alter_mirror_response out;
+    controller_alter_mirror(cluster_op(k), &in, &out, &k->records);
+    cluster_commit(k);
+    assert_int_equal(out.error_code, KE_NONE);
+    assert_in_range(allocate(k), PRODUCER_SHARED_END, PRODUCER_RANGES_END - 1);
 }
 
 static void two_clusters_whose_ids_give_the_same_range_part(void **state)
@@ -137,6 +158,7 @@ TEST_GROUP("copies")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_mirror_of_an_older_release_gets_a_range_with_the_next_controller),
+        TEST(the_source_of_a_reversal_gets_a_range_with_its_half_of_the_switch),
         TEST(two_clusters_whose_ids_give_the_same_range_part),
         TEST(a_cluster_leaves_a_range_that_is_used_up_or_is_that_of_another),
         TEST(a_copy_has_the_replicas_of_its_source_as_far_as_the_brokers_allow),
