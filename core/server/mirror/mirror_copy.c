@@ -7,6 +7,8 @@
 
 #include "core/base/backoff.h"
 #include "core/base/mem.h"
+#include "core/metadata/copied.h"
+#include "core/metadata/release.h"
 #include "core/server/partition/partition_query.h"
 #include "storage/log/log_dir.h"
 
@@ -157,6 +159,31 @@ static struct disk_room *room_of(struct copy *c)
     return room;
 }
 
+// The copy is to go on at the source's start. A range that is not stored yet is added to this one.
+static void count_skip(struct copy *c)
+{
+    log_offset from = c->at.log_end > c->skipped_end ? c->at.log_end : c->skipped_end, end = c->at.from;
+    if (end <= from || end <= copied_skips_of(c->service->image, c->key.topic_id, c->key.index).end)
+        return;
+    log_warn(c->service->broker->log, "mirror", "skipping records that the source has deleted",
+             "mirror=%s log=%s-%d from=%lld to=%lld", c->source->name, c->topic, c->key.index,
+             (long long)c->at.log_end, (long long)end);
+    c->skipped_from = from - (c->skipped_end - c->skipped_from);
+    c->skipped_end = end;
+    c->owes = true;
+    mirror__report_soon(c->service);
+}
+
+// Once the log has restarted, no later leader could tell that it has skipped. Only the beginning of the range
+// is waited for, since the source's start may rise faster than the controller answers.
+static bool awaits_count(const struct copy *c)
+{
+    const struct image *image = c->service->image;
+    return c->at.skips && c->skipped_end > c->at.log_end &&
+           copied_skips_of(image, c->key.topic_id, c->key.index).end <= c->at.log_end &&
+           release_cluster_can(image, CAPABILITY_COPIED_STATE, NULL);
+}
+
 static void hold(struct copy *c, const char *reason)
 {
     enter(c, COPY_HELD, !reason);
@@ -183,6 +210,8 @@ void copy__proceed(struct copy *c)
         copy__retry(c, "the connection to the source has failed");
     } else if (log.under_min_isr) {
         hold(c, "fewer replicas are in sync here than min.insync.replicas");
+    } else if (awaits_count(c)) {
+        hold(c, "the controller has yet to count the records that the source has deleted");
     } else if (room->bytes <= 0) {
         hold(c, "the disk is nearly full; add space, or tier the topic with a lower local.retention.bytes");
     } else if (c->unconfirmed_bytes >= UNCONFIRMED_BYTES_MAX ||
@@ -226,22 +255,8 @@ static void append_work(struct node_job *j)
                                          &t->why);
 }
 
-// The copy has gone on at `end`. A skip that is not stored yet is added to this one.
-static void count_skip(struct copy *c, log_offset end)
-{
-    log_warn(c->service->broker->log, "mirror", "skipped records that the source has deleted",
-             "mirror=%s log=%s-%d from=%lld to=%lld", c->source->name, c->topic, c->key.index,
-             (long long)c->at.log_end, (long long)end);
-    c->skipped_from = c->at.log_end - (c->skipped_end - c->skipped_from);
-    c->skipped_end = end;
-    c->owes = true;
-    mirror__report_soon(c->service);
-}
-
 static void appended(struct copy *c, const struct mirror_position *after)
 {
-    if (c->at.skips && !after->skips)
-        count_skip(c, c->at.from);
     c->at = *after;
     copy__follow_start(c);
     copy__proceed(c);
@@ -341,6 +356,12 @@ static void append(struct copy *c, const struct mirror_move *move, time_ms now)
     why.text[0] = '\0';
     struct mirror_position after = c->at;
     mirror_appended(&after, move, now);
+    if (c->at.skips && !after.skips)
+        count_skip(c);
+    if (awaits_count(c)) {
+        copy__proceed(c);
+        return;
+    }
     c->unconfirmed_bytes += move->records.len;
     int err = move->restart >= 0 ? ERR_AGAIN : 0;
     if (err == 0 && move->records.len > 0)

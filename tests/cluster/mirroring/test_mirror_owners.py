@@ -3,10 +3,11 @@
 import itertools
 import json
 
+import kraft
 import monitoring
 import pytest
 import wire
-from sites import until, wait_equal
+from sites import SINGLE, Site, until, wait_equal
 
 pytestmark = pytest.mark.slow
 MARKS = itertools.count(70000)
@@ -101,3 +102,23 @@ def test_offsets_wait_for_the_output_that_was_written_before_them(east, west):
     west.admin('mirror', 'resume', 'job')
     until('the offset', lambda: west.committed('job', 'job-in') == 2)
     assert west.offset('job-out') == 12
+
+
+def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
+    controller = cluster.single(node_id=9, roles='controller')
+    leader = cluster.add(1, roles='broker', bootstrap=f'{kraft.HOST}:{controller.controller_port}',
+                         extra=SINGLE | {'broker.session.timeout.ms': 3000})
+    leader.format(cluster.cluster_id, '--no-initial-controllers')
+    standby = Site([leader.start()])
+    east.create_topic('counted', [[1]])
+    east.write('counted', b'a')
+    standby.mirror('counted', east)
+    wait_equal(east, standby, 'counted')
+    with east.cut_off():
+        east.write('counted', b'b', b'c', b'd')
+        east.admin('topics', 'trim', 'counted', '-p', '0', '--before', '3')
+        controller.kill()
+    until('the skip', lambda: 'records that the source has deleted' in leader.log_tail(1000))
+    leader.kill()
+    kraft.start_all([controller, leader])
+    standby.wait_partition('counted', 'counted', start_offset=3, end_offset=4, skipped_records=2)
