@@ -2,8 +2,8 @@
 // Copies the configs that are set on a source's groups, such as a share group's isolation level.
 //
 // A group's row has its configs as last seen (mirror_sync_owners.h). Both clusters may be mirroring each
-// other's groups, so a config is remembered only when the source changes it: a local change is for the other
-// mirror.
+// other's groups, so a config is remembered only when the source changes it or the two agree: any other local
+// change is for the other mirror.
 #include "core/config/normalize.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
@@ -63,7 +63,7 @@ static void omit_unusable(struct sync_task *t, const described_group *in)
                        SLICE_ARG(in->resource_name), SLICE_ARG(in->configs[i].name));
 }
 
-// Adds the changes to `out`. Returns the group's new row, or null if the source has changed nothing.
+// Adds the changes to `out`. Returns the group's new row, or null if it stays as it is.
 static struct slice compare_group(struct sync_task *t, const described_group *in, altered_group *out)
 {
     static const struct sync_row none;
@@ -91,7 +91,8 @@ static struct slice compare_group(struct sync_task *t, const described_group *in
             sync__omit(t, "group " SLICE_FMT ": %s is " SLICE_FMT " at the source, but was changed here",
                        SLICE_ARG(out->resource_name), key->name, SLICE_ARG(now.source.text));
         }
-        bool is_news = !slice_equal(now.source.text, before.source.text);
+        bool is_news = !slice_equal(now.source.text, before.source.text) ||
+                       (!differs && !slice_equal(now.local.text, before.local.text));
         changed |= is_news;
         sync_seen_add(&seen, name, is_news ? now : before);
     }

@@ -17,6 +17,11 @@ def config(site, kind, name):
     return site.admin('configs', 'describe', f'--{kind}', name).stdout
 
 
+def share_configs(site, group):
+    rows = json.loads(site.admin('configs', 'describe', '--group', group, '-o', 'json').stdout)
+    return {row['key']: row['value'] for row in rows if row['key'].startswith('share.')}
+
+
 def principals(site, topic):
     return {row['principal'] for row in json.loads(site.admin('acls', 'list', '--topic', topic, '-o', 'json').stdout)}
 
@@ -102,6 +107,18 @@ def test_offsets_wait_for_the_output_that_was_written_before_them(east, west):
     west.admin('mirror', 'resume', 'job')
     until('the offset', lambda: west.committed('job', 'job-in') == 2)
     assert west.offset('job-out') == 12
+
+
+def test_a_group_config_follows_again_once_it_has_the_sources_value(east, west):
+    east.create_topic('agreed', [[1]])
+    west.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=4')
+    east.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=3')
+    west.mirror('agreed', east, '--groups', 'agreed')
+    wait_listed(west, 'agreed', 'limit is 3 at the source')
+    west.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=3')
+    wait_whole_round(east, west, 'agreed')
+    east.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=7')
+    until('the newer value', lambda: share_configs(west, 'agreed') == {'share.delivery.count.limit': '7'})
 
 
 def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
