@@ -5,6 +5,9 @@
 // lacks it has revoked it: it is deleted here if that is the source, and not created again if it is this
 // cluster. The row is "copying" from before the ACL is created until afterwards, so a crash cannot leave one
 // unowned.
+//
+// A drill must not change the source, also not by a later reversal. So the row of an ACL that only one
+// cluster has during a drill says so, and neither follows the other while that lasts.
 #include "core/base/mem.h"
 #include "core/metadata/acl_index.h"
 #include "core/protocol/gen/create_acls_request.h"
@@ -24,6 +27,8 @@
 #define NO_PART SLICE_LIT("")
 #define COPYING "copying"
 #define COMMON "common"
+#define ONLY_HERE "only-here" // for the cluster that has written the row
+#define NOT_HERE "not-here"
 
 struct known_acl {
     struct image_acl acl;
@@ -100,16 +105,26 @@ static void omit(struct sync_task *t, const struct image_acl *a, const char *bef
 
 // ---- which ones concern the mirror
 
-// A right is revoked here also if its topic is gone at the source, or waits for a cut.
+// A right is revoked here also if its topic is gone at the source, waits for a cut or is in a drill.
 static bool is_copy(const struct sync_task *t, const struct sync_topic *topic)
 {
-    return topic && topic->local.ours;
+    return topic && (topic->local.ours || topic->local.drill);
+}
+
+static bool is_in_drill(const struct sync_task *t, const struct sync_topic *topic)
+{
+    return topic && topic->local.drill;
+}
+
+static bool names_one(const struct image_acl *a)
+{
+    return a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
 }
 
 static bool covers_a_topic(const struct sync_task *t, const struct image_acl *a, topic_test *counts)
 {
     const struct sync_round *r = &t->round;
-    if (a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*"))
+    if (names_one(a))
         return counts(t, hmap_get(&r->by_name, a->resource));
     struct slice prefix = a->pattern_type == ACL_LITERAL ? SLICE_LIT("") : a->resource;
     size_t low = 0;
@@ -136,8 +151,14 @@ static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a
         return covers_a_topic(t, a, counts);
     if (a->resource_type != ACL_GROUP)
         return true;
-    bool one_group = a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
-    return one_group ? sync__matches(t->groups, a->resource) : t->groups != NULL;
+    return names_one(a) ? sync__matches(t->groups, a->resource) : t->groups != NULL;
+}
+
+// On a site that also serves in earnest, only a topic's own ACLs are known to be the drill's.
+static bool concerns_drill(const struct sync_task *t, const struct image_acl *a)
+{
+    return (t->round.only_drills || (a->resource_type == ACL_TOPIC && names_one(a))) &&
+           concerns_mirror(t, a, is_in_drill);
 }
 
 // ---- changes
@@ -267,11 +288,34 @@ static int mark_present(const struct image_acl *a, void *data)
 {
     struct comparison *c = data;
     struct known_acl *k = hmap_get(&c->by_name, name_of(a, &c->name));
+    if (!k && concerns_drill(c->task, a))
+        k = add_acl(c, strbuf_slice(&c->name));
     if (k)
         k->present = true;
     else if (c->reversed && sync_acl_is_copied(a) && concerns_mirror(c->task, a, sync__follows))
         omit(c->task, a, "the absence of ", "which the source may never have had");
     return 0;
+}
+
+static bool is_apart(const struct sync_row *row)
+{
+    return row &&
+           (slice_equal_str(row->newest.value, ONLY_HERE) || slice_equal_str(row->newest.value, NOT_HERE));
+}
+
+// Whether only one cluster has it, and that is so since a drill.
+static bool stays_apart(struct sync_task *t, const struct known_acl *k, const struct sync_row *row,
+                        bool owned)
+{
+    if (k->listed == k->present)
+        return false;
+    if (is_apart(row) && k->present == (slice_equal_str(row->newest.value, ONLY_HERE) != row->swapped))
+        return true;
+    bool changed_here = k->present != owned;
+    if (!changed_here || !concerns_drill(t, &k->acl))
+        return false;
+    sync__remember(t, COPIED_ACL, k->name, NO_PART, slice_str(k->present ? ONLY_HERE : NOT_HERE));
+    return true;
 }
 
 // Returns whether it must be created or deleted.
@@ -280,14 +324,19 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
     const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
     bool common = row && slice_equal_str(row->newest.value, COMMON);
     bool begun = row && !row->swapped && slice_equal_str(row->newest.value, COPYING);
-    if (!k->listed) {
-        if (!common && !begun)
-            return false;
-        if (!k->present)
-            remember_gone(t, k);
-        return k->present && concerns_mirror(t, &k->acl, is_copy);
+    if (stays_apart(t, k, row, common || (begun && k->present))) {
+        if (concerns_mirror(t, &k->acl, is_copy))
+            omit(t, &k->acl, k->present ? "the absence of " : "",
+                 k->present ? "which only this site has since a drill"
+                            : "which this site lacks since a drill");
+        return false;
     }
-    if (!concerns_mirror(t, &k->acl, sync__follows))
+    if (!k->listed) {
+        if (is_apart(row) || ((common || begun) && !k->present))
+            remember_gone(t, k);
+        return (common || begun) && k->present && concerns_mirror(t, &k->acl, is_copy);
+    }
+    if (!concerns_mirror(t, &k->acl, k->present ? is_copy : sync__follows))
         return false;
     if (common && !k->present)
         omit(t, &k->acl, "", "which was removed here");

@@ -110,6 +110,8 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
     r->peer.answered = true;
     r->peer.tells_waits = in->stores_switches;
     for (const mirror_report *m = in->mirrors; m < in->mirrors + in->mirrors_count; m++) {
+        r->peer.follows |= is_of_this_cluster(t, m->source_cluster_id) &&
+                           !slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED));
         r->mutual |= r->mirror.failback && may_adopt_from_here(t, m);
         if (slice_equal(m->name, r->mirror.name) && is_of_this_cluster(t, m->source_cluster_id)) {
             r->peer.version = m->version;

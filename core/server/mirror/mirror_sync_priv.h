@@ -29,6 +29,7 @@ struct sync_problems {
 // What the source says of its own mirrors.
 struct sync_peer {
     bool answered;
+    bool follows;            // it has a mirror of this cluster that is not promoted
     bool tells_waits;        // 0.3.0 does not
     int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
     bool in_switch;          // that one has the other half of this one's switch,
@@ -63,6 +64,7 @@ struct sync_round {
     size_t cursor;      // of a stage that works in batches
     struct hmap copied; // struct sync_row of mirror_sync_copied.c
     bool knows_copied;  // it has them all, so configs and ACLs can be compared
+    bool only_drills;   // this site has a drill and serves nothing that the source is to follow
     sync_step *after_store;
     struct sync_names unmatched;          // topics of the source
     struct offset_snapshot *snapshot;     // that is being read or written

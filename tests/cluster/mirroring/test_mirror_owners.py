@@ -121,6 +121,34 @@ def test_a_group_config_follows_again_once_it_has_the_sources_value(east, west):
     until('the newer value', lambda: share_configs(west, 'agreed') == {'share.delivery.count.limit': '7'})
 
 
+def test_rights_and_group_configs_of_a_drill_are_listed_and_never_reach_the_primary(east, cluster):
+    access = {key: east[1].extra[key] for key in ('authorizer.class.name', 'super.users', 'allow.everyone.if.no.acl.found')}
+    west = Site([cluster.single(extra=SINGLE | access)])  # no other test has made the source follow this one
+    east.create_topic('trial', [[1]])
+    east.admin('groups', 'alter', 'trial-job', '-c', 'share.isolation.level=read_committed')
+    for user in 'needed', 'revoked':
+        east.admin('acls', 'add', '--principal', f'User:{user}', '--operation', 'read', '--topic', 'trial')
+    west.mirror('trial', east, '--acls', '--groups', 'trial.*')
+    wait_whole_round(east, west, 'trial')
+    west.admin('mirror', 'drill', 'trial')
+    east.admin('acls', 'remove', '--principal', 'User:revoked', '--yes')
+    until('the revocation', lambda: principals(west, 'trial') == {'User:needed'})
+    west.admin('acls', 'remove', '--principal', 'User:needed', '--yes')
+    west.admin('acls', 'add', '--principal', 'User:tester', '--operation', 'write', '--topic', 'trial')
+    west.admin('groups', 'alter', 'trial-job', '-c', 'share.isolation.level=read_uncommitted')
+    west.admin('groups', 'alter', 'trial-other', '-c', 'share.auto.offset.reset=earliest')
+    west.admin('mirror', 'discard', 'trial')
+    for words in 'User:needed', 'User:tester', 'trial-job: share.isolation.level', 'trial-other: share.auto.offset.reset':
+        wait_listed(west, 'trial', words)
+
+    west.admin('mirror', 'reverse', 'trial')
+    wait_whole_round(west, east, 'trial')
+    assert principals(east, 'trial') == {'User:needed'}
+    assert [share_configs(east, group) for group in ('trial-job', 'trial-other')] == [{'share.isolation.level': 'read_committed'}, {}]
+    west.admin('acls', 'add', '--principal', 'User:later', '--operation', 'read', '--topic', 'trial')
+    until('a right from after the switch', lambda: principals(east, 'trial') == {'User:needed', 'User:later'})
+
+
 def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
     controller = cluster.single(node_id=9, roles='controller')
     leader = cluster.add(1, roles='broker', bootstrap=f'{kraft.HOST}:{controller.controller_port}',
