@@ -92,6 +92,8 @@ static struct refusal recopy_partition(struct controller *c, const struct image_
     p.cut_done = false;
     p.stop.len = 0;
     mirrored_partition_write(records, topic_id(t), origin, index, &p);
+    if (index == 0)
+        copied_era_keep(records, c->image, topic_id(t), p.cut_epoch);
     return NO_REFUSAL;
 }
 

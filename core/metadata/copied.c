@@ -11,6 +11,7 @@
 #include "core/metadata/record_list.h"
 
 #define SKIPPED SLICE_LIT("skipped")
+#define ERA SLICE_LIT("era") // the one that the last cut would begin, and the one that goes on
 
 static const char *const prefixes[COPIED_KINDS] = {"copied/topic/", "copied/group/", "copied/acl/"};
 
@@ -106,6 +107,28 @@ void copied_write(struct record_list *records, const struct image *image, struct
     struct slice version = slice_str(arena_printf(arena, "%" PRId64, row->version));
     put(records, section, key,
         slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value));
+}
+
+// ---- eras
+
+int64_t copied_era(const struct image *image, struct uuid topic)
+{
+    struct mirrored_topic copy;
+    if (!mirrored_topic_of(image, topic, &copy))
+        return 0;
+    char section[MIRROR_SECTION_BYTES];
+    int64_t era = 1 + (int64_t)mirrored_partition_of(image, topic, &copy, 0).cut_epoch;
+    struct slice row = image_config_value(image, MIRROR_RESOURCE, mirrored_section(topic, 0, section), ERA);
+    return take_count(&row) == era ? take_count(&row) : era;
+}
+
+void copied_era_keep(struct record_list *records, const struct image *image, struct uuid topic,
+                     leader_epoch cut_epoch)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, arena_dup_slice(records->arena, mirrored_section(topic, 0, section)), ERA,
+        slice_str(arena_printf(records->arena, "%" PRId64 " %" PRId64, 1 + (int64_t)cut_epoch,
+                               copied_era(image, topic))));
 }
 
 // ---- skips

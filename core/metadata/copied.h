@@ -32,6 +32,13 @@ void copied_write(struct record_list *records, const struct image *image, struct
                   const struct copied_row *row);
 struct slice copied_topic_section(struct slice topic, char out[COPIED_TOPIC_SECTION_BYTES]);
 
+// ---- the era of a copy, which rises whenever a failback or a discard makes the topic a copy again
+
+int64_t copied_era(const struct image *image, struct uuid topic); // 0 before the first time
+// It goes by the cuts of the first partition. This says that the one of this epoch begins no era.
+void copied_era_keep(struct record_list *records, const struct image *image, struct uuid topic,
+                     leader_epoch cut_epoch);
+
 // ---- what the source had deleted before a partition could copy it: the key "skipped" of its section
 
 struct copied_skips {

@@ -21,7 +21,8 @@ static struct last_look last_look_at(struct sync_task *t, const struct sync_topi
     if (!row)
         return (struct last_look){0};
     struct last_look last = {.configs = row->newest.value, .swapped = row->swapped};
-    last.void_locally = sync_take_number(&last.configs) != sync__era(t, topic) && !row->swapped;
+    last.void_locally =
+        sync_take_number(&last.configs) != copied_era(t->round.image, topic->local.id) && !row->swapped;
     return last;
 }
 
@@ -89,7 +90,7 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
     struct strbuf seen = {0};
     struct arena scratch;
     arena_init(&scratch);
-    strbuf_printf(&seen, "%lld ", (long long)sync__era(t, topic));
+    strbuf_printf(&seen, "%lld ", (long long)copied_era(t->round.image, topic->local.id));
     for (int32_t i = 0;
          i < in->configs_count && out->configs_count < room && seen.len < COPIED_TEXT_BYTES_MAX; i++) {
         struct sync_config c = {in->configs[i].name, in->configs[i].value,

@@ -170,14 +170,6 @@ void sync__read_copied(struct sync_task *t)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
 }
 
-int64_t sync__era(const struct sync_task *t, const struct sync_topic *topic)
-{
-    struct mirrored_topic copy;
-    if (!mirrored_topic_of(t->round.image, topic->local.id, &copy))
-        return 0;
-    return 1 + (int64_t)mirrored_partition_of(t->round.image, topic->local.id, &copy, 0).cut_epoch;
-}
-
 // ---- changes
 
 static struct slice put_text(uint8_t **at, struct slice text)

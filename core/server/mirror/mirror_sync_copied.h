@@ -31,8 +31,6 @@ void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice nam
 // Stores what was remembered, as far as that is possible now, and goes on with `then`, which may be NULL.
 void sync__store_then(struct sync_task *t, void (*then)(struct sync_task *t));
 void sync__forget_unstored(struct sync_task *t);
-// Rises whenever a failback or the end of a drill makes the topic a copy again.
-int64_t sync__era(const struct sync_task *t, const struct sync_topic *topic);
 
 // As many names as fit a line. Start with zeros.
 struct sync_names {

@@ -115,7 +115,7 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     const struct snapshot_topic *topic = g->offsets[first].topic;
     const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, g->id);
     struct slice own = row ? row->own : SLICE_NULL, theirs = row ? row->theirs : SLICE_NULL;
-    int64_t era = sync__era(t, topic->now), own_era = sync_take_number(&own);
+    int64_t era = copied_era(t->round.image, topic->id), own_era = sync_take_number(&own);
     (void)sync_take_number(&theirs);
     log_offset *copied = read_starts(t, &own, topic->partitions),
                *sent = read_starts(t, &theirs, topic->partitions);

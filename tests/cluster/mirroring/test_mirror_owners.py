@@ -10,6 +10,7 @@ import wire
 from sites import SINGLE, Site, until, wait_equal
 
 pytestmark = pytest.mark.slow
+DESCRIBE_COPIED = 20060
 MARKS = itertools.count(70000)
 
 
@@ -20,6 +21,13 @@ def config(site, kind, name):
 def share_configs(site, group):
     rows = json.loads(site.admin('configs', 'describe', '--group', group, '-o', 'json').stdout)
     return {row['key']: row['value'] for row in rows if row['key'].startswith('share.')}
+
+
+def remembered(copy, name):
+    """The bytes of the DescribeCopied response about the mirror's source."""
+    source = copy.status(name)['source_cluster_id'].encode()
+    with wire.Client(copy[1].port) as client:
+        return client.call(DESCRIBE_COPIED, 0, bytes([0, len(source) + 1]) + source + bytes(1)).body
 
 
 def principals(site, topic):
@@ -147,6 +155,19 @@ def test_rights_and_group_configs_of_a_drill_are_listed_and_never_reach_the_prim
     assert [share_configs(east, group) for group in ('trial-job', 'trial-other')] == [{'share.isolation.level': 'read_committed'}, {}]
     west.admin('acls', 'add', '--principal', 'User:later', '--operation', 'read', '--topic', 'trial')
     until('a right from after the switch', lambda: principals(east, 'trial') == {'User:needed', 'User:later'})
+
+
+def test_a_new_copy_of_one_partition_rewinds_no_share_group(east, west):
+    east.create_topic('anew', [[1], [1]])
+    east.write('anew', *[b'v'] * 5, partition=1)
+    east.admin('groups', 'reset-offsets', 'anew-jobs', '--share', '--topic', 'anew', '--to-earliest')
+    west.mirror('anew', east, '--groups', 'anew-jobs')
+    west.wait_partition('anew', 'anew', 1, state='copying', end_offset=5)
+    until('the row', lambda: b'anew-jobs' in remembered(west, 'anew'))
+    west.admin('groups', 'reset-offsets', 'anew-jobs', '--share', '--topic', 'anew', '--to-latest')
+    west.admin('mirror', 'recopy', 'anew', 'anew', '-p', '0')
+    wait_whole_round(east, west, 'anew')
+    wait_listed(west, 'anew', 'its offset 0 in anew-1, since it has committed 5 here')
 
 
 def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
