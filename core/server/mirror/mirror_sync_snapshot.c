@@ -219,6 +219,46 @@ static void read_ends(struct sync_task *t)
     t->next = write_if_reached;
 }
 
+// Otherwise a topic would keep a row for every share group that has ever read it.
+static void forget_deleted_groups(struct sync_task *t)
+{
+    struct hmap listed;
+    hmap_init_for_peers(&listed, HMAP_SLICE);
+    for (struct synced_group *g = t->offsets->groups; g; g = g->next)
+        if (g->share)
+            (void)hmap_put(&listed, g->id, g);
+    const struct copied_row **gone =
+        arena_alloc(&t->round.arena, hmap_count(&t->round.copied) * sizeof(struct copied_row *));
+    size_t at = 0, count = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->round.copied, &at));) {
+        const struct sync_row *row = slot->value;
+        if (row->newest.part.len > 0 && !slice_is_null(row->own) &&
+            hmap_get(&t->offsets->topics, row->newest.name) && !hmap_get(&listed, row->newest.part))
+            gone[count++] = &row->newest;
+    }
+    hmap_fini(&listed);
+    for (size_t i = 0; i < count; i++)
+        sync__remember(t, gone[i]->kind, gone[i]->name, gone[i]->part, SLICE_NULL);
+}
+
+// A broker of the source that is down lists none of its groups.
+static bool has_all_leaders(const struct offset_snapshot *s)
+{
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(s, &at));)
+        for (int32_t i = 0; i < topic->partitions; i++)
+            if (topic->now->partitions[i].source_leader < 0)
+                return false;
+    return true;
+}
+
+static void groups_read(struct sync_task *t)
+{
+    if (t->round.knows_copied && !t->round.failed && has_all_leaders(t->offsets))
+        forget_deleted_groups(t);
+    read_ends(t);
+}
+
 static void take_snapshot(struct sync_task *t)
 {
     if (t->offsets)
@@ -227,7 +267,7 @@ static void take_snapshot(struct sync_task *t)
         return;
     t->offsets = new_snapshot(t, false);
     if (hmap_count(&t->offsets->topics) > 0)
-        groups__read(t, read_ends);
+        groups__read(t, groups_read);
     else
         free_snapshot(&t->offsets);
 }

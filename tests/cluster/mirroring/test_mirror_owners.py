@@ -157,7 +157,7 @@ def test_rights_and_group_configs_of_a_drill_are_listed_and_never_reach_the_prim
     until('a right from after the switch', lambda: principals(east, 'trial') == {'User:needed', 'User:later'})
 
 
-def test_a_new_copy_of_one_partition_rewinds_no_share_group(east, west):
+def test_a_new_copy_of_one_partition_rewinds_no_share_group_and_a_deleted_group_leaves_no_row(east, west):
     east.create_topic('anew', [[1], [1]])
     east.write('anew', *[b'v'] * 5, partition=1)
     east.admin('groups', 'reset-offsets', 'anew-jobs', '--share', '--topic', 'anew', '--to-earliest')
@@ -168,6 +168,8 @@ def test_a_new_copy_of_one_partition_rewinds_no_share_group(east, west):
     west.admin('mirror', 'recopy', 'anew', 'anew', '-p', '0')
     wait_whole_round(east, west, 'anew')
     wait_listed(west, 'anew', 'its offset 0 in anew-1, since it has committed 5 here')
+    east.admin('groups', 'delete', 'anew-jobs')
+    until('no row', lambda: b'anew-jobs' not in remembered(west, 'anew'))
 
 
 def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
