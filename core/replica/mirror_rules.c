@@ -169,9 +169,22 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
     return compacted && now - later(at->began, at->whole_at) >= at->delete_retention_ms;
 }
 
+// A source that has just restarted may give its log start as its high watermark, and the start may lie inside
+// a batch. A copy that has begun there without a record must begin again.
+static bool ends_inside_first_batch(const struct mirror_position *at, const struct mirror_response *r)
+{
+    struct batch_iter it = batch_iter_of(r->records);
+    return at->empty && r->log_start == at->log_end && batch_iter_next(&it) &&
+           batch_base_offset(it.batch) < at->log_end && batch_last_offset(it.batch) >= at->log_end;
+}
+
 static enum mirror_step on_records(struct mirror_position *at, const struct mirror_response *r,
                                    struct mirror_move *move, time_ms now, struct errmsg *why)
 {
+    if (!at->fresh && ends_inside_first_batch(at, r)) {
+        at->fresh = true;
+        at->from = at->log_end;
+    }
     bool compacted;
     enum mirror_step step = check_last(at, &move->records, why);
     if (step == MIRROR_STEP_APPEND)

@@ -129,11 +129,12 @@ static void compare(struct marks *m, struct sim_node *n, struct node_seen *seen,
     bool same_log = (!plan_is_replicated(m->sim->plan) && s->replicas_count == 1) ||
                     (s->role == REPLICA_LEADER && s->epoch == r->epoch);
     struct mirror_pair copy;
-    // A failback cuts the log, which may have grown again before its turn comes.
+    // A failback cuts the log, which may have grown again before its turn comes. A copy without a record
+    // begins anew where the source's first batch does.
     uint64_t generation = p->log && p->log->loaded ? p->log->loaded->generation : 0;
     if (same_log && l && m->sim->mirror && generation != r->generation &&
         mirror_pair_named(m->sim, l->topic, p->index, &copy))
-        same_log = copy.state.cut_epoch < 0 || r->log_end <= copy.state.cut_offset;
+        same_log = r->start < r->log_end && (copy.state.cut_epoch < 0 || r->log_end <= copy.state.cut_offset);
     if (r->life == n->life && !rotten && same_log &&
         (s->high_watermark < r->high_watermark || s->log_end < r->log_end || s->log_start < r->start ||
          s->epoch < r->epoch))

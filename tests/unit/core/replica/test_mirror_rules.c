@@ -65,6 +65,21 @@ static void a_new_leader_must_have_the_last_batch(void **state)
     assert_non_null(strstr(s.why.text, "diverged"));
 }
 
+static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **state)
+{
+    struct answer s;
+    struct mirror_position at = {.log_end = 11, .empty = true, .checked = true};
+    ANSWER(&s, 10, 13)->log_start = 11;
+    struct mirror_move move = mirror_on_fetch(&at, &s.response, NOW, &s.why);
+    assert_int_equal(move.step, MIRROR_STEP_APPEND);
+    assert_int_equal(move.restart, 10);
+    assert_int_equal(move.records.len, 2 * BATCH_HEADER_BYTES);
+
+    at = (struct mirror_position){.log_end = 11, .empty = true, .checked = true};
+    ANSWER(&s, 10, 13)->log_start = 10;
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_STOP);
+}
+
 static void damaged_batches_are_not_appended(void **state)
 {
     struct answer s;
@@ -152,6 +167,7 @@ TEST_GROUP("mirror_rules")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),
+        cmocka_unit_test(an_empty_copy_that_ends_inside_the_first_batch_begins_again),
         cmocka_unit_test(damaged_batches_are_not_appended),
         cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
         cmocka_unit_test(a_deleted_range_is_skipped_unless_the_mirror_keeps),
