@@ -269,7 +269,15 @@ static bool may_lose_recovery_points(struct run *r, const struct sim_node *n)
 }
 
 // ---- the damage -------------------------------------------------------------------------------------------
-// A block of any segment on the same disk, which has intact batches of another place.
+static bool was_damaged(const struct run *r, const struct run_damage *d, const char *path)
+{
+    for (const struct run_damage *o = r->damages; o; o = o->next)
+        if (o != d && o->node == d->node && strcmp(o->path, path) == 0)
+            return true;
+    return false;
+}
+
+// A block of any undamaged segment on the same disk, which has intact batches of another place.
 static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_t block[BLOCK_BYTES])
 {
     struct sim_ledger *ledger = sim_checks_ledger(r->sim.checks);
@@ -279,7 +287,7 @@ static void draw_foreign_block(struct run *r, const struct run_damage *d, uint8_
         if (disk_log_dir(d->node, sim_ledger_at(ledger, (first + i) % count), dir, sizeof dir))
             draw_file(r, d->node, dir, true, path);
     struct slice file = path[0] ? vfs_faulty_peek(world_host_disk(d->node->host), path, false) : SLICE_NULL;
-    if (file.len == 0)
+    if (file.len == 0 || was_damaged(r, d, path))
         return;
     size_t from = (size_t)plan_between(&r->random, 0, (file.len - 1) / BLOCK_BYTES) * BLOCK_BYTES;
     memcpy(block, file.data + from, file.len - from < BLOCK_BYTES ? file.len - from : BLOCK_BYTES);
