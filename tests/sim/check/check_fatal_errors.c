@@ -7,6 +7,7 @@
 #include "core/protocol/gen/errors.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/ledger.h"
+#include "tests/sim/mirror.h"
 
 #define NAME "no-fatal-error"
 #define CODES_MAX 16
@@ -121,6 +122,12 @@ static bool may_have_lost_records(struct sim *s, const struct sim_note *n)
     return plan_is_replicated(s->plan) ? p->loss_epoch > 0 : p->machine_ms > 0 || p->disk_ms > 0;
 }
 
+// A failback or a discard takes a producer's batches out of the log, and its sequences with them.
+static bool was_cut_by_a_mirror(const struct sim *s)
+{
+    return s->mirror && s->mirror->cuts[s->site] > 0;
+}
+
 static bool may_have_damaged_records(const struct plan *p)
 {
     return plan_has_event(p, PLAN_DAMAGE) || plan_has_event(p, PLAN_READ_ROT) ||
@@ -139,7 +146,7 @@ static bool is_excused(struct sim *s, const struct sim_note *n)
     case KE_INVALID_TXN_STATE:
         return state_lost;
     case KE_OUT_OF_ORDER_SEQUENCE_NUMBER:
-        return state_lost || may_have_lost_records(s, n);
+        return state_lost || may_have_lost_records(s, n) || was_cut_by_a_mirror(s);
     case KE_CORRUPT_MESSAGE:
         return may_have_damaged_records(s->plan);
     default:

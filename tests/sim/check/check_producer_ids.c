@@ -52,10 +52,12 @@ static void note(void *state, const struct sim_note *n)
     uint64_t who = (uint64_t)(n->client + 1);
     uintptr_t owner = (uintptr_t)hmap_get_u64(&x->owners, (uint64_t)n->producer_id);
     int64_t *now = hmap_get_u64(&x->now, who);
-    if (owner && owner != who)
+    // Each site may have given out a shared id before it had a mirror.
+    bool may_be_twins = x->sim->mirror && n->producer_id < PRODUCER_SHARED_END;
+    if (owner && owner != who && !may_be_twins)
         sim_fail(x->sim, NAME, "producer id %lld was given to clients %d and %d", (long long)n->producer_id,
                  (int)owner - 1, n->client);
-    if (owner && now && *now != n->producer_id)
+    if (owner && now && *now != n->producer_id && !may_be_twins)
         sim_fail(x->sim, NAME, "client %d was given producer id %lld again", n->client,
                  (long long)n->producer_id);
     if (!now) {
