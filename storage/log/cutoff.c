@@ -45,10 +45,15 @@ static bool is_recovery_suffix(const char *at)
 
 static bool take_fork(const char **at, struct cutoff_name *out)
 {
-    if (out->reason != ASIDE_COMMITTED || !take_text(at, "-fork-"))
+    if (out->reason != ASIDE_COMMITTED || **at != '-')
         return true;
     out->reason = ASIDE_TAIL;
-    return take_number(at, &out->fork);
+    bool begins_early = take_text(at, "-from-");
+    if ((begins_early && !take_number(at, &out->begin)) || !take_text(at, "-fork-") ||
+        !take_number(at, &out->fork))
+        return false;
+    out->begin = begins_early ? out->begin : out->fork;
+    return true;
 }
 
 bool cutoff_name_parse(const char *text, struct cutoff_name *out)
@@ -74,7 +79,11 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
 
 void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES])
 {
-    if (name->reason == ASIDE_TAIL)
+    if (name->reason == ASIDE_TAIL && name->begin < name->fork)
+        (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.committed-%lld-from-%lld-fork-%lld.cutoff",
+                       (long long)name->offset, (long long)name->time, (long long)name->begin,
+                       (long long)name->fork);
+    else if (name->reason == ASIDE_TAIL)
         (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.committed-%lld-fork-%lld.cutoff",
                        (long long)name->offset, (long long)name->time, (long long)name->fork);
     else

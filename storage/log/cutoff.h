@@ -6,6 +6,7 @@
 //   BASE.found.cutoff[.N]                    found in the place of an open segment (log_presence.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //   OFFSET.committed-TIME-fork-N.cutoff      the tail that a failback has cut at N; removed only on request
+//   OFFSET.committed-TIME-from-B-fork-N.cutoff   the same, if it belongs from B on, which is below N
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
 #ifndef KRAFT_STORAGE_CUTOFF_H
@@ -13,7 +14,7 @@
 
 #include "core/base/types.h"
 
-#define CUTOFF_NAME_BYTES 96 // of the longest name, with its NUL
+#define CUTOFF_NAME_BYTES 112 // of the longest name, with its NUL
 
 // Why data was set aside. When space is short, the first three go in this order.
 enum aside_reason {
@@ -39,6 +40,7 @@ struct cutoff_name {
     enum aside_reason reason; // not ASIDE_STRAY
     time_ms time;             // when it was cut off; -1 unless it is evictable or a tail
     log_offset fork;          // of a tail: below it, only the transactions that were open there belong to it
+    log_offset begin;         // of a tail: where the first of those began, else the fork; 0 if unknown
 };
 // False: `text` is not exactly the name of a cutoff file.
 bool cutoff_name_parse(const char *text, struct cutoff_name *out);

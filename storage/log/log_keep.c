@@ -12,8 +12,11 @@
 static int free_path(const struct plog_keep *k, log_offset offset, char path[LAYOUT_PATH_BYTES])
 {
     struct vfs *fs = log_dir_fs(k->dir);
-    struct cutoff_name name = {
-        .offset = offset, .reason = k->reason, .time = k->now > 0 ? k->now : 0, .fork = k->fork};
+    struct cutoff_name name = {.offset = offset,
+                               .reason = k->reason,
+                               .time = k->now > 0 ? k->now : 0,
+                               .fork = k->fork,
+                               .begin = k->begin};
     for (int i = 0; i < NAME_TRIES_MAX; i++, name.time++) {
         char text[CUTOFF_NAME_BYTES];
         struct vfs_stat st;
@@ -41,16 +44,19 @@ static int add_part(struct partition_log *log, struct plog_keep *k, unsigned i, 
         return rc;
     part->range.pos = found.pos;
     part->range.len = (size_t)(s->size - found.pos);
-    part->offset = found.base;
+    part->offset = k->reason == ASIDE_TAIL && offset < found.base ? offset : found.base;
     k->parts_count++;
     k->parts_bytes += part->range.len;
     return 0;
 }
 
-// Damage that hides the producers must not keep the rest from being saved.
-static int find_tail_start(struct partition_log *log, log_offset fork, log_offset *from, struct errmsg *msg)
+// Sets k->begin, and *from to where the copy begins. Damage that hides the producers must not keep the rest
+// from being saved.
+static int find_tail_start(struct partition_log *log, struct plog_keep *k, log_offset *from,
+                           struct errmsg *msg)
 {
-    *from = fork;
+    log_offset fork = *from = k->fork;
+    k->begin = log->no_producers ? fork : 0;
     if (log->no_producers || fork <= plog__load(&log->start))
         return 0;
     struct producer_states *states = producer_states_new();
@@ -59,6 +65,8 @@ static int find_tail_start(struct partition_log *log, log_offset fork, log_offse
     producer_states_free(states);
     if (open >= 0 && open < fork)
         *from = open;
+    if (rc == 0)
+        k->begin = *from;
     return rc == ERR_CORRUPT ? 0 : rc;
 }
 
@@ -67,7 +75,7 @@ static int add_tail_parts(struct partition_log *log, struct plog_keep *k, unsign
 {
     struct log_loaded *l = log->loaded;
     log_offset from;
-    int rc = find_tail_start(log, k->fork, &from, msg);
+    int rc = find_tail_start(log, k, &from, msg);
     *first = plog__segment_index(log, k->fork);
     bool stays = *first == 0 && !k->restart && plog__survives_cut(log, k->offset);
     if (stays || k->fork > l->segments[*first]->base)

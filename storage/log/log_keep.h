@@ -21,7 +21,7 @@
 
 struct plog_kept_part {
     struct plog_range range; // no file: nothing
-    log_offset offset;       // of its first batch
+    log_offset offset;       // from which it has all batches
 };
 
 struct plog_keep {
@@ -42,6 +42,7 @@ struct plog_keep {
     log_offset end;               // of the log at `begin`
     struct plog_kept_part *parts; // to be copied, each of one segment
     unsigned parts_count;         // of them
+    log_offset begin;             // of a tail, as in struct cutoff_name
     log_offset copied_below;      // of a tail: the segments that begin below it are not renamed
     struct vfs_file **unsynced;   // segments to be renamed that are not on disk yet; counted handles
     unsigned unsynced_count;      // of them

@@ -292,6 +292,30 @@ def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east
     wait_equal(west, east, 'table')
 
 
+def test_replay_leaves_out_a_transaction_whose_beginning_is_not_in_the_tail(east, west):
+    def replay(*files):
+        outcome = json.loads(west.admin('replay', '--topic', 'headless', '--dry-run', '-o', 'json', *files).stdout)
+        return outcome['records'], outcome['undecided']
+    east.create_topic('headless', [[1]], {'internal.segment.bytes': 1024})
+    producer = txn_wire.Producer(east.nodes, 'headless')
+    filler = b'x' * 930  # has a segment to itself
+    assert producer.send('headless', 'first') == 0
+    east.write('headless', filler)
+    west.mirror('headless', east)
+    wait_equal(east, west, 'headless')
+    west.promote('headless', '--force')
+    assert producer.send('headless', 'second') == 0
+    east.write('headless', filler)
+    assert producer.send('headless', 'third') == producer.end() == 0
+    assert producer.send('headless', 'whole') == producer.end() == 0
+    until('the markers', lambda: east.offset('headless') == 8)
+    west.admin('mirror', 'reverse', 'headless')
+    files = cutoff_files(east, 'headless')
+    assert replay(*files) == (5, 0)
+    assert replay(*files[1:]) == (2, 2)
+    assert replay(files[0], *files[2:]) == (2, 3)
+
+
 def test_each_site_keeps_its_overrides_through_a_switch_and_back(east, west):
     def retention(site):
         return json.loads(site.admin('topics', 'describe', 'own', '-o', 'json').stdout)[0]['configs']['retention.ms']

@@ -62,9 +62,10 @@ static int replay_files(struct replay *c, const struct batch_files *files)
         log_offset from = c->whole && batch_files_decided_at(files, &at) >= c->from ? 0 : c->from;
         log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
         from = missing > from ? missing : from;
+        enum batch_outcome outcome = replay_tail_outcome(&c->tail, files, &at);
         if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= from &&
             batch_base_offset(at.batch) <= c->to)
-            status = replay_batch(c, at.batch, from, batch_files_outcome(files, &at));
+            status = replay_batch(c, at.batch, from, outcome);
     }
     return status == ADMIN_OK ? producer_flush(&c->producer) : status;
 }
@@ -153,7 +154,7 @@ static const struct args_option options[] = {
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
     {"whole-transactions", NULL, "also send the earlier records of transactions that were open at --from"},
-    {"include-undecided", NULL, "also send records of transactions whose end is not in the files"},
+    {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
     {"dry-run", NULL, "count the records, and send nothing"},

@@ -13,6 +13,7 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
 {
     *t = (struct replay_tail){.fork = -1};
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
+    hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
     for (int i = 0; i < a->args.words_count; i++) {
         const char *path = a->args.words[i], *slash = strrchr(path, '/');
@@ -25,6 +26,7 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
         if (i == 0 && is_tail) {
             t->fork = name.fork;
             t->cut_at = name.time;
+            t->lacks_head = name.offset > name.begin;
         }
     }
     return ADMIN_OK;
@@ -33,6 +35,7 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
 void replay_tail_close(struct replay_tail *t)
 {
     hmap_fini(&t->keys);
+    hmap_fini(&t->begun);
     arena_fini(&t->arena);
 }
 
@@ -42,6 +45,25 @@ log_offset replay_tail_first_missing(const struct replay_tail *t, const struct b
     log_offset decided = batch_files_decided_at(files, at);
     bool was_open = batch_is_transactional(at->batch) && (decided < 0 || decided >= t->fork);
     return was_open ? 0 : t->fork;
+}
+
+// Behind a gap, a producer's transactions are whole from its next marker or its next sequence 0 on.
+enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch_files *files,
+                                       const struct batch_cursor *at)
+{
+    enum batch_outcome outcome = batch_files_outcome(files, at);
+    int64_t gaps = at->breaks + t->lacks_head;
+    if (t->fork < 0 || gaps == 0 || !batch_is_transactional(at->batch))
+        return outcome;
+    uint64_t producer = (uint64_t)batch_producer_id(at->batch);
+    int64_t *begun = hmap_get_u64(&t->begun, producer);
+    if (!begun) {
+        begun = arena_zalloc(&t->arena, sizeof *begun);
+        (void)hmap_put_u64(&t->begun, producer, begun);
+    }
+    if (batch_is_control(at->batch) || batch_base_sequence(at->batch) == 0)
+        *begun = gaps;
+    return outcome == BATCH_VISIBLE && *begun != gaps ? BATCH_UNDECIDED : outcome;
 }
 
 // ---- newer keys

@@ -10,8 +10,10 @@
 #include "tools/kraft-admin/storage/batch_files.h"
 
 struct replay_tail {
-    log_offset fork;  // -1: the files are no tail
-    time_ms cut_at;   // when the first of them was made
+    log_offset fork;   // -1: the files are no tail
+    time_ms cut_at;    // when the first of them was made
+    bool lacks_head;   // they begin later than the tail does
+    struct hmap begun; // by producer id: the gaps before the last beginning of a transaction that was seen
     struct hmap keys; // of the tail; the value is the map itself once the topic has a newer record of the key
     struct arena arena;
 };
@@ -28,6 +30,10 @@ void replay_tail_close(struct replay_tail *t);
 // open there, and which the promotion has aborted.
 log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_files *files,
                                      const struct batch_cursor *at);
+// As batch_files_outcome, but a transaction whose beginning may be missing is undecided. Call it for every
+// batch, in order.
+enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch_files *files,
+                                       const struct batch_cursor *at);
 bool replay_tail_is_replaced(const struct replay_tail *t, const struct record *r);
 
 #endif
