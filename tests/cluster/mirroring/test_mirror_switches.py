@@ -292,6 +292,29 @@ def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east
     wait_equal(west, east, 'table')
 
 
+def test_replay_finishes_a_tail_but_refuses_while_newer_keys_may_be_hidden(east, west):
+    def replay(*options):
+        return west.admin('replay', '--topic', 'purged', '--partition', '0', *cutoff_files(east, 'purged'), *options, check=False)
+    east.create_topic('purged', [[1]], {'cleanup.policy': 'compact', 'delete.retention.ms': 1})
+    east.produce('purged', keyed(b'shared', b'old'))
+    west.mirror('purged', east)
+    wait_equal(east, west, 'purged')
+    west.promote('purged', '--force')
+    for key, value in ((b'twice', b'first'), (b'twice', b'second'), (b'deleted', b'stale')):
+        east.produce('purged', keyed(key, value))
+    west.produce('purged', keyed(b'deleted', None))
+    west.admin('mirror', 'reverse', 'purged')
+    assert replay('--to', '1').returncode == replay().returncode == 0
+    assert west.values('purged')[-2:] == ['first', 'second']
+
+    east.admin('mirror', 'pause', 'purged')
+    west.admin('topics', 'alter', 'purged', '-c', 'max.compaction.lag.ms=50', '-c', 'min.cleanable.dirty.ratio=0')
+    until('the purge', lambda: west.produce('purged', keyed(b'other', b'v')) and b'deleted' not in b''.join(west.batches('purged') or [b'deleted']))
+    refused = replay()
+    assert refused.returncode == 1 and 'delete.retention.ms' in refused.stderr and 'stale' not in west.values('purged')
+    assert replay('--force').returncode == 0 and 'stale' in west.values('purged')
+
+
 def test_replay_leaves_out_a_transaction_whose_beginning_is_not_in_the_tail(east, west):
     def replay(*files):
         outcome = json.loads(west.admin('replay', '--topic', 'headless', '--dry-run', '-o', 'json', *files).stdout)

@@ -115,6 +115,8 @@ static int take_records(struct consumer *c, struct source_partition *s,
         int status = rc ? admin_failed(c->a, rc) : take_batch(c, s, it.batch);
         if (status)
             return status;
+        if (c->note_batch)
+            c->note_batch(c, it.batch);
         if (batch_leader_epoch(it.batch) > s->epoch) // Kafka can leave logs whose epochs fall
             s->epoch = batch_leader_epoch(it.batch);
     }

@@ -52,6 +52,7 @@ struct consumer {
     // 0 delivers the record, ERR_NOTFOUND skips it, and another error ends the run with a->err. May be NULL.
     int (*select)(struct consumer *c, const struct source_partition *s, const struct record *r);
     void (*deliver)(struct consumer *c, const struct source_partition *s, const struct record *r);
+    void (*note_batch)(struct consumer *c, const uint8_t *batch); // markers and aborted ones too; may be NULL
     int (*after_round)(struct consumer *c);   // between two rounds of fetches; may be NULL
     bool paused;                              // set by after_round to end consumer_run
     const volatile sig_atomic_t *interrupted; // ends it too; may be NULL

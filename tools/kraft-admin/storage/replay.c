@@ -157,6 +157,7 @@ static const struct args_option options[] = {
     {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
+    {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
 };

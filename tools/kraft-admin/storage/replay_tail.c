@@ -2,12 +2,16 @@
 // Finds the fork of a tail, and the keys that were written again beyond it.
 #include "tools/kraft-admin/storage/replay_tail.h"
 
+#include "core/base/hash.h"
 #include "core/config/check.h"
+#include "core/record/marker.h"
 #include "storage/log/cutoff.h"
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
+
+#define OPEN_TRANSACTION_MS 3000 // that the search for newer keys waits for one
 
 int replay_tail_open(struct replay_tail *t, struct admin *a)
 {
@@ -25,7 +29,6 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
                 a->args.words[0], path);
         if (i == 0 && is_tail) {
             t->fork = name.fork;
-            t->cut_at = name.time;
             t->lacks_head = name.offset > name.begin;
         }
     }
@@ -68,27 +71,84 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 
 // ---- newer keys
 
-static void list_keys(struct replay_tail *t, const struct batch_files *files, struct codec_cache *codecs)
+struct tail_key {
+    bool rewritten;      // the topic has it beyond the fork
+    uint64_t newest;     // the sum of its last record there
+    log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
+};
+
+// Of the partition, from the fork to its present end.
+struct search {
+    struct replay_tail *tail;
+    log_offset start, end; // of the log
+    int64_t present;       // records, markers included
+    time_ms forked_at;     // -1 unknown
+};
+
+static uint64_t sum_of(const struct record *r)
+{
+    return hash_pair(r->value.data, r->value.len, (uint64_t)r->timestamp) + slice_is_null(r->value);
+}
+
+static struct tail_key *key_of(const struct replay_tail *t, const struct record *r)
+{
+    return slice_is_null(r->key) ? NULL : hmap_get(&t->keys, r->key);
+}
+
+static void visit_records(struct replay_tail *t, const struct batch_files *files, struct codec_cache *codecs,
+                          void (*visit)(struct replay_tail *t, const struct record *r))
 {
     for (struct batch_cursor at = {0}; batch_files_next(files, &at);) {
         struct record_iter it;
         struct record r;
         record_iter_init(&it, at.batch, codecs, NULL);
         while (!batch_is_control(at.batch) && record_iter_next(&it, &r, NULL) == 0)
-            if (!slice_is_null(r.key) && !hmap_get(&t->keys, r.key))
-                (void)hmap_put(&t->keys, arena_dup_slice(&t->arena, r.key), &t->fork);
+            visit(t, &r);
         record_iter_fini(&it);
     }
 }
 
-static void note_key(struct consumer *c, const struct source_partition *s, const struct record *r)
+static void add_key(struct replay_tail *t, const struct record *r)
 {
-    struct replay_tail *t = c->data;
-    if (!slice_is_null(r->key) && hmap_get(&t->keys, r->key) == &t->fork)
-        (void)hmap_put(&t->keys, arena_dup_slice(&t->arena, r->key), &t->keys);
+    const struct tail_key key = {.replaced = -1};
+    if (!slice_is_null(r->key) && !key_of(t, r))
+        (void)hmap_put(&t->keys, arena_dup_slice(&t->arena, r->key), arena_dup(&t->arena, &key, sizeof key));
 }
 
-static int read_topic(struct replay_tail *t, struct consumer *c, int32_t partition)
+// A replay that was interrupted has left one of the tail's own records as the newest. The later ones are due.
+static void find_replayed(struct replay_tail *t, const struct record *r)
+{
+    struct tail_key *key = key_of(t, r);
+    if (key && key->rewritten && key->newest == sum_of(r))
+        key->replaced = r->offset;
+}
+
+static void note_key(struct consumer *c, const struct source_partition *s, const struct record *r)
+{
+    struct tail_key *key = key_of(((struct search *)c->data)->tail, r);
+    if (key)
+        *key = (struct tail_key){.rewritten = true, .newest = sum_of(r), .replaced = INT64_MAX};
+}
+
+static void note_batch(struct consumer *c, const uint8_t *batch)
+{
+    struct search *s = c->data;
+    log_offset base = batch_base_offset(batch);
+    if (base >= s->tail->fork && base < s->end)
+        s->present += batch_count(batch);
+    if (base == s->tail->fork && batch_producer_id(batch) == MARKER_FORK_PRODUCER)
+        s->forked_at = batch_max_timestamp(batch);
+    c->last_ms = kclient_now_ms();
+}
+
+static int pause_at_end(struct consumer *c)
+{
+    c->paused = c->sources[0].next >= c->sources[0].stop;
+    return ADMIN_OK;
+}
+
+// The end is the high watermark, since an open transaction hides the records of others too.
+static int read_topic(struct search *s, struct consumer *c, int32_t partition)
 {
     int status = consumer_seek(c, &(struct consumer_range){.partition = partition,
                                                            .place = OFFSET_EARLIEST,
@@ -96,24 +156,37 @@ static int read_topic(struct replay_tail *t, struct consumer *c, int32_t partiti
                                                            .since_ms = -1,
                                                            .until_ms = -1,
                                                            .stop_at_end = true});
-    if (status != ADMIN_OK || c->sources[0].stop <= t->fork)
+    if (status != ADMIN_OK)
         return status;
-    if (c->sources[0].next < t->fork) {
-        c->sources[0].next = t->fork;
+    s->start = c->sources[0].next;
+    s->end = c->sources[0].stop;
+    if (s->start < s->tail->fork) {
+        c->sources[0].next = s->tail->fork;
         c->sources[0].epoch = -1;
     }
+    c->committed = true;
     return consumer_run(c);
 }
 
-static void warn_of_purges(const struct replay_tail *t, struct admin *a, const char *topic)
+// Why the search may have missed a newer record or a deletion; NULL if it cannot have.
+static const char *find_doubt(const struct search *s, const struct consumer *c)
 {
     struct slice text;
     int64_t retention_ms;
-    if (configs_value(a, CONFIG_RESOURCE_TOPIC, topic, "delete.retention.ms", &text) == ADMIN_OK &&
-        config_read_long(text, &retention_ms) && group_wall_ms() - t->cut_at > retention_ms)
-        (void)admin_refused(a,
-                            "warning: the tail is older than delete.retention.ms, so a key that was deleted "
-                            "since may come back");
+    if (c->sources[0].next < s->end)
+        return "an open transaction hides its newest records; try again when that has ended";
+    if (s->start > s->tail->fork)
+        return "it no longer has all that was written since the fork";
+    if (s->present >= s->end - s->tail->fork)
+        return NULL;
+    bool keeps_tombstones = s->forked_at >= 0 &&
+                            configs_value(c->a, CONFIG_RESOURCE_TOPIC, c->topics->name, "delete.retention.ms",
+                                          &text) == ADMIN_OK &&
+                            config_read_long(text, &retention_ms) &&
+                            group_wall_ms() - s->forked_at < retention_ms;
+    return keeps_tombstones ? NULL
+                            : "it has been compacted since the fork, and may have forgotten deletions after "
+                              "delete.retention.ms";
 }
 
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
@@ -127,20 +200,27 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
     if (partition < 0)
         return admin_usage(
             a, "%s is compacted; give the tail's --partition, in which to look for newer values", topic);
-    warn_of_purges(t, a, topic);
     struct source_topic source = {.name = topic};
+    struct search search = {.tail = t, .forked_at = -1};
     struct consumer c = {.a = a,
                          .topics = &source,
                          .topics_count = 1,
                          .left = INT64_MAX,
-                         .idle_ms = -1,
-                         .exit_eof = true,
-                         .committed = true,
+                         .idle_ms = OPEN_TRANSACTION_MS,
                          .cache = codec_cache_create(),
                          .deliver = note_key,
-                         .data = t};
-    list_keys(t, files, c.cache);
-    status = read_topic(t, &c, partition);
+                         .note_batch = note_batch,
+                         .after_round = pause_at_end,
+                         .data = &search};
+    visit_records(t, files, c.cache, add_key);
+    status = read_topic(&search, &c, partition);
+    visit_records(t, files, c.cache, find_replayed);
+    const char *doubt = status == ADMIN_OK && !args_flag(&a->args, "force") ? find_doubt(&search, &c) : NULL;
+    if (doubt)
+        status = admin_refused(a,
+                               "nothing was sent, because old values could come back to %s-%d: %s. --force "
+                               "leaves out only the keys that are seen to be newer",
+                               topic, partition, doubt);
     consumer_drop_sources(&c);
     codec_cache_destroy(c.cache);
     return status;
@@ -148,5 +228,6 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
 
 bool replay_tail_is_replaced(const struct replay_tail *t, const struct record *r)
 {
-    return !slice_is_null(r->key) && hmap_get(&t->keys, r->key) == &t->keys;
+    const struct tail_key *key = key_of(t, r);
+    return key && r->offset <= key->replaced;
 }

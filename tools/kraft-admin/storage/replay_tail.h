@@ -11,17 +11,17 @@
 
 struct replay_tail {
     log_offset fork;   // -1: the files are no tail
-    time_ms cut_at;    // when the first of them was made
     bool lacks_head;   // they begin later than the tail does
     struct hmap begun; // by producer id: the gaps before the last beginning of a transaction that was seen
-    struct hmap keys; // of the tail; the value is the map itself once the topic has a newer record of the key
+    struct hmap keys;  // of the tail, each with a struct tail_key
     struct arena arena;
 };
 
 // Reads the fork from the names of the files, which are the command's operands. These return ADMIN_OK, or an
 // exit code after printing the error. Close it in any case.
 int replay_tail_open(struct replay_tail *t, struct admin *a);
-// If the topic is compacted, reads what the partition has beyond the fork.
+// If the topic is compacted, reads what the partition has beyond the fork. Without --force, it refuses
+// unless that shows all keys that have been written or deleted since.
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
                            const char *topic, int32_t partition);
 void replay_tail_close(struct replay_tail *t);
