@@ -79,18 +79,29 @@ static int note_folder(void *data, const char *name, bool is_dir)
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
+#define ANY_FORK (-1)
+
 static int find_tail(void *data, const char *file, bool is_dir)
 {
+    log_offset fork = *(const log_offset *)data;
     struct cutoff_name parsed;
-    return cutoff_name_parse(file, &parsed) && parsed.reason == ASIDE_TAIL ? ERR_EXISTS : 0;
+    bool is_tail = cutoff_name_parse(file, &parsed) && parsed.reason == ASIDE_TAIL;
+    return is_tail && (fork == ANY_FORK || parsed.fork == fork) ? ERR_EXISTS : 0;
+}
+
+int log_aside_find_tail(struct partition_log *log, log_offset fork)
+{
+    char path[LAYOUT_PATH_BYTES];
+    plog__dir(log, path);
+    int rc = log->on_disk ? log->dir->fs->ops->list(log->dir->fs, path, find_tail, &fork) : 0;
+    if (rc == ERR_EXISTS)
+        return 0;
+    return rc == 0 ? ERR_NOTFOUND : rc;
 }
 
 bool log_aside_has_tail(struct partition_log *log)
 {
-    char path[LAYOUT_PATH_BYTES];
-    plog__dir(log, path);
-    int rc = log->on_disk ? log->dir->fs->ops->list(log->dir->fs, path, find_tail, NULL) : 0;
-    return rc != 0 && rc != ERR_NOTFOUND;
+    return log_aside_find_tail(log, ANY_FORK) != ERR_NOTFOUND;
 }
 
 static int compare_names(const void *a, const void *b)

@@ -36,6 +36,8 @@ int log_aside_remove(struct log_dir *d, struct aside_item *item, struct errmsg *
 // Whether the log's directory has the tail of a failback, or cannot be listed.
 struct partition_log;
 bool log_aside_has_tail(struct partition_log *log);
+// 0 if it has the tail of this fork, ERR_NOTFOUND if not, or the error of the listing.
+int log_aside_find_tail(struct partition_log *log, log_offset fork);
 bool log_aside_is_kept(const struct aside_item *stray);
 // The leader epoch of a stray's last batch, and the offset after it. ERR_NOTFOUND: it has no records.
 // ERR_CORRUPT and ERR_AGAIN: its last segment does not end with a good batch.

@@ -14,6 +14,7 @@
 #include "core/server/partition/partition_follow.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/traffic.h"
+#include "storage/log/log_aside.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
 #include "storage/repair/log_verify.h"
@@ -262,14 +263,30 @@ bool partition_mirror_holds_readers_locked(struct partition *p)
     return plog_is_loaded(p->log) ? is_cut_due(p) : !m->role.cut_done;
 }
 
+// A compacted log is emptied from its end, so a crash can leave one that ends at the cut and still lacks what
+// compaction removed for the sake of its tail. The tail's files, which come first, give it away.
+static int find_half_emptied(struct partition *p, struct errmsg *why)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->discards ||
+        !p->rules->log->cleanup_compact || p->state.log_start == p->state.log_end ||
+        start_of_epoch(p, role->cut_epoch) < p->state.log_end)
+        return ERR_NOTFOUND;
+    int err = log_aside_find_tail(p->log, role->cut_offset);
+    return err == 0 || err == ERR_NOTFOUND
+               ? err
+               : err_set(why, ERR_IO, "the local log's directory cannot be listed");
+}
+
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
 // anew. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                       struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    if (!is_cut_due(p))
-        return 0;
+    int err = is_cut_due(p) ? 0 : find_half_emptied(p, why);
+    if (err != 0)
+        return err == ERR_NOTFOUND ? 0 : err;
     const struct mirrored_partition role = p->mirror->role;
     log_offset old_end = start_of_epoch(p, role.cut_epoch);
     const struct remote_head *head = partition_head_locked(p);
@@ -282,7 +299,7 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
     struct plog_keep keep = {
         .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
     name_cut(&role, &keep);
-    int err = plog_keep_begin(p->log, &keep, why);
+    err = plog_keep_begin(p->log, &keep, why);
     mutex_unlock(&p->lock);
     if (err == 0)
         err = plog_keep_run(&keep, why);

@@ -292,6 +292,17 @@ def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east
     wait_equal(west, east, 'table')
 
 
+def test_a_compacted_log_that_a_crash_left_with_its_tail_cut_off_is_copied_anew(east, west):
+    east.create_topic('halfway', [[1]], {'cleanup.policy': 'compact'})
+    east.produce('halfway', keyed(b'key', b'value'))
+    west.mirror('halfway', east)
+    wait_equal(east, west, 'halfway')
+    Path(east[1].data, 'halfway-0', f'{1:020}.committed-1-fork-1.cutoff').write_bytes(keyed(b'key', b'tail'))
+    west.admin('mirror', 'reverse', 'halfway')
+    assert 'log=halfway-0 fork=1 old_end=1 new_end=0' in east[1].log_tail(1000)
+    wait_equal(west, east, 'halfway')
+
+
 def test_replay_finishes_a_tail_but_refuses_while_newer_keys_may_be_hidden(east, west):
     def replay(*options):
         return west.admin('replay', '--topic', 'purged', '--partition', '0', *cutoff_files(east, 'purged'), *options, check=False)
