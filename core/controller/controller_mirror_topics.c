@@ -58,6 +58,9 @@ static const char *obstacle(struct controller *c, enum switch_kind kind, const s
         return NULL;
     if (p->mode == MIRROR_MODE_WAITING)
         return "cannot catch up: the source is not promoted. Force the promotion to do without";
+    if (kind == SWITCH_DRILL && p->cut_epoch >= 0 && !p->cut_done && !p->discards && p->stop.len == 0)
+        return "has not set its tail aside yet, which the discard would drop. See 'kraft-admin mirror "
+               "status'";
     if (p->stop.len == 0 || kind == SWITCH_DRILL)
         return NULL;
     return arena_printf(c->arena, "cannot catch up: " SLICE_FMT ". Force the promotion to do without",

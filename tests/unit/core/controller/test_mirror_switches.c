@@ -225,6 +225,20 @@ static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
     assert_int_equal(state_now(), MIRROR_MIRRORING);
 }
 
+static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
+{
+    promoted_copy("t", 5);
+    assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_POLICY_VIOLATION);
+    struct kp_commit_mirror_request_report r = {.topic_id =
+                                                    topic_id(image_topic_named(k->img, SLICE_LIT("t"))),
+                                                .leader_epoch = cluster_part(k, "t", 0)->epoch,
+                                                .fork_offset = -1,
+                                                .cut_done = true};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
+}
+
 static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
 {
     const struct mirror_fork first = {10, -1, false}, second = {20, 10, false};
@@ -249,6 +263,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_source_adopts_only_the_topics_of_its_switch),
         TEST(a_standby_is_promoted_only_in_order_and_in_time),
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
+        TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
