@@ -43,6 +43,15 @@ static const stage_start stages[SYNC_STAGES] = {
     sync__list_users,         sync__compare_ends,
 };
 
+// A discard must not depend on the source, since the next step may be to promote for the loss of it.
+static bool is_skipped(const struct sync_round *r, stage_start stage)
+{
+    if (r->sw.phase != SWITCH_REWINDING)
+        return r->aborted;
+    return stage != sync__list_topics && stage != sync__read_status && stage != sync__lower_groups &&
+           stage != sync__compare_ends;
+}
+
 static struct node_loop *loop_of(const struct sync_task *t)
 {
     return t->home->requests.loop;
@@ -154,7 +163,7 @@ static void end_round(struct sync_task *t)
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
         t->thorough_due = now + (pause < PAUSE_US_MAX ? pause : PAUSE_US_MAX);
-        if (!r->failed)
+        if (!r->failed && !r->aborted)
             t->completed = r->started;
     }
     if (r->aborted)
@@ -185,7 +194,7 @@ static void run(struct sync_task *t)
             t->round.cursor = 0;
             step = stages[t->stage];
         }
-        if (!t->round.aborted)
+        if (!is_skipped(&t->round, stages[t->stage]))
             step(t);
     }
 }

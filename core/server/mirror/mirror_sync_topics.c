@@ -115,6 +115,15 @@ static int compare_topics(const void *a, const void *b)
     return slice_compare((*x)->name, (*y)->name);
 }
 
+static void sort_topics(struct sync_round *r)
+{
+    r->topics = arena_alloc(&r->arena, hmap_count(&r->by_name) * sizeof(struct sync_topic *));
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&r->by_name, &at));)
+        r->topics[r->topics_count++] = slot->value;
+    qsort((void *)r->topics, r->topics_count, sizeof(struct sync_topic *), compare_topics);
+}
+
 static void build_metadata(struct sync_task *t, void *data, void *request, int16_t version,
                            struct arena *arena)
 {
@@ -155,11 +164,7 @@ static void take_metadata(struct sync_task *t, void *data, const void *response,
     add_own_topics(t);
     for (int32_t i = 0; i < in->topics_count; i++)
         add_source_topic(t, &in->topics[i]);
-    r->topics = arena_alloc(&r->arena, hmap_count(&r->by_name) * sizeof(struct sync_topic *));
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&r->by_name, &at));)
-        r->topics[r->topics_count++] = slot->value;
-    qsort((void *)r->topics, r->topics_count, sizeof(struct sync_topic *), compare_topics);
+    sort_topics(r);
 }
 
 void sync__list_topics(struct sync_task *t)
@@ -170,7 +175,15 @@ void sync__list_topics(struct sync_task *t)
                                         .build = build_metadata,
                                         .take = take_metadata,
                                         .fail = fail_metadata};
-    sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+    struct sync_round *r = &t->round;
+    if (r->sw.phase != SWITCH_REWINDING) {
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+        return;
+    }
+    r->aborted = true; // as far as the source is concerned
+    r->cluster = r->mirror.source_cluster;
+    add_own_topics(t);
+    sort_topics(r);
 }
 
 // ---- commits

@@ -421,6 +421,19 @@ def test_a_drill_is_discarded_without_a_full_copy_or_a_trace(east, west):
     assert 'state' not in east.status('drill') and west.try_to_write('drill') != wire.NONE
 
 
+def test_a_drill_that_ends_without_the_source_leaves_no_group_beyond_the_cut(east, west):
+    east.create_topic('alone', [[1]])
+    east.write('alone', b'real')
+    west.mirror('alone', east)
+    wait_equal(east, west, 'alone')
+    west.admin('mirror', 'drill', 'alone')
+    monitoring.commit(west.nodes, 'alone', 'alone', west.write('alone', *[b'test'] * 5)[-1] + 1)
+    with east.cut_off():
+        assert west.admin('mirror', 'discard', 'alone', '--wait', '0', check=False).returncode == 1
+        west.promote('alone', '--force')
+        assert west.committed('alone', 'alone') == 1
+
+
 def test_a_promotion_by_mistake_can_be_discarded_and_keeps_its_records(east, west):
     east.create_topic('oops', [[1]])
     west.mirror('oops', east)

@@ -193,6 +193,11 @@ static int promote(struct admin *a)
     if (forced && !admin_confirm(a, "the copies lack %lld or more records, and their time lag is %s.%s",
                                  (long long)sum.lag_records, units_duration(sum.lag_ms).text, risk))
         return admin_refused(a, "nothing was promoted");
+    bool rewinds = slice_equal_str(before->switch_phase, switch_phase_name(SWITCH_REWINDING));
+    if (rewinds && mirror_wait_for_switch(a, name, mirror_is(before, MIRROR_PAUSED) ? 0 : limit_ms,
+                                          &(struct mirror_ending){.id = before->switch_id}) != ADMIN_OK)
+        (void)admin_refused(a, "warning: the discard is not finished, so groups may be beyond its cut: %s",
+                            a->said.text);
     if (selection.count > 0)
         q.action = forced ? MIRROR_FORCE_TOPICS : MIRROR_PROMOTE_TOPICS;
     else

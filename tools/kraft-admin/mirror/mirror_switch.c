@@ -126,7 +126,7 @@ static const char *until_ended(struct admin *a, const mirror_report *m, void *da
     if (is_open && m->problems_count > 0)
         (void)err_set(&e->obstacle, 0, SLICE_FMT, SLICE_ARG(m->problems[0]));
     if (is_open && !e->obstacle.text[0])
-        return slice_equal_str(m->switch_kind, "discard") ? "the source has not answered"
+        return slice_equal_str(m->switch_kind, "discard") ? "the groups have not been set back"
                                                           : "the copies have not caught up";
     if (is_open)
         return e->obstacle.text;
