@@ -103,7 +103,7 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
 static bool is_compared_with_log(const struct stretch *s, const struct append_entry *e)
 {
     struct partition *p = s->p;
-    if ((p->mirror == NULL && p->adoption.copy_end <= 0) || s->failed != KE_NONE)
+    if ((!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0) || s->failed != KE_NONE)
         return false;
     const struct producer_states *states = plog_producers(p->log);
     struct producer_batch b = producer_of(e->batch);

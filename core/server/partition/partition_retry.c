@@ -7,12 +7,17 @@
 #include "core/record/batch.h"
 #include "core/server/partition/partition_priv.h"
 
+bool partition_is_on_mirror_site(const struct partition *p)
+{
+    return p->mirror != NULL || (p->env != NULL && atomic_load(&p->env->has_own_ids));
+}
+
 bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *batch,
                                       const struct producer_duplicate *dup)
 {
     MUST_HOLD(&p->lock);
     return dup->last_offset < p->adoption.copy_end ||
-           (p->mirror != NULL && batch_producer_id(batch) < PRODUCER_SHARED_END);
+           (partition_is_on_mirror_site(p) && batch_producer_id(batch) < PRODUCER_SHARED_END);
 }
 
 // By mem_alloc. NULL unless the local log has that batch as it was appended.

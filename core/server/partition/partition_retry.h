@@ -2,7 +2,7 @@
 // Tells a producer's retry from the batch of a namesake: a producer to which another cluster gave the same
 // id.
 //
-// Namesakes exist in a restored copy, and on a partition that was ever mirrored. There a batch with a known
+// Namesakes exist in a restored copy, and on either site of a mirror. There a batch with a known
 // sequence counts as a retry only if it has the stored records.
 #ifndef KRAFT_SERVER_PARTITION_RETRY_H
 #define KRAFT_SERVER_PARTITION_RETRY_H
@@ -11,6 +11,8 @@
 
 struct partition;
 
+// A producer that comes over from the other site also writes to topics that were never mirrored.
+bool partition_is_on_mirror_site(const struct partition *p);
 // `dup` is the stored batch with the sequence of `batch`.
 bool partition_may_be_namesake_locked(const struct partition *p, const uint8_t *batch,
                                       const struct producer_duplicate *dup);

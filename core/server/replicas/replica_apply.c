@@ -10,6 +10,7 @@
 #include "core/controller/given_up.h"
 #include "core/controller/restores.h"
 #include "core/metadata/min_isr.h"
+#include "core/metadata/producer_range.h"
 #include "core/metadata/tier_heads.h"
 #include "core/recovery/generation.h"
 #include "core/server/replicas/partition_cache.h"
@@ -913,6 +914,7 @@ bool replica_manager_apply(struct replica_manager *m, const struct image *image,
     // The first image claims the stored logs, which cannot be done twice. The broker is still fenced then.
     struct applying a = {.m = m, .image = image, .delta = delta, .guard = m->seen_image ? guard : NULL};
     replica_aside_follow(m, image);
+    atomic_store(&m->env->has_own_ids, image_next_producer_id(image) >= PRODUCER_SHARED_END);
     if (!m->seen_image || delta->configs_count > 0 || delta->features_changed) {
         replica_read_settings(m, image);
     }

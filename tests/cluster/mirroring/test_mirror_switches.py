@@ -272,6 +272,19 @@ def test_each_switch_forgets_the_producers_of_the_other_site(east, west):
     assert east.values('chain') == ['first'] * 3
 
 
+def test_a_namesake_is_refused_on_either_site_also_by_a_topic_that_was_never_mirrored(east, west):
+    east.create_topic('moved', [[1]])
+    west.mirror('moved', east)
+    west.wait_partition('moved', 'moved', state='copying')
+    west.admin('mirror', 'reverse', 'moved')
+    for site in (east, west):
+        site.create_topic('local', [[1]])
+        first = wire.batch([b'first'], producer=(7, 0, 0), time=1000)
+        assert site.produce('local', first) == site.produce('local', first)
+        with wire.Client(site[1].port) as client:
+            assert client.produce('local', wire.batch([b'other'], producer=(7, 0, 0), time=2000))[0] == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
 def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east, west):
     east.create_topic('table', [[1]], {'cleanup.policy': 'compact'})
     east.produce('table', keyed(b'shared', b'old'))

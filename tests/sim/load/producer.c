@@ -633,7 +633,8 @@ static bool runs_over_switches(const struct client *c)
 }
 
 // One of the other site that has an id from there, and nothing under way. What the standby gave out before
-// it had a mirror was for no topic of the source, where that id may be another producer's.
+// it had a mirror was for no topic of the source, where that id may be another producer's. The partition then
+// refuses one of the two, which no-fatal-error does not allow for; test_mirror_switches.py covers that.
 static struct producer *find_twin(const struct client *c)
 {
     const struct sim_load *other = c->load->sim->peer->load;
