@@ -248,8 +248,10 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
     if (at->source_end < at->log_end && last) // Kafka reads its high watermark before the records
         at->source_end = at->log_end;
     at->fresh = at->fresh && !last && at->log_end != at->source_end;
-    if (move->restart >= 0 && !last)
+    if (move->restart >= 0 && !last) { // nothing is left to compare, and an idle source says no more
         at->has_last = false;
+        at->checked = true;
+    }
     at->skips = at->skips && at->fresh && move->restart < 0;
     if (at->checked && at->log_end >= at->mark) {
         at->whole_at = later(at->whole_at, at->marked_at);

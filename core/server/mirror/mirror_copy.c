@@ -359,6 +359,7 @@ static void append(struct copy *c, const struct mirror_move *move, time_ms now)
     if (c->at.skips && !after.skips)
         count_skip(c);
     if (awaits_count(c)) {
+        c->fetcher->session_broken = true; // a session does not repeat an answer without records
         copy__proceed(c);
         return;
     }

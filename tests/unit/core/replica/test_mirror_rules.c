@@ -122,6 +122,18 @@ static void a_deleted_range_is_skipped_unless_the_mirror_keeps(void **state)
                      MIRROR_STEP_STOP);
 }
 
+static void a_skip_to_the_end_of_an_empty_source_has_caught_up(void **state)
+{
+    struct errmsg why;
+    struct mirror_position at = copy(false);
+    (void)mirror_on_offset(&at, MIRROR_STEP_ASK_START, KE_NONE, 41, NOW, &why);
+    const struct mirror_response empty = {.high_watermark = 41, .log_start = 41, .purged_below = -1};
+    struct mirror_move move = mirror_on_fetch(&at, &empty, NOW, &why);
+    mirror_appended(&at, &move, NOW);
+    assert_int_equal(at.log_end, 41);
+    assert_true(mirror_is_caught_up(&at));
+}
+
 static void a_skip_ends_with_the_leader_that_gave_its_start(void **state)
 {
     struct errmsg why;
@@ -171,6 +183,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(damaged_batches_are_not_appended),
         cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
         cmocka_unit_test(a_deleted_range_is_skipped_unless_the_mirror_keeps),
+        cmocka_unit_test(a_skip_to_the_end_of_an_empty_source_has_caught_up),
         cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
