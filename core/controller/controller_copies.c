@@ -71,7 +71,7 @@ void controller_commit_copied(struct controller *c, const struct kp_commit_copie
 
 // ---- RecopyMirror
 
-// It is the cut of a failback, at offset 0.
+// It is a cut at offset 0, whose files are no tail: the source has most of their records.
 static struct refusal recopy_partition(struct controller *c, const struct image_topic *t,
                                        const struct mirrored_topic *origin, partition_id index,
                                        struct record_list *records)
@@ -88,6 +88,7 @@ static struct refusal recopy_partition(struct controller *c, const struct image_
             "them, and delete the topic here to copy it anew.",
             index);
     p.cut_epoch = mirrors__next_epoch(c, t, index, records);
+    mirrored_partition_write_recopy(records, topic_id(t), index, p.cut_epoch);
     p.cut_offset = 0;
     p.cut_done = false;
     p.stop.len = 0;

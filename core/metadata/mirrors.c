@@ -8,7 +8,7 @@
 // 0.3.0 reads these rows too, so what came later has keys of its own beside them:
 //
 //   topic      promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
-//   partition  discard: CUT-EPOCH
+//   partition  discard: CUT-EPOCH        recopy: CUT-EPOCH
 #include "core/metadata/mirrors.h"
 
 #include <ctype.h>
@@ -20,6 +20,7 @@
 #include "core/metadata/delta.h"
 #include "core/metadata/mirror_configs.h"
 #include "core/metadata/mirror_rows.h"
+#include "core/metadata/mirror_switches.h"
 
 #define LIST SLICE_LIT("mirrors")
 #define SETTINGS_PREFIX "mirror/"
@@ -28,6 +29,7 @@
 #define PROMOTION SLICE_LIT("promotion")
 #define BEFORE SLICE_LIT("before")
 #define DISCARD SLICE_LIT("discard")
+#define RECOPY SLICE_LIT("recopy")
 #define SETTING_BYTES_MAX 8192
 
 static const char *const state_names[] = {"mirroring", "paused", "draining", "promoting", "promoted"};
@@ -286,6 +288,13 @@ static struct mirror_fork earlier_fork(struct slice row)
     return mirrored_partition_fork(&p);
 }
 
+static bool names_cut(const struct image *image, struct slice section, struct slice key,
+                      leader_epoch cut_epoch)
+{
+    struct slice row = cut_epoch >= 0 ? image_config_value(image, MIRROR_RESOURCE, section, key) : SLICE_NULL;
+    return !slice_is_null(row) && take_number(&row) == cut_epoch;
+}
+
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index)
 {
@@ -305,8 +314,8 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
         p.mode = index < t->adopted && p.cut_epoch < 0 ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
     p.waited = p.fork_epoch >= 0 && index < t->adopted && p.cut_epoch < 0;
     p.drill = p.mode == MIRROR_MODE_PROMOTED && t->promotion == PROMOTION_DRILL;
-    row = p.cut_epoch >= 0 ? image_config_value(image, MIRROR_RESOURCE, section, DISCARD) : SLICE_NULL;
-    p.discards = !slice_is_null(row) && take_number(&row) == p.cut_epoch;
+    p.discards = names_cut(image, section, DISCARD, p.cut_epoch);
+    p.recopies = names_cut(image, section, RECOPY, p.cut_epoch);
     return p;
 }
 
@@ -329,7 +338,11 @@ bool mirror_explain_read_only(const struct image *image, const struct image_topi
     (void)mirror_find(image, origin.mirror, &m);
     struct mirrored_partition p = mirrored_partition_of(image, topic_id(t), &origin, index);
     const char *step = "To write here, stop the source's producers and run 'kraft-admin mirror promote";
-    if (p.mode == MIRROR_MODE_WAITING || p.stop.len > 0)
+    bool gave = m.name.len > 0 && mirror_switch_of(image, &m).kind == SWITCH_GIVE;
+    if (m.state < MIRROR_DRAINING && (gave || (origin.adopted > 0 && p.mode == MIRROR_MODE_COPY)))
+        step = "A switch moves its writes to the other cluster: send this client there, and see "
+               "'kraft-admin mirror status";
+    else if (p.mode == MIRROR_MODE_WAITING || p.stop.len > 0)
         step = "A plain 'mirror promote' is refused while it cannot catch up; see 'kraft-admin mirror status";
     else if (m.state >= MIRROR_DRAINING)
         step = "A 'mirror promote' is under way; see 'kraft-admin mirror status";
@@ -452,6 +465,14 @@ void mirrored_partition_write_discard(struct record_list *records, struct uuid t
 {
     char section[MIRROR_SECTION_BYTES];
     put(records, mirrored_section(topic, index, section), DISCARD,
+        slice_str(arena_printf(records->arena, "%d", cut_epoch)));
+}
+
+void mirrored_partition_write_recopy(struct record_list *records, struct uuid topic, partition_id index,
+                                     leader_epoch cut_epoch)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, mirrored_section(topic, index, section), RECOPY,
         slice_str(arena_printf(records->arena, "%d", cut_epoch)));
 }
 

@@ -141,6 +141,7 @@ struct mirrored_partition {
     bool waited;                // it was promoted while it waited, so its log and its producers are its own
     bool drill;                 // it is promoted for a drill
     bool discards;              // the cut takes the writes of a drill
+    bool recopies;              // the cut takes an old copy
     struct mirror_fork earlier; // while it waits: its fork in the round before
 };
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
@@ -178,6 +179,9 @@ void mirrored_topic_write_promotion(struct record_list *records, struct uuid top
 // Says that the cut of this epoch takes the writes of a drill.
 void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
                                       leader_epoch cut_epoch);
+// The same for an old copy.
+void mirrored_partition_write_recopy(struct record_list *records, struct uuid topic, partition_id index,
+                                     leader_epoch cut_epoch);
 // Notes what the topic is before a switch adopts it, and makes it that again. False: that switch has not.
 void mirrored_topic_save(struct record_list *records, const struct image *image, struct uuid topic,
                          int64_t switch_id);

@@ -12,10 +12,9 @@
 const char *aside_reason_name(enum aside_reason reason)
 {
     static const char *const names[ASIDE_REASONS] = {
-        [ASIDE_REPLACED] = "replaced",   [ASIDE_UNCONFIRMED] = "unconfirmed",
-        [ASIDE_COMMITTED] = "committed", [ASIDE_RECOVERY] = "recovery",
-        [ASIDE_DAMAGED] = "damaged",     [ASIDE_FOUND] = "found",
-        [ASIDE_TAIL] = "tail",           [ASIDE_STRAY] = "stray",
+        [ASIDE_REPLACED] = "replaced", [ASIDE_UNCONFIRMED] = "unconfirmed", [ASIDE_COMMITTED] = "committed",
+        [ASIDE_RECOVERY] = "recovery", [ASIDE_DAMAGED] = "damaged",         [ASIDE_FOUND] = "found",
+        [ASIDE_TAIL] = "tail",         [ASIDE_RECOPIED] = "recopied",       [ASIDE_STRAY] = "stray",
     };
     return names[reason];
 }
@@ -63,8 +62,9 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
     if (strlen(text) >= CUTOFF_NAME_BYTES || !take_number(&at, &out->offset) || at - text != OFFSET_DIGITS ||
         !take_text(&at, "."))
         return false;
-    for (enum aside_reason reason = 0; aside_reason_is_evictable(reason); reason++) {
-        if (take_text(&at, aside_reason_name(reason))) {
+    for (enum aside_reason reason = 0; reason < ASIDE_REASONS; reason++) {
+        bool has_time = aside_reason_is_evictable(reason) || reason == ASIDE_RECOPIED;
+        if (has_time && take_text(&at, aside_reason_name(reason))) {
             out->reason = reason;
             return take_text(&at, "-") && take_number(&at, &out->time) && take_fork(&at, out) &&
                    strcmp(at, ".cutoff") == 0;

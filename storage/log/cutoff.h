@@ -7,6 +7,7 @@
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //   OFFSET.committed-TIME-fork-N.cutoff      the tail that a failback has cut at N; removed only on request
 //   OFFSET.committed-TIME-from-B-fork-N.cutoff   the same, if it belongs from B on, which is below N
+//   OFFSET.recopied-TIME.cutoff              a copy that a mirror has made anew; removed only on request
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
 #ifndef KRAFT_STORAGE_CUTOFF_H
@@ -26,6 +27,7 @@ enum aside_reason {
     ASIDE_DAMAGED,     // an operator has given the range up
     ASIDE_FOUND,       // somebody has put the file in the place of an open segment
     ASIDE_TAIL,        // the promoted cluster lacks these records
+    ASIDE_RECOPIED,    // a mirror's old copy, of which its source may have lost a part
     ASIDE_STRAY,       // a whole partition directory that the metadata does not assign to this broker
     ASIDE_REASONS
 };
@@ -38,13 +40,13 @@ static inline bool aside_reason_is_evictable(enum aside_reason reason)
 struct cutoff_name {
     log_offset offset;        // no batch of the file begins below it
     enum aside_reason reason; // not ASIDE_STRAY
-    time_ms time;             // when it was cut off; -1 unless it is evictable or a tail
+    time_ms time;             // when it was cut off; -1 unless it is evictable, a tail or recopied
     log_offset fork;          // of a tail: below it, only the transactions that were open there belong to it
     log_offset begin;         // of a tail: where the first of those began, else the fork; 0 if unknown
 };
 // False: `text` is not exactly the name of a cutoff file.
 bool cutoff_name_parse(const char *text, struct cutoff_name *out);
-// For the evictable reasons and tails.
+// For the reasons with a time.
 void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES]);
 
 #endif

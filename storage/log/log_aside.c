@@ -79,14 +79,16 @@ static int note_folder(void *data, const char *name, bool is_dir)
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
 
-#define ANY_FORK (-1)
+#define ANY_FORK (-1) // also finds an old copy, which is kept like a tail
 
 static int find_tail(void *data, const char *file, bool is_dir)
 {
     log_offset fork = *(const log_offset *)data;
     struct cutoff_name parsed;
-    bool is_tail = cutoff_name_parse(file, &parsed) && parsed.reason == ASIDE_TAIL;
-    return is_tail && (fork == ANY_FORK || parsed.fork == fork) ? ERR_EXISTS : 0;
+    if (!cutoff_name_parse(file, &parsed))
+        return 0;
+    bool is_tail = parsed.reason == ASIDE_TAIL && (fork == ANY_FORK || parsed.fork == fork);
+    return is_tail || (parsed.reason == ASIDE_RECOPIED && fork == ANY_FORK) ? ERR_EXISTS : 0;
 }
 
 int log_aside_find_tail(struct partition_log *log, log_offset fork)

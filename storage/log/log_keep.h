@@ -25,7 +25,7 @@ struct plog_kept_part {
 };
 
 struct plog_keep {
-    enum aside_reason reason; // in: an evictable one, or ASIDE_TAIL
+    enum aside_reason reason; // in: an evictable one, ASIDE_TAIL or ASIDE_RECOPIED
     log_offset fork;          // in: of a tail
     bool needs_room;          // in: ERR_NOSPACE instead of dropping anything
     time_ms now;              // in: wall clock

@@ -81,7 +81,8 @@ void aside_inventory_refresh(struct aside_inventory *inv, struct replica_manager
 {
     int64_t strays = replica_aside_bytes(m, dir, ASIDE_STRAY),
             committed = replica_aside_bytes(m, dir, ASIDE_COMMITTED) +
-                        replica_aside_bytes(m, dir, ASIDE_DAMAGED) + replica_aside_bytes(m, dir, ASIDE_TAIL);
+                        replica_aside_bytes(m, dir, ASIDE_DAMAGED) + replica_aside_bytes(m, dir, ASIDE_TAIL) +
+                        replica_aside_bytes(m, dir, ASIDE_RECOPIED);
     if (strays == inv->stray_bytes && committed == inv->committed_bytes)
         return;
     aside_inventory_fini(inv);
@@ -116,7 +117,8 @@ bool aside_inventory_cutoff_of(const struct aside_item *item, const struct image
 {
     char folder[NAME_BYTES], name[TOPIC_BYTES];
     enum log_dir_kind kind;
-    if (item->reason != ASIDE_COMMITTED && item->reason != ASIDE_DAMAGED && item->reason != ASIDE_TAIL)
+    if (item->reason != ASIDE_COMMITTED && item->reason != ASIDE_DAMAGED && item->reason != ASIDE_TAIL &&
+        item->reason != ASIDE_RECOPIED)
         return false;
     (void)snprintf(folder, sizeof folder, "%.*s", (int)strcspn(item->name, "/"), item->name);
     const struct image_topic *t =

@@ -233,8 +233,18 @@ static bool is_cut_due(struct partition *p)
 // The writes of a drill are the first to go when space is short.
 static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
 {
-    keep->reason = role->discards ? ASIDE_REPLACED : ASIDE_TAIL;
+    if (role->discards)
+        keep->reason = ASIDE_REPLACED;
+    else
+        keep->reason = role->recopies ? ASIDE_RECOPIED : ASIDE_TAIL;
     keep->fork = role->cut_offset;
+}
+
+static const char *describe_cut(const struct mirrored_partition *role)
+{
+    if (role->discards)
+        return "cut the writes of a drill off the log";
+    return role->recopies ? "emptied the log to copy it anew" : "cut the log for a failback";
 }
 
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
@@ -310,10 +320,9 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
     if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
         adopt_log_locked(p, now, wl);
     if (err == 0 && p->env != NULL)
-        log_warn(p->env->log, "mirror",
-                 role.discards ? "cut the writes of a drill off the log" : "cut the log for a failback",
-                 "log=%s-%d fork=%lld old_end=%lld new_end=%lld", plog_topic(p->log), p->index,
-                 (long long)role.cut_offset, (long long)old_end, (long long)p->state.log_end);
+        log_warn(p->env->log, "mirror", describe_cut(&role), "log=%s-%d fork=%lld old_end=%lld new_end=%lld",
+                 plog_topic(p->log), p->index, (long long)role.cut_offset, (long long)old_end,
+                 (long long)p->state.log_end);
     partition_report_kept_locked(p, &keep);
     plog_keep_fini(&keep);
     return err == ERR_STATE ? ERR_AGAIN : err;

@@ -171,7 +171,8 @@ static const struct args_option options[] = {
     {"broker", "ID", "the broker (required)"},
     {"name", "NAME", "an item as log-dirs lists it; repeatable"},
     {"reason", "REASON",
-     "all items with this reason: replaced, unconfirmed, committed, recovery, damaged, found, tail or stray"},
+     "all items with this reason: replaced, unconfirmed, committed, recovery, damaged, found, tail, "
+     "recopied or stray"},
     {"all", NULL, "everything that is set aside"},
     {"directory", "PATH", "only in this log directory (default: all)"},
     {"dry-run", NULL, "show what would be removed, and remove nothing"},

@@ -6,12 +6,30 @@
 #include "core/config/check.h"
 #include "core/record/marker.h"
 #include "storage/log/cutoff.h"
+#include "storage/log/log_dir.h"
 #include "tools/kraft-admin/records/consumer.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/topics/configs.h"
 #include "tools/kraft-admin/topics/topics.h"
 
 #define OPEN_TRANSACTION_MS 3000 // that the search for newer keys waits for one
+
+// The directory of a partition is named after its topic and index.
+static void warn_of_other_topic(struct admin *a, const char *path)
+{
+    const char *end = strrchr(path, '/'), *start = end;
+    while (start && start > path && start[-1] != '/')
+        start--;
+    char topic[250];
+    partition_id index;
+    enum log_dir_kind kind;
+    if (end &&
+        log_dir_parse_name(arena_printf(&a->arena, "%.*s", (int)(end - start), start), topic, &index,
+                           &kind) &&
+        strcmp(topic, args_value(&a->args, "topic")) != 0)
+        (void)admin_refused(a, "warning: this is a tail of %s, not of %s", topic,
+                            args_value(&a->args, "topic"));
+}
 
 int replay_tail_open(struct replay_tail *t, struct admin *a)
 {
@@ -22,7 +40,13 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
     for (int i = 0; i < a->args.words_count; i++) {
         const char *path = a->args.words[i], *slash = strrchr(path, '/');
         struct cutoff_name name;
-        bool is_tail = cutoff_name_parse(slash ? slash + 1 : path, &name) && name.reason == ASIDE_TAIL;
+        bool is_cutoff = cutoff_name_parse(slash ? slash + 1 : path, &name);
+        bool is_tail = is_cutoff && name.reason == ASIDE_TAIL;
+        if (is_cutoff && name.reason == ASIDE_RECOPIED && !args_flag(&a->args, "from"))
+            return admin_usage(
+                a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
+        if (i == 0 && is_tail)
+            warn_of_other_topic(a, path);
         if (i > 0 && t->fork != (is_tail ? name.fork : -1))
             return admin_usage(
                 a, "%s and %s are not of the same failback; replay one at a time, as in '*-fork-N.cutoff'",

@@ -258,7 +258,8 @@ static struct impact_cutoffs cutoffs_of(const struct kp_manage_set_aside_respons
     for (int32_t i = 0; i < d->items_count; i++) {
         int64_t bytes = d->items[i].bytes;
         bool uncounted = slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_STRAY)) ||
-                         slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_TAIL));
+                         slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_TAIL)) ||
+                         slice_equal_str(d->items[i].reason, aside_reason_name(ASIDE_RECOPIED));
         if (bytes < 0 || bytes > c.evictable)
             continue;
         c.held -= uncounted ? bytes : 0;

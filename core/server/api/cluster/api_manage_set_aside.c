@@ -131,9 +131,9 @@ static bool accept_request(struct aside_op *op)
            !slice_equal_str(in->reason, aside_reason_name(op->only_reason)))
         op->only_reason++;
     if (!slice_is_null(in->reason) && op->only_reason == ASIDE_REASONS)
-        return refuse(
-            op, KE_INVALID_REQUEST,
-            "the reason is replaced, unconfirmed, committed, recovery, damaged, found, tail or stray");
+        return refuse(op, KE_INVALID_REQUEST,
+                      "the reason is replaced, unconfirmed, committed, recovery, damaged, found, tail, "
+                      "recopied or stray");
     if (slice_is_null(in->directory))
         return true;
     op->only_dir = replica_manager_dir_named(m, in->directory);
