@@ -14,6 +14,8 @@
 #include "core/protocol/gen/metadata_response.h"
 #include "core/server/partition/partition_query.h"
 
+#define LEVEL_MS 3000 // for which a poll that has found a copy level holds; polls are closer together
+
 struct polled_partition {
     struct partition_key key;
     struct slice topic;
@@ -209,6 +211,9 @@ void bounds__correct(const struct copy *c, struct mirror_status *status)
     time_ms since_level = mirror__now(c->service) - b->level_at;
     if (b->level_at > 0 && since_level >= 0 && (status->lag_ms < 0 || since_level < status->lag_ms))
         status->lag_ms = since_level;
+    bool hears_nothing = status->phase == MIRROR_PHASE_RETRYING || status->phase == MIRROR_PHASE_PAUSED;
+    if (hears_nothing && status->lag_records == 0 && (b->level_at == 0 || since_level > LEVEL_MS))
+        status->lag_records = -1;
     if (c->stop && b->known && b->recreated)
         status->lag_records = b->end - b->start;
     else if (c->stop && (!b->known || status->lag_records == 0 || mirror_has_diverged(c->stop)))

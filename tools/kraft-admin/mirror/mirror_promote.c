@@ -24,6 +24,16 @@ static json_t *transactions_json(const mirror_partition_report *p)
     return list;
 }
 
+// -1 if it is unknown. What a partition has beyond an earlier fork is its own.
+static int64_t source_end_of(const mirror_topic_report *t, const mirror_partition_report *p)
+{
+    if (slice_equal_str(t->promotion, promotion_name(PROMOTION_PLANNED)))
+        return p->fork_offset;
+    if (p->lag_records < 0)
+        return -1;
+    return (p->fork_offset >= 0 ? p->fork_offset : p->high_watermark) + p->lag_records;
+}
+
 // The source's ends as the leaders knew them before the promotion, in a table of partitions.
 static json_t *source_ends(struct admin *a, const mirror_report *m)
 {
@@ -32,7 +42,7 @@ static json_t *source_ends(struct admin *a, const mirror_report *m)
         const char *topic = arena_printf(&a->arena, SLICE_FMT, SLICE_ARG(t->name));
         for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
             json_object_set_new(group_row(table, topic, p->partition_index), "end",
-                                json_integer(p->lag_records < 0 ? -1 : p->high_watermark + p->lag_records));
+                                json_integer(source_end_of(t, p)));
     }
     return table;
 }
