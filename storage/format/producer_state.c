@@ -438,6 +438,7 @@ bool producer_states_marker(struct producer_states *p, const struct producer_bat
 
 void producer_states_forget_transaction(struct producer_states *p, int64_t producer_id)
 {
+    drop_verification(p, producer_id);
     struct producer_slot *s = hmap_get_u64(&p->by_id, (uint64_t)producer_id);
     if (s) {
         s->e.txn_first_offset = -1;

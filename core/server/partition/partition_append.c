@@ -168,10 +168,29 @@ static bool check_producer(struct stretch *s, struct append_entry *e)
     return false;
 }
 
+// A producer that a fence refuses aborts. Where that ends nothing, its marker would only make a tail. One
+// that is sent again must wait for the first to be committed.
+static bool ends_nothing(const struct stretch *s, const struct txn_marker *marker)
+{
+    struct partition *p = s->p;
+    const struct producer_states *states = s->failed == KE_NONE ? plog_producers(p->log) : NULL;
+    if (states == NULL || plog_damage_hides_producers(p->log) || plog_flush_due(p->log) ||
+        p->state.high_watermark < s->next) {
+        return false;
+    }
+    const struct producer_entry *e = producer_states_find(states, marker->producer_id);
+    return e == NULL || e->txn_first_offset < 0;
+}
+
 // The same for a partition that is or was mirrored.
 static bool check_mirror(struct stretch *s, struct append_entry *e)
 {
     enum mirror_verdict verdict = partition_mirror_admit_locked(s->p, e->marker != NULL);
+    if (e->marker != NULL && partition_mirror_admit_locked(s->p, false) == MIRROR_ADMIT_DUPLICATE &&
+        ends_nothing(s, e->marker)) {
+        producer_states_forget_transaction(plog_producers(s->p->log), e->marker->producer_id);
+        verdict = MIRROR_IGNORE;
+    }
     if (verdict == MIRROR_ADMIT) {
         return true;
     }
