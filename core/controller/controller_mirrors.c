@@ -269,7 +269,9 @@ static struct refusal alter(struct controller *c, const request *in, int64_t *sw
     m.version = c->next_offset;
     if (in->action != MIRROR_CHANGE)
         return pause_or_resume(c, m, in->action == MIRROR_PAUSE ? MIRROR_PAUSED : MIRROR_MIRRORING, records);
-    if (m.state >= MIRROR_PROMOTING)
+    // A promoted mirror still reports the source's topics that match.
+    bool only_excludes = in->settings_count == 1 && names(in, MIRROR_EXCLUDE);
+    if (m.state == MIRROR_PROMOTING || (m.state == MIRROR_PROMOTED && !only_excludes))
         return controller__refuse(c, KE_POLICY_VIOLATION, "Mirror '" SLICE_FMT "' has been promoted.",
                                   SLICE_ARG(in->name));
     mirror_write(records, &m);

@@ -293,7 +293,7 @@ static void stop_task(struct sync_task *t)
     t->topics = t->exclude = t->groups = NULL;
     free_round(t);
     t->pending = t->level = 0;
-    t->level_since = 0;
+    t->level_since = t->peer_seen = t->cuts_due_since = 0;
     hmap_fini(&t->transactions);
     hmap_init(&t->transactions, HMAP_U64);
     t->knows_transactions = false;

@@ -57,6 +57,22 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
         mirrored_partition_of(r->image, topic->local.id, &origin, in->partition_index).earlier, other);
 }
 
+// A source that has followed this cluster before its own promotion shares all that it copied. Its marker
+// there is no record.
+static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const mirror_partition_report *in)
+{
+    struct sync_partition *p = sync__watched_partition(topic, in->partition_index);
+    struct mirrored_topic origin;
+    if (!p || !mirrored_topic_of(t->round.image, topic->local.id, &origin))
+        return;
+    struct mirrored_partition own =
+        mirrored_partition_of(t->round.image, topic->local.id, &origin, in->partition_index);
+    log_offset fork = mirror_fork_meet((struct mirror_fork){in->shared_offset, in->cut_offset, in->waited},
+                                       mirrored_partition_fork(&own));
+    if (own.fork_offset >= 0 && fork > own.fork_offset && fork < INT64_MAX)
+        p->source_fork = fork + (fork == in->fork_offset && !in->waited);
+}
+
 static void take_topic(struct sync_task *t, const mirror_report *m, const mirror_topic_report *in)
 {
     const struct sync_round *r = &t->round;
@@ -74,7 +90,10 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
     for (int32_t i = 0; topic->source.from_here && !topic->source.drill && i < in->partitions_count; i++) {
         const mirror_partition_report *p = &in->partitions[i];
         topic->source.taken_back |= p->waited || (!topic->source.mirrors && p->fork_offset < 0);
-        take_fork(t, topic, p);
+        if (topic->local.promoted)
+            take_later_fork(t, topic, p);
+        else
+            take_fork(t, topic, p);
     }
 }
 

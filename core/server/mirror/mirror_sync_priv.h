@@ -104,6 +104,8 @@ struct sync_task {
     mono_us level_since;      // the source's ends have had that sum
     struct hmap transactions; // that were open when the checks of a switch began
     bool knows_transactions;
+    mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
+    mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
     struct sync_alarm twice, nowhere;
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
@@ -172,6 +174,7 @@ void sync__mark_discarded(struct sync_task *t); // their partitions then wait, s
 sync_step sync__step_give, sync__step;
 
 // mirror_sync_writers.c
+sync_step sync__note_unshared;                 // the matching topics that a promoted mirror has not copied
 void sync__judge_writers(struct sync_task *t); // at the end of every round
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena);

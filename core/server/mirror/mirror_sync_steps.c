@@ -5,6 +5,7 @@
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define LEVEL_ROUNDS 2       // in a row without an obstacle; all but the first are thorough
+#define GONE_US 2000000      // outlasts answers from a broker that is behind
 #define CLOSE_BEHIND_MS 3000 // before a fence, so that writes pause only briefly
 
 static void go_to(struct sync_task *t, enum switch_phase phase)
@@ -153,14 +154,24 @@ static bool is_silent(struct sync_task *t, bool level, uint64_t ends)
     return false;
 }
 
+// A source that undoes its half may delete its mirror with it. It is always safe to give up here.
+static bool has_source_given_up(struct sync_task *t)
+{
+    const struct sync_round *r = &t->round;
+    bool had_joined = r->sw.phase != SWITCH_CHECKING;
+    if (r->peer.in_switch || (had_joined && t->peer_seen == 0))
+        t->peer_seen = r->started;
+    if (r->peer.in_switch)
+        return r->peer.phase == SWITCH_UNDONE;
+    return (r->peer.forced && had_joined) || (t->peer_seen > 0 && r->started - t->peer_seen >= GONE_US);
+}
+
 // The ends are read last, so the groups of this round were copied with all records in place.
 static void step_promotion(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     bool takes = r->sw.kind == SWITCH_TAKE;
-    bool given_up =
-        r->peer.in_switch ? r->peer.phase == SWITCH_UNDONE : r->peer.forced && r->sw.phase != SWITCH_CHECKING;
-    if (takes && given_up) {
+    if (takes && has_source_given_up(t)) {
         go_to(t, SWITCH_UNDONE);
         return;
     }
@@ -168,7 +179,7 @@ static void step_promotion(struct sync_task *t)
     bool level = is_level(t, &ends);
     if (r->sw.phase != SWITCH_CHECKING)
         level = is_silent(t, level, ends) && level;
-    if (takes && !r->peer.in_switch)
+    if (takes && !r->peer.in_switch && t->peer_seen == 0)
         sync__note(t, "the source does not know of the switch; run 'kraft-admin mirror reverse' again");
     t->level = level && (!takes || r->peer.in_switch) ? t->level + 1 : 0;
     if (t->level < LEVEL_ROUNDS)

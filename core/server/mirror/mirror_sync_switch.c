@@ -6,8 +6,9 @@
 #include "core/protocol/gen/list_offsets_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
-#define CUTS_MAX 4000 // of one commit
-#define LATEST (-1)   // the timestamp that asks for the high watermark
+#define CUTS_MAX 4000       // of one commit
+#define MARKERS_US 10000000 // for a transaction that has timed out to get its markers
+#define LATEST (-1)         // the timestamp that asks for the high watermark
 
 typedef struct kp_describe_mirrors_response_topic described_topic;
 typedef struct kp_describe_mirrors_response_partition described_partition;
@@ -81,6 +82,28 @@ void sync__read_status(struct sync_task *t)
 
 // ---- a failback's cuts
 
+// A partition that waits begins no transaction, so one that has outlived every timeout has no coordinator.
+static bool has_outlived_transactions(const struct sync_task *t)
+{
+    struct config_chain chain = {.file = t->home->broker->settings.config};
+    int64_t limit_ms = config_resolve_long(&chain, CONFIG_KIND_BROKER, "transaction.max.timeout.ms");
+    return t->round.started - t->cuts_due_since >= (mono_us)limit_ms * 1000 + MARKERS_US;
+}
+
+// The coordinator would acknowledge a commit after the cut too, but the tail would lack its marker.
+static bool awaits_transaction(struct sync_task *t, const struct sync_topic *topic, int32_t index)
+{
+    const struct sync_partition *p = &topic->partitions[index];
+    if ((slice_equal_str(p->state, "waiting") && !p->open_transaction) || has_outlived_transactions(t))
+        return false;
+    if (p->open_transaction)
+        sync__note(t,
+                   "partition " SLICE_FMT "-%d is cut once its open transactions have ended; see "
+                   "'kraft-admin txn list'",
+                   SLICE_ARG(topic->name), index);
+    return true;
+}
+
 static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_t *room,
                      struct kp_commit_mirror_request_topic *out)
 {
@@ -90,7 +113,8 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
     out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);
     for (int32_t i = 0; i<topic->local.partitions && * room> 0; i++) {
         const struct sync_partition *p = &topic->partitions[i];
-        if (!p->waiting || p->source_fork < 0 || (t->round.lowering_failed && sync_partition_has_tail(p)))
+        if (!p->waiting || p->source_fork < 0 || awaits_transaction(t, topic, i) ||
+            (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
         out->cuts[out->cuts_count++] =
             (struct kp_commit_mirror_request_cut){.partition_index = i, .offset = p->source_fork};
@@ -101,6 +125,10 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
 void sync__cut(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
+    if (!has_cut_due(r))
+        t->cuts_due_since = 0;
+    else if (t->cuts_due_since == 0)
+        t->cuts_due_since = r->started;
     if (!r->waiting || r->sw.phase == SWITCH_REWINDING)
         return;
     arena_reset(&t->batch);

@@ -87,8 +87,7 @@ static void add_source_topic(struct sync_task *t, const listed_topic *in)
         return;
     struct sync_topic *topic = hmap_get(&t->round.by_name, in->name);
     if (!topic) {
-        bool matches = t->state != MIRROR_PROMOTED && sync__matches(t->topics, in->name) &&
-                       !sync__matches(t->exclude, in->name);
+        bool matches = sync__matches(t->topics, in->name) && !sync__matches(t->exclude, in->name);
         if (!matches)
             sync_names_add(&t->round.unmatched, in->name);
         if (!matches && !(t->round.sw.kind == SWITCH_GIVE && mirror_switch_is_open(&t->round.sw)))
@@ -370,8 +369,10 @@ static void copy_batch(struct sync_task *t)
 
 void sync__copy_topics(struct sync_task *t)
 {
-    if (t->state == MIRROR_PROMOTED)
+    if (t->state == MIRROR_PROMOTED) {
+        sync__note_unshared(t);
         return;
+    }
     if (t->round.topics_count == 0)
         sync__note(t, "no topic of the source matches, or access to them is denied");
     if (t->round.mirror.source_cluster.len == 0)

@@ -2,7 +2,8 @@
 // Finds the topics of a mirror that both clusters take writes to, or neither.
 //
 // After a planned promotion the source counts as writable only once it has taken a write, since its producers
-// were seen to have stopped, and nothing shows whether ACLs keep them away.
+// were seen to have stopped, and nothing shows whether ACLs keep them away. That does not hold for a source
+// to which an earlier switch has moved the clients.
 #include "core/base/mem.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
@@ -35,6 +36,41 @@ static void replace(struct sync_task *t, struct sync_alarm *old, struct sync_ala
     *old = found;
 }
 
+// ---- topics that the sites do not share
+
+// A matching topic that the source takes writes to, and of which this cluster has no copy.
+static bool is_unshared(const struct sync_task *t, const struct sync_topic *topic)
+{
+    struct mirrored_topic origin;
+    if (topic->source.partitions == 0 || topic->source.mirrors || topic->source.from_here ||
+        !sync__matches(t->topics, topic->name) || sync__matches(t->exclude, topic->name))
+        return false;
+    if (topic->local.partitions == 0 || !mirrored_topic_of(t->round.image, topic->local.id, &origin))
+        return true;
+    return origin.promoted && origin.promotion != PROMOTION_DRILL && !uuid_is_zero(origin.source_id) &&
+           !uuid_equal(origin.source_id, topic->source.id);
+}
+
+void sync__note_unshared(struct sync_task *t)
+{
+    for (size_t i = 0; i < t->round.topics_count; i++) {
+        const struct sync_topic *topic = t->round.topics[i];
+        if (is_unshared(t, topic))
+            sync__note(t, "topic " SLICE_FMT ": %s delete it there, or exclude it", SLICE_ARG(topic->name),
+                       topic->local.partitions > 0
+                           ? "the old source has another topic of that name; save its records and"
+                           : "only the old source has it; copy it with another mirror,");
+    }
+}
+
+// Before any switch, the clients of one cluster have no reason to write to the other's topic.
+static bool has_namesake(const struct sync_task *t, const struct sync_topic *topic)
+{
+    const struct sync_round *r = &t->round;
+    return (r->sw.id >= 0 || t->state == MIRROR_PROMOTED) && r->peer.answered &&
+           topic->local.partitions > 0 && is_unshared(t, topic);
+}
+
 // ---- twice
 
 // Whether the source still has the topic as its own. A source without topic ids cannot tell that it is
@@ -51,7 +87,9 @@ static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *
 {
     int64_t ahead = 0;
     for (int32_t i = 0; i < topic->local.partitions && i < topic->source.partitions; i++) {
-        log_offset fork = mirrored_partition_of(r->image, topic->local.id, origin, i).fork_offset;
+        log_offset fork = topic->partitions[i].source_fork;
+        if (fork < 0)
+            fork = mirrored_partition_of(r->image, topic->local.id, origin, i).fork_offset;
         log_offset end = topic->partitions[i].source_end;
         *complete &= end >= 0;
         if (fork >= 0 && end > fork)
@@ -69,6 +107,8 @@ static void find_twice(struct sync_task *t)
     for (size_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = r->topics[i];
         struct mirrored_topic origin;
+        if (has_namesake(t, topic))
+            add(&found, topic->name);
         if (!is_original_writable(topic) || !mirrored_topic_of(r->image, topic->local.id, &origin) ||
             origin.promotion == PROMOTION_DRILL)
             continue;
@@ -76,7 +116,7 @@ static void find_twice(struct sync_task *t)
         all = ahead < AHEAD_MAX - all ? all + ahead : AHEAD_MAX;
         // A source whose own mirror has promoted the topic has been made writable on purpose.
         if (ahead > 0 || topic->source.from_here ||
-            (origin.promotion == PROMOTION_FORCED && r->peer.answered))
+            ((origin.promotion == PROMOTION_FORCED || origin.adopted > 0) && r->peer.answered))
             add(&found, topic->name);
     }
     if (complete || all > t->source_ahead)

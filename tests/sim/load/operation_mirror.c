@@ -80,11 +80,13 @@ void sim_load_alter_mirror(struct sim_load *l, int action, bool failback)
         op->admin.failback = failback;
 }
 
-void sim_load_exclude_from_mirror(struct sim_load *l, const char *pattern)
+void sim_load_exclude_from_mirror(struct sim_load *l, struct slice mirror, const char *pattern)
 {
     struct operation *op = add_alteration(l, MIRROR_CHANGE);
-    if (op)
-        (void)snprintf(op->admin.value, sizeof op->admin.value, "%s", pattern);
+    if (!op)
+        return;
+    (void)snprintf(op->admin.topic, sizeof op->admin.topic, SLICE_FMT, SLICE_ARG(mirror));
+    (void)snprintf(op->admin.value, sizeof op->admin.value, "%s", pattern);
 }
 
 bool client_rests(const struct client *c)

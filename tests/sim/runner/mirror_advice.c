@@ -23,7 +23,7 @@ static bool has_stopped_or_lost_its_source(struct sim *s, const char *topic)
     return false;
 }
 
-static bool delete_copy(struct sim *s, const char *topic)
+static bool delete_copy(struct sim *s, struct slice mirror, const char *topic)
 {
     if (!has_stopped_or_lost_its_source(s, topic))
         return false;
@@ -31,7 +31,7 @@ static bool delete_copy(struct sim *s, const char *topic)
     return true;
 }
 
-static bool promote_by_force(struct sim *s, const char *topic)
+static bool promote_by_force(struct sim *s, struct slice mirror, const char *topic)
 {
     struct mirror_pair p, back;
     if (!mirror_pair_named(s, topic, 0, &p) || p.origin.promoted)
@@ -46,24 +46,24 @@ static bool promote_by_force(struct sim *s, const char *topic)
     return true;
 }
 
-static bool exclude(struct sim *s, const char *topic)
+static bool exclude(struct sim *s, struct slice mirror, const char *topic)
 {
     struct mirror m;
     struct mirror_pair p;
-    if (!topic_at(s, topic) || !topic_at(s->peer, topic) ||
-        (mirror_pair_named(s, topic, 0, &p) && p.newest && !p.origin.promoted) ||
-        !mirror_find(sim_committed(s), slice_str(s->mirror->name[s->site]), &m))
+    if (!mirror_find(sim_committed(s), mirror, &m) || !topic_at(s->peer, topic) ||
+        (!topic_at(s, topic) && m.state != MIRROR_PROMOTED) ||
+        (mirror_pair_named(s, topic, 0, &p) && p.newest && !p.origin.promoted))
         return false;
     char pattern[64];
     (void)snprintf(pattern, sizeof pattern, SLICE_FMT "%s%s", SLICE_ARG(m.exclude), m.exclude.len ? "|" : "",
                    topic);
     if (m.exclude.len > 0 && memmem(m.exclude.data, m.exclude.len, topic, strlen(topic)))
         return false;
-    sim_load_exclude_from_mirror(s->load, pattern);
+    sim_load_exclude_from_mirror(s->load, mirror, pattern);
     return true;
 }
 
-static bool add_partitions(struct sim *s, const char *topic)
+static bool add_partitions(struct sim *s, struct slice mirror, const char *topic)
 {
     const struct image_topic *here = topic_at(s, topic), *there = topic_at(s->peer, topic);
     if (!here || !there || topic_partition_count(there) >= topic_partition_count(here))
@@ -74,7 +74,7 @@ static bool add_partitions(struct sim *s, const char *topic)
     return true;
 }
 
-static bool create_source_topic(struct sim *s, const char *topic)
+static bool create_source_topic(struct sim *s, struct slice mirror, const char *topic)
 {
     struct mirror m;
     if (!mirror_find(sim_committed(s), slice_str(s->mirror->name[s->site]), &m))
@@ -88,7 +88,8 @@ static bool create_source_topic(struct sim *s, const char *topic)
 
 static const struct {
     const char *words;
-    bool (*follow)(struct sim *s, const char *topic); // false: the problem is not true now
+    bool (*follow)(struct sim *s, struct slice mirror,
+                   const char *topic); // false: the problem is not true now
 } actions[] = {
     {"delete the topic here", delete_copy},
     {"by force", promote_by_force},
@@ -106,7 +107,8 @@ void run_follow_mirror_advice(struct run *r, const struct finding *f)
         (void)sscanf(f->detail, "topic %31[^:]", topic);
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
         bool advised = strstr(f->detail, actions[i].words) || strstr(f->type->next_step, actions[i].words);
-        if (!advised || run_now_ms(r) < r->advised_ms + AGAIN_MS || !actions[i].follow(&r->sim, topic))
+        if (!advised || run_now_ms(r) < r->advised_ms + AGAIN_MS ||
+            !actions[i].follow(&r->sim, f->subject.mirror, topic))
             continue;
         sim_trace(&r->sim, "advice", "%s: %s", topic, actions[i].words);
         r->advised_ms = run_now_ms(r);

@@ -3,6 +3,7 @@
 // change.
 //
 // Records are counted by their offsets, and their bytes are estimated from the size of the replica.
+#include "core/config/check.h"
 #include "core/config/resolve.h"
 #include "core/metadata/copied.h"
 #include "core/metadata/mirror_configs.h"
@@ -30,6 +31,7 @@ struct planner {
     json_t *plan;
     struct inventory sizes; // of the source
     bool measured;
+    struct kp_metadata_response own;         // this cluster's topics
     struct kp_describe_copied_response seen; // what this cluster's mirror has last seen of the source
 };
 
@@ -37,7 +39,7 @@ struct planner {
 struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
-    struct partition_offset *starts, *ends;
+    struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
     topic_configs configs;
 };
 
@@ -232,6 +234,61 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
                             (json_int_t)to, "records", (json_int_t)((to < end ? to : end) - from)));
 }
 
+static const listed_topic *find_own(const struct planner *p, struct slice name)
+{
+    for (int32_t i = 0; i < p->own.topics_count; i++)
+        if (slice_equal(p->own.topics[i].name, name))
+            return &p->own.topics[i];
+    return NULL;
+}
+
+// Whether this cluster has written something behind the marker at `fork` longer ago than tombstones stay.
+static bool may_have_purged(struct planner *p, const struct original *o, partition_id index, log_offset fork)
+{
+    const listed_topic *own = find_own(p, o->copy->name);
+    const topic_config *retention = find_config(&o->configs, SLICE_LIT("delete.retention.ms"));
+    int64_t retention_ms;
+    struct partition_offset *young = NULL;
+    if (!own || !retention || !config_read_long(retention->value, &retention_ms) ||
+        retention_ms >= group_wall_ms() || o->copy->partitions[index].high_watermark <= fork + 1)
+        return false;
+    listed_topic one = *own;
+    while (one.partitions_count > 0 && one.partitions->partition_index != index) {
+        one.partitions++;
+        one.partitions_count--;
+    }
+    one.partitions_count = one.partitions_count > 0;
+    (void)offsets_try(p->here, &one, group_wall_ms() - retention_ms, false, &young);
+    return one.partitions_count > 0 && young->error == KE_NONE &&
+           (young->offset < 0 || young->offset > fork + 1);
+}
+
+// What may keep a partition that was promoted here from following at once.
+static void plan_delays(struct planner *p, const struct original *o, int32_t at, log_offset cut)
+{
+    partition_id index = o->ends[at].partition;
+    log_offset end = o->ends[at].offset;
+    if (o->stable[at].error == KE_NONE && o->stable[at].offset < end)
+        say(p, "notes",
+            SLICE_FMT "-%d has an open transaction there. It is cut once that has ended, so that its tail "
+                      "has the outcome.",
+            SLICE_ARG(o->copy->name), index);
+    if (cut == end && end > o->starts[at].offset && has_config(o, "cleanup.policy", "compact") &&
+        may_have_purged(p, o, index, cut))
+        say(p, "notes",
+            SLICE_FMT "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "
+                      "were purged since, it stops there; then run 'mirror recopy' there.",
+            SLICE_ARG(o->copy->name), index);
+}
+
+static void plan_partition(struct planner *p, const struct original *o, int32_t at, bool promoted)
+{
+    log_offset end = promoted ? plan_cut(p, o, at) : o->ends[at].offset;
+    plan_start(p, o, at, end);
+    if (promoted)
+        plan_delays(p, o, at, end);
+}
+
 // ---- topics
 
 static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
@@ -247,6 +304,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     int status = offsets_of(p->source, listed, OFFSET_EARLIEST, false, &o.starts);
     if (status != ADMIN_OK ||
         (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
+        (promoted && (status = offsets_of(p->source, listed, OFFSET_LATEST, true, &o.stable)) != ADMIN_OK) ||
         (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
         return status;
     for (int32_t at = 0; at < listed->partitions_count; at++) {
@@ -254,7 +312,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         if (o.starts[at].error != KE_NONE || o.ends[at].error != KE_NONE)
             say(p, "obstacles", SLICE_FMT "-%d has no leader at the source", SLICE_ARG(copy->name), index);
         else if (index >= 0 && index < copy->partitions_count)
-            plan_start(p, &o, at, promoted ? plan_cut(p, &o, at) : o.ends[at].offset);
+            plan_partition(p, &o, at, promoted);
     }
     return plan_configs(p, &o);
 }
@@ -265,6 +323,51 @@ static bool follows(const struct planner *p, const mirror_topic_report *copy)
     const mirror_topic_report *back = mirror_find_topic(p->theirs, copy->name);
     return back && mirror_report_is_promoted(p->ours, copy) && !mirror_report_is_promoted(p->theirs, back) &&
            mirror_sum_of_topic(back).waiting == 0;
+}
+
+// Whether a mirror of either cluster looks after the source's topic. `own` has its name here, or is NULL.
+static bool is_shared(const mirrors_report *here, const mirrors_report *there, const listed_topic *listed,
+                      const listed_topic *own)
+{
+    for (const mirror_report *m = here->mirrors; m < here->mirrors + here->mirrors_count; m++)
+        for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+            if (slice_equal(t->name, listed->name) &&
+                (uuid_equal(t->source_topic_id, listed->topic_id) || !mirror_report_is_promoted(m, t)))
+                return true;
+    for (const mirror_report *m = there->mirrors; m < there->mirrors + there->mirrors_count; m++)
+        for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+            if (uuid_equal(t->topic_id, listed->topic_id))
+                return !mirror_report_is_promoted(m, t) ||
+                       (own && uuid_equal(t->source_topic_id, own->topic_id));
+    return false;
+}
+
+// A matching topic that has no copy here would stay writable at the source.
+static int plan_unshared(struct planner *p, const struct kp_metadata_response *all)
+{
+    mirrors_report here, there;
+    int status = mirror_survey(p->here, NULL, &here);
+    if (status != ADMIN_OK || (status = mirror_survey(p->source, NULL, &there)) != ADMIN_OK)
+        return status;
+    for (const listed_topic *t = all->topics; t < all->topics + all->topics_count; t++) {
+        const listed_topic *own = find_own(p, t->name);
+        if (t->is_internal || is_shared(&here, &there, t, own) ||
+            !mirror_matches(mirror_report_setting(p->ours, MIRROR_TOPICS), t->name) ||
+            mirror_matches(mirror_report_setting(p->ours, MIRROR_EXCLUDE), t->name))
+            continue;
+        const char *way = "or leave it out with 'kraft-admin mirror alter --exclude'";
+        if (own)
+            say(p, "obstacles",
+                "each cluster has its own topic " SLICE_FMT
+                ". Save the source's records and delete it there, %s",
+                SLICE_ARG(t->name), way);
+        else if (mirror_is(p->ours, MIRROR_PROMOTED))
+            say(p, "obstacles",
+                "only the source has topic " SLICE_FMT
+                ". Copy it with another mirror and reverse that one, or delete it there, %s",
+                SLICE_ARG(t->name), way);
+    }
+    return ADMIN_OK;
 }
 
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
@@ -278,6 +381,10 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
         p.seen.rows_count = 0;
     struct kp_metadata_response all;
     int status = admin_metadata(source, NULL, &all);
+    if (status == ADMIN_OK)
+        status = admin_metadata(here, NULL, &p.own);
+    if (status == ADMIN_OK && !args_flag(&here->args, "topics"))
+        status = plan_unshared(&p, &all);
     for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
         const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
         if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
@@ -294,9 +401,13 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
 
 // ---- printing
 
-static void print_part(json_t *rows, const char *none, const char *some, const struct view *view, FILE *out)
+// With an obstacle, the plan has not looked at everything.
+static void print_part(json_t *plan, const char *list, const char *none, const char *some,
+                       const struct view *view, FILE *out)
 {
-    (void)fprintf(out, "%s\n", json_array_size(rows) > 0 ? some : none);
+    json_t *rows = json_object_get(plan, list);
+    if (json_array_size(rows) > 0 || !field_at(plan, "obstacles", 0))
+        (void)fprintf(out, "%s\n", json_array_size(rows) > 0 ? some : none);
     if (json_array_size(rows) > 0)
         view_print(view, rows, out);
 }
@@ -319,12 +430,11 @@ void mirror_print_plan(json_t *plan, FILE *out)
     static const struct view configs = {
         .columns = {{"TOPIC", "{topic}"}, {"CONFIG", "{config}"}, {"VALUE", "{now}"}, {"BECOMES", "{then}"}}};
     view_print(&head, plan, out);
-    print_part(json_object_get(plan, "cuts"), "It cuts nothing off.",
+    print_part(plan, "cuts", "It cuts nothing off.",
                "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
-    print_part(json_object_get(plan, "starts"), "No log start rises.",
+    print_part(plan, "starts", "No log start rises.",
                "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
-    print_part(json_object_get(plan, "configs"), "No config changes.",
-               "It takes over these configs:", &configs, out);
+    print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);
     const json_t *note;
     for (size_t i = 0; (note = field_at(plan, "notes", i)); i++)
         (void)fprintf(out, "%s\n", json_string_value(note));

@@ -265,6 +265,8 @@ static const char *until_following(struct admin *a, const mirror_report *all, vo
     struct mirror_sum sum = mirror_sum_of(&planned);
     *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
     const char *failing = mirror_first_failing(a, &planned, is_copying);
+    if (sum.waiting > 0 && m->problems_count > 0)
+        return arena_printf(&a->arena, "%s, and it reports: " SLICE_FMT, failing, SLICE_ARG(m->problems[0]));
     return !failing && mirror_report_is_switching(m) ? "it has not learned that the switch is done" : failing;
 }
 

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a failback must not leave behind, and the advice that goes with it."""
+import json
+
+import pytest
+import txn_wire
+import wire
+from sites import keyed, until, wait_equal
+from test_mirror_switches import cutoff_files, held_after_the_fence, in_background, phase
+
+
+def mirrored(east, west, name, configs=None):
+    east.create_topic(name, [[1]], configs or {})
+    east.produce(name, keyed(b'key', b'both'))
+    west.mirror(name, east)
+    wait_equal(east, west, name)
+
+
+def problems(site, name):
+    return str(site.status(name).get('problems'))
+
+
+def test_a_failback_waits_for_the_outcome_of_an_open_transaction(east, west):
+    mirrored(east, west, 'paid')
+    west.promote('paid', '--force')
+    producer = txn_wire.Producer(east.nodes, 'paid')
+    assert producer.send('paid', 'late') == 0
+    assert 'paid-0 has an open transaction' in west.admin('mirror', 'reverse', 'paid', '--dry-run').stdout
+    with in_background(west, 'mirror', 'reverse', 'paid') as command:
+        until('the wait', lambda: 'once its open transactions have ended' in problems(east, 'paid'))
+        assert producer.end() == 0
+        assert command.wait() == 0
+    tail = cutoff_files(east, 'paid')
+    west.create_topic('unpaid', [[1]])
+    assert 'a tail of paid, not of unpaid' in west.admin('replay', '--topic', 'unpaid', '--dry-run', *tail).stderr
+    west.admin('replay', '--topic', 'paid', '--partition', '0', *tail)
+    assert west.values('paid') == ['both', 'late']
+
+
+def test_a_failback_refuses_while_a_matching_topic_would_stay_writable_at_the_source(east, west):
+    mirrored(east, west, 'left')
+    west.promote('left')
+    for site, topic in ((east, 'left-alone'), (east, 'left-twice'), (west, 'left-twice'), (east, 'left-out')):
+        site.create_topic(topic, [[1]])
+    east.write('left-alone', b'stranded')
+    until('the problems', lambda: all(words in problems(west, 'left') for words in ('mirror_writable_twice', 'left-alone: only the old source')))
+    done = west.admin('mirror', 'reverse', 'left', check=False)
+    assert done.returncode == 1 and 'cuts nothing off' not in done.stdout
+    assert 'only the source has topic left-alone' in done.stderr and 'its own topic left-twice' in done.stderr
+
+    west.mirror('left-alone', east)
+    west.admin('mirror', 'reverse', 'left-alone')
+    east.admin('topics', 'delete', 'left-twice')
+    west.admin('mirror', 'alter', 'left', '--exclude', 'left-out')
+    until('no problem', lambda: problems(west, 'left') == '[]')
+    west.admin('mirror', 'reverse', 'left')
+    wait_equal(west, east, 'left-twice')
+    assert west.values('left-alone') == ['stranded']
+
+
+def test_a_failback_follows_a_log_that_has_no_records_left(east, west):
+    mirrored(east, west, 'void')
+    west.promote('void', '--force')
+    west.admin('topics', 'trim', 'void', '-p', '0', '--before', '2')
+    west.admin('mirror', 'reverse', 'void')
+    east.wait_partition('void', 'void', state='copying', start_offset=2, end_offset=2)
+
+
+def test_the_old_source_sends_a_late_producer_away_and_reports_its_own_promotion(east, west):
+    mirrored(east, west, 'away')
+    west.admin('mirror', 'reverse', 'away')
+    refusal = east.admin('produce', 'away', input='late\n', check=False).stderr
+    assert 'send this client there' in refusal and 'mirror promote' not in refusal
+    east.promote('away')
+    until('the problem', lambda: 'mirror_writable_twice' in problems(east, 'away'))
+
+
+def test_an_old_copy_is_no_tail(east, west):
+    mirrored(east, west, 'anew')
+    west.admin('mirror', 'recopy', 'anew', 'anew', '-p', '0')
+    old, = cutoff_files(west, 'anew')
+    assert '.recopied-' in old.name and '-fork-' not in old.name
+    assert old.name in west.admin('log-dirs', 'remove', '--broker', '1', '--reason', 'recopied', '--dry-run').stdout
+    done = east.admin('replay', '--topic', 'anew', '--partition', '0', old, check=False)
+    assert done.returncode == 2 and 'give --from' in done.stderr
+
+
+def test_a_promotion_counts_none_of_a_sites_own_records_as_missing(east, west):
+    mirrored(east, west, 'count')
+    west.admin('mirror', 'reverse', 'count', '--topics', 'count')  # which keeps the mirror, as an interrupted command does
+    west.write('count', *[b'west'] * 5)
+    wait_equal(west, east, 'count')
+    assert west.promote('count', '--force')['partitions'][0]['missing_records'] == 0
+    east.promote('count', '--force')
+    east.write('count', *[b'east'] * 3)
+    until('the count', lambda: west.status('count')['source_ahead'] == 3)
+
+
+def test_a_copy_that_hears_nothing_of_its_source_has_no_known_lag(east, west):
+    mirrored(east, west, 'deaf')
+    with east.cut_off():
+        west.wait_partition('deaf', 'deaf', state='retrying', lag_records=None)
+        assert west.promote('deaf', '--force')['partitions'][0]['missing_records'] is None
+
+
+def test_a_transaction_that_the_fence_has_refused_leaves_no_tail(east, west):
+    east.create_topic('idle', [[1]])
+    east.write('idle', b'before')
+    west.mirror('idle', east)
+    with held_after_the_fence(east, west, 'idle') as producer:
+        refused = txn_wire.Producer(east.nodes, 'idle-refused')
+        assert refused.send('idle', 'refused') == wire.POLICY_VIOLATION
+        assert refused.end(commit=False) == 0
+        until('the abort', lambda: 'PrepareAbort' not in east.admin('txn', 'list').stdout)
+        assert east.offset('idle') == 4
+        assert producer.end() == 0
+
+
+@pytest.mark.slow
+def test_a_switch_that_is_canceled_at_the_source_ends_at_the_standby(east, west):
+    mirrored(east, west, 'second-thought')
+    assert txn_wire.Producer(east.nodes, 'second-thought').send('second-thought', 'open') == 0
+    wait_equal(east, west, 'second-thought')
+    with in_background(west, 'mirror', 'reverse', 'second-thought', '--deadline', '600') as command:
+        until('both halves', lambda: phase(east, 'second-thought') and 'stays open' in (now := problems(west, 'second-thought'))
+              and 'does not know' not in now)
+        east.admin('mirror', 'resume', 'second-thought')
+        assert command.wait() == 1
+    assert west.status('second-thought')['switch']['reason'] == 'the other cluster has given it up'
+
+
+def test_the_plan_warns_of_tombstones_that_may_be_gone(east, west):
+    mirrored(east, west, 'brief', {'cleanup.policy': 'compact', 'delete.retention.ms': 1})
+    west.promote('brief')
+    west.produce('brief', keyed(b'key', None))
+    until('the note', lambda: 'mirror recopy' in str(json.loads(west.admin('mirror', 'reverse', 'brief', '--dry-run', '-o', 'json').stdout)['plan']['notes']))
