@@ -75,7 +75,7 @@ static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **s
     assert_int_equal(move.restart, 10);
     assert_int_equal(move.records.len, 2 * BATCH_HEADER_BYTES);
 
-    at = (struct mirror_position){.log_end = 11, .empty = true, .checked = true};
+    at = (struct mirror_position){.log_end = 11, .empty = true};
     ANSWER(&s, 10, 13)->log_start = 10;
     assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_STOP);
 }
