@@ -7,6 +7,7 @@
 
 #define SIM_MIRROR_SYNC_MS 12000 // in which topics, configs and group offsets follow
 #define SIM_KEYS 64              // of a compacted topic
+#define SIM_FIRST_WAVE "t0"      // the topic that a reversal may move ahead of the others
 
 enum sim_writers {
     WRITERS_ALL,
@@ -26,6 +27,7 @@ struct sim_mirror {
     bool was_overruled;          // either of the two, and not only for a drill
     int64_t switch_id;           // for the next request
     int32_t deadline_ms;         // the same
+    bool by_topic;               // the same: it covers only SIM_FIRST_WAVE
     unsigned cuts[2];            // partitions that failbacks have cut on each site
     bool finished;               // the writers have
     bool caught_up;              // and the copies have their records

@@ -32,8 +32,12 @@ void operation_send_mirror(struct operation *op)
                                         .settings = settings,
                                         .quiet_ms = QUIET_MS};
     bool gives = op->admin.action == MIRROR_GIVE;
-    if (gives || op->admin.action == MIRROR_TAKE)
+    struct slice first_wave = SLICE_LIT(SIM_FIRST_WAVE);
+    if (gives || op->admin.action == MIRROR_TAKE) {
         m.limit_ms = s->mirror->deadline_ms;
+        m.topics = &first_wave;
+        m.topics_count = s->mirror->by_topic;
+    }
     if (gives) {
         m.switch_id = s->mirror->switch_id;
         m.source_cluster_id = slice_str(sim_cluster_id(s->peer));

@@ -105,9 +105,12 @@ static bool is_in_drill(struct sim *s)
 
 static bool drill(struct operator_state *o)
 {
-    for (struct mirror_pair p = {.sim = o->copy}; mirror_pair_next(&p);)
+    for (struct mirror_pair p = {.sim = o->copy}; mirror_pair_next(&p);) {
         if (p.state.mode == MIRROR_MODE_WAITING) // so the controller refuses it
             return true;
+        if (p.state.cut_epoch >= 0 && !p.state.cut_done && operator_state_of(o->copy) == MIRROR_PAUSED)
+            return operator_ask(o, o->copy, MIRROR_RESUME); // it needs the cut
+    }
     struct mirror_switch last = operator_switch_of(o->copy);
     if (last.kind != SWITCH_DRILL || last.id < 0 || last.phase != SWITCH_DONE)
         return operator_ask(o, o->copy, MIRROR_DRILL);

@@ -29,6 +29,7 @@ struct reversal {
     uint64_t begun_ms;
     bool told;            // the source has had its half
     bool forces_source;   // and is to be promoted
+    bool in_waves;        // a switch of one topic has come first
     bool swapped;         // the old source follows
     char source_name[8];  // of its mirror before
 };

@@ -50,6 +50,14 @@ static enum plan_interruption interruption_of(const struct operator_state *o)
     return o->reversal.attempts == 1 ? (enum plan_interruption)o->step->b : PLAN_UNINTERRUPTED;
 }
 
+// Half of the reversals that nobody interrupts begin with one topic.
+static bool begins_by_topic(const struct operator_state *o)
+{
+    struct mirror_pair p;
+    return o->reversal.attempts == 1 && o->step->b == PLAN_UNINTERRUPTED && o->step->for_ms % 2 == 1 &&
+           mirror_pair_named(o->copy, SIM_FIRST_WAVE, 0, &p) && p.newest && !p.origin.promoted;
+}
+
 // False while a promotion that it has asked for is outstanding.
 static bool interrupt(struct operator_state *o)
 {
@@ -80,6 +88,8 @@ static bool run_switch(struct operator_state *o)
         r->id = o->shared.switch_id = take.id;
         r->begun_ms = run_now_ms(o->sites[0]);
     }
+    o->shared.by_topic = r->id < 0 ? begins_by_topic(o) : take.topics_count > 0;
+    r->in_waves |= r->id >= 0 && o->shared.by_topic;
     if (r->id < 0 && operator_state_of(o->copy) != MIRROR_PROMOTED && operator_cannot_catch_up(o->copy))
         return operator_force(o, o->copy);
     if (r->id < 0)
@@ -141,6 +151,10 @@ bool operator_reverse(struct operator_state *o)
     }
     if (!is_over)
         return false;
+    if (!promoted && r->in_waves) {
+        begin_attempt(o);
+        return false;
+    }
     if (!promoted)
         return leave_as_it_was(o);
     int state = operator_state_of(o->source);
