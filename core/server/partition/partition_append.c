@@ -103,7 +103,9 @@ static const uint8_t *find_producer(const struct stretch *s, int64_t producer_id
 static bool is_compared_with_log(const struct stretch *s, const struct append_entry *e)
 {
     struct partition *p = s->p;
-    if ((!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0) || s->failed != KE_NONE)
+    if (e->admitted || e->marker != NULL || s->failed != KE_NONE)
+        return false;
+    if (!partition_is_on_mirror_site(p) && p->adoption.copy_end <= 0)
         return false;
     const struct producer_states *states = plog_producers(p->log);
     struct producer_batch b = producer_of(e->batch);

@@ -10,13 +10,14 @@ import time
 from pathlib import Path
 
 import committed
+import confluent_kafka
 import kraft
 import monitoring
 import pytest
 import remote_wire
 import txn_wire
 import wire
-from sites import keyed, until, wait_equal
+from sites import SINGLE, Site, keyed, until, wait_equal
 
 
 class Writer(threading.Thread):
@@ -283,6 +284,24 @@ def test_a_namesake_is_refused_on_either_site_also_by_a_topic_that_was_never_mir
         assert site.produce('local', first) == site.produce('local', first)
         with wire.Client(site[1].port) as client:
             assert client.produce('local', wire.batch([b'other'], producer=(7, 0, 0), time=2000))[0] == 45  # OUT_OF_ORDER_SEQUENCE_NUMBER
+
+
+def test_a_producer_from_before_the_mirror_goes_on_committing_offsets(cluster, east):
+    site = Site([cluster.single(extra=SINGLE)])
+    site.create_topic('input', [[1]])
+    client = {'bootstrap.servers': site[1].address, 'log_level': 0}
+    producer = confluent_kafka.Producer({**client, 'transactional.id': 'job'})
+    producer.init_transactions(60)
+    east.create_topic('beside', [[1]])
+    site.mirror('beside', east)
+    site.wait_partition('beside', 'beside', state='copying')
+    consumer = confluent_kafka.Consumer({**client, 'group.id': 'job'})
+    for offset in range(3):
+        producer.begin_transaction()
+        producer.send_offsets_to_transaction([confluent_kafka.TopicPartition('input', 0, offset)], consumer.consumer_group_metadata(), 30)
+        producer.commit_transaction(30)
+    assert consumer.committed([confluent_kafka.TopicPartition('input', 0)], 30)[0].offset == 2
+    consumer.close()
 
 
 def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east, west):
