@@ -35,7 +35,7 @@ struct config_event {
     log_offset offset; // of the batch
     int8_t type;       // of the resource
     char name[64];     // of it
-    char key[64], value[192];
+    char key[64], value[1024];
     bool removed;
 };
 struct broker_event {

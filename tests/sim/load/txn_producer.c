@@ -33,6 +33,8 @@ struct txn_producer {
     int64_t id;                            // producer id
     int16_t epoch;                         // producer epoch
     int32_t sequence[PLAN_TXN_PARTITIONS]; // of the next batch
+    struct txn_value stamped;              // the last batch that was sent
+    time_ms stamp;                         // its time, which a retry keeps
     struct txn_value at;                   // the next batch
     uint8_t key;                           // of its record, in a compacted topic
     bool tombstone;                        // that record has no value
@@ -283,9 +285,12 @@ static void produce(struct txn_producer *p)
     o.producer_id = p->id;
     o.producer_epoch = p->epoch;
     o.base_sequence = p->sequence[p->link.partition];
+    if (memcmp(&p->stamped, &p->at, sizeof p->at) != 0)
+        p->stamp = world_host_wall(p->link.client->host);
+    p->stamped = p->at;
     struct builder b;
     builder_init(&b, &o);
-    builder_append(&b, world_host_wall(p->link.client->host),
+    builder_append(&b, p->stamp,
                    p->link.client->load->sim->plan->purge_ms ? slice_of(&p->key, 1) : SLICE_NULL,
                    p->tombstone ? SLICE_NULL : slice_of(&p->at, sizeof p->at), NULL, 0);
     struct kp_produce_request_partition_produce_data part = {.index = p->link.partition};
