@@ -335,7 +335,11 @@ static void restart_task(struct sync_task *t, const struct mirror *m)
     if (m->source_cluster.len == 0 || m->id != t->mirror_id)
         forget_source(t);
     t->mirror_id = m->id;
-    if (m->state == MIRROR_PAUSED || m->state == MIRROR_PROMOTING) {
+    if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
+        sync__forget_nowhere(t);
+        return;
+    }
+    if (m->state == MIRROR_PROMOTING) {
         sync__forget_writers(t);
         return;
     }

@@ -178,6 +178,7 @@ sync_step sync__note_unshared;                 // the matching topics that a pro
 void sync__judge_writers(struct sync_task *t); // at the end of every round
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena);
+void sync__forget_nowhere(struct sync_task *t);
 void sync__forget_writers(struct sync_task *t);
 
 void sync__free_offsets(struct sync_task *t);

@@ -191,6 +191,11 @@ void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirror
     out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
 }
 
+void sync__forget_nowhere(struct sync_task *t)
+{
+    clear(&t->nowhere);
+}
+
 void sync__forget_writers(struct sync_task *t)
 {
     clear(&t->twice);

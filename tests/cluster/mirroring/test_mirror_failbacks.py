@@ -75,6 +75,19 @@ def test_the_old_source_sends_a_late_producer_away_and_reports_its_own_promotion
     until('the problem', lambda: 'mirror_writable_twice' in problems(east, 'away'))
 
 
+def test_a_pause_hides_no_topic_that_is_writable_twice(east, west):
+    for topic in ('paused-a', 'paused-b'):
+        east.create_topic(topic, [[1]])
+    west.mirror('paused', east)
+    for topic in ('paused-a', 'paused-b'):
+        west.wait_partition('paused', topic, state='copying')
+    west.admin('mirror', 'promote', 'paused', '--force', '--topics', 'paused-a')
+    until('the problem', lambda: 'mirror_writable_twice' in problems(west, 'paused'))
+    west.admin('mirror', 'pause', 'paused')
+    west.wait_partition('paused', 'paused-b', state='paused')
+    assert 'mirror_writable_twice' in problems(west, 'paused')
+
+
 def test_an_old_copy_is_no_tail(east, west):
     mirrored(east, west, 'anew')
     west.admin('mirror', 'recopy', 'anew', 'anew', '-p', '0')
