@@ -26,10 +26,10 @@ static void *make(struct sim *s)
     return x;
 }
 
-// Whether a planned promotion must keep what this site acknowledges now.
-static bool gives_promises(const struct sim *s)
+// Whether a planned promotion must keep what this site acknowledges now. A fence covers no later topic.
+static bool gives_promises(const struct sim *s, bool mirrored)
 {
-    return s->mirror->planned != (int)s->peer->site || s->mirror->fenced;
+    return s->mirror->planned != (int)s->peer->site || (s->mirror->fenced && mirrored);
 }
 
 static bool is_planned(const struct sim *s)
@@ -65,7 +65,7 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
         sim_fail(s, SAFE, "%s-%d acknowledged a write of client %d at offset %lld, which is a copied one",
                  n->topic, n->partition, n->client, (long long)n->offset);
     struct ledger_partition *own = sim_ledger_add(sim_checks_ledger(s->checks), t, n->partition);
-    if (!copies && n->acks == -1 && gives_promises(s) && n->offset + n->count > own->promised)
+    if (!copies && n->acks == -1 && gives_promises(s, mirrored) && n->offset + n->count > own->promised)
         own->promised = n->offset + n->count;
     check_forks(s->peer);
 }
