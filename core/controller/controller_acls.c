@@ -2,6 +2,7 @@
 // Validates new ACLs and finds those to delete.
 #include "core/controller/controller_acls.h"
 
+#include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lockout.h"
 #include "core/metadata/acl_index.h"
@@ -57,7 +58,8 @@ static struct refusal check_changes(struct controller *c, bool forced, struct re
             authorize_explicit_advice("Changing who may administer the cluster, its users or their tokens",
                                       ACL_ALTER, c->arena)};
     }
-    return forced ? NO_REFUSAL : lockout__change_acls(c, records);
+    struct refusal no = forced ? NO_REFUSAL : lockout__change_acls(c, records);
+    return no.code != KE_NONE ? no : drills__note_changes(c, 0, records);
 }
 
 // ---- create

@@ -4,6 +4,7 @@
 #include "core/config/normalize.h"
 #include "core/config/resolve.h"
 #include "core/config/tier_config.h"
+#include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lockout.h"
 #include "core/controller/tier_store.h"
@@ -404,6 +405,7 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
                       struct record_list *records)
 {
     kp_incremental_alter_configs_response_init(out);
+    uint32_t first = records->count;
     int32_t count = in->resources_count > 0 ? in->resources_count : 0;
     out->responses = arena_zalloc(c->arena, (size_t)count * sizeof *out->responses + 1);
     out->responses_count = count;
@@ -431,6 +433,8 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
     hmap_fini(&seen);
     struct refusal all =
         kp_tag_has(&in->unknown_tags, KP_TAG_FORCE) ? NO_REFUSAL : lockout__change_configs(c, records);
+    if (all.code == KE_NONE)
+        all = drills__note_changes(c, first, records);
     for (int32_t i = 0; all.code != KE_NONE && i < count; i++) {
         if (out->responses[i].error_code != KE_NONE)
             continue;

@@ -2,6 +2,7 @@
 // The life of a mirror's switch (core/metadata/mirror_switches.h): its beginning, its steps and its deadline.
 #include <stdlib.h>
 
+#include "core/controller/controller_drills.h"
 #include "core/controller/controller_mirrors.h"
 #include "core/controller/controller_priv.h"
 #include "core/metadata/topic_name.h"
@@ -233,7 +234,8 @@ static bool find_due(const struct image *image, time_ms now, struct mirror *m, s
     for (int32_t i = 0; i < mirror_count(image); i++) {
         *m = mirror_at(image, i);
         *s = mirror_switch_of(image, m);
-        if (s->phase == SWITCH_APPLYING || s->phase == SWITCH_UNDOING || mirror_switch_is_overdue(s, now))
+        if (s->phase == SWITCH_APPLYING || s->phase == SWITCH_UNDOING || mirror_switch_is_overdue(s, now) ||
+            drills__have_leftovers(image, m))
             return true;
     }
     return false;
@@ -252,7 +254,9 @@ void controller_step_mirrors(struct controller *c, struct record_list *records)
     struct mirror_switch s;
     if (!find_due(c->image, c->wall, &m, &s))
         return;
-    if (s.phase == SWITCH_APPLYING)
+    if (drills__have_leftovers(c->image, &m))
+        (void)drills__take_back(c, &m, NULL, records);
+    else if (s.phase == SWITCH_APPLYING)
         apply(c, m, s, records);
     else
         mirrors__undo(c, m, s, s.phase == SWITCH_UNDOING ? NULL : "its deadline has passed", records);

@@ -5,6 +5,7 @@
 // Each function writes as much as the batch has room for, and goes on from the image when it is called again.
 #include "core/controller/controller_mirrors.h"
 
+#include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 
 #define RECORDS_MAX (CONTROLLER_RECORDS_MAX - 2500) // leaves room to remove a mirror and its switch
@@ -163,10 +164,13 @@ static void discard_partition(struct controller *c, const struct walk *w, partit
         mirrored_partition_write_discard(records, w->id, index, p.cut_epoch);
 }
 
-// The topic's row comes first: under a promoted topic, a partition without a fork would take writes.
+// Configs go back while the drill still suspends retention. Then the topic's row comes first: under a
+// promoted topic, a partition without a fork would take writes.
 bool mirrors__discard(struct controller *c, const struct mirror *m, const struct mirror_switch *s,
                       struct record_list *records)
 {
+    if (drills__take_back(c, m, s, records))
+        return false;
     for (struct walk w = {0}; next_topic(c, m, s, &w);) {
         if (!is_discarded(s, &w))
             continue;

@@ -3,6 +3,7 @@
 #include "core/config/check.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/drill_offsets.h"
 #include "core/group/share_group.h"
 #include "core/group/streams.h"
 #include "core/security/authorize.h"
@@ -188,6 +189,10 @@ int16_t group_delete(struct shard *s, struct shard_call *call, struct slice grou
         return KE_GROUP_ID_NOT_FOUND;
     if (!group_is_empty(g))
         return KE_NON_EMPTY_GROUP;
+    if (drill_offsets_need_any(g))
+        return shard_refuse(
+            call, KE_POLICY_VIOLATION,
+            "It has offsets from before a mirror's drill, which the discard must bring back.");
     int16_t error = (int16_t)(g->share ? share_group_prepare_deletion(g->share, call) : KE_NONE);
     if (error != KE_NONE || call->awaits)
         return error;

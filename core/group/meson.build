@@ -20,6 +20,7 @@ group_sources = files(
   'footprint.c',
   'migration.c',
   'names.c',
+  'drill_offsets.c',
   'offset_requests.c',
   'offsets.c',
   'outside_commit.c',

@@ -2,6 +2,7 @@
 // OffsetCommit, TxnOffsetCommit, OffsetFetch and OffsetDelete: who may change or read which offsets.
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/drill_offsets.h"
 #include "core/group/embedded.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
@@ -57,6 +58,7 @@ struct commit {
     struct accepted_offset {
         const struct image_topic *topic;
         const commit_partition *partition;
+        struct slice before_drill;
     } * accepted; // what passed the checks of its own topic and partition
     size_t count; // of them
     size_t bytes; // that their records take at most
@@ -98,6 +100,8 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
     for (int32_t i = 0; i < c->in->topics_count; i++)
         total += (size_t)c->in->topics[i].partitions_count;
     c->accepted = ARENA_ARRAY(call->arena, c->accepted, total);
+    const struct group *g = group_find(s, c->in->group_id);
+    bool has_mirrors = mirror_count(s->image) > 0;
     for (int32_t i = 0; i < c->in->topics_count; i++) {
         const commit_topic *asked = &c->in->topics[i];
         if (asked->partitions_count == 0)
@@ -115,9 +119,13 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
             out->topics[i].partitions[j].error_code = error;
             if (error != KE_NONE)
                 continue;
-            c->accepted[c->count++] = (struct accepted_offset){t, p};
-            c->bytes +=
-                RECORD_OVERHEAD_BYTES + c->in->group_id.len + topic_name(t).len + p->committed_metadata.len;
+            struct slice note = SLICE_NULL;
+            if (has_mirrors && c->bytes <= COMMIT_BYTES_MAX)
+                note = drill_offsets_note(s->image, topic_id(t), p->partition_index,
+                                          stored_offset(g, t, p->partition_index), call->arena);
+            c->accepted[c->count++] = (struct accepted_offset){t, p, note};
+            c->bytes += RECORD_OVERHEAD_BYTES + c->in->group_id.len + topic_name(t).len +
+                        p->committed_metadata.len + note.len;
         }
     }
 }
@@ -235,6 +243,8 @@ static int16_t commit_offsets(struct shard *s, struct shard_call *call, struct c
         };
         if (has_mirrors)
             kp_tag_add_offset_origin(&value.unknown_tags, origin_of(g, &c.accepted[i]), call->arena);
+        if (c.accepted[i].before_drill.len > 0)
+            kp_tag_add(&value.unknown_tags, KP_TAG_BEFORE_DRILL, c.accepted[i].before_drill, call->arena);
         if (c.transactional)
             offsets_write_pending(g, c.producer_id, topic_name(c.accepted[i].topic), p->partition_index,
                                   &value);
@@ -401,6 +411,8 @@ int16_t group_delete_offsets(struct shard *s, struct shard_call *call,
             int16_t error = partition_error(topic_error, t, index);
             if (error == KE_NONE && in_use)
                 error = KE_GROUP_SUBSCRIBED_TO_TOPIC;
+            if (error == KE_NONE && drill_offsets_need(g, name, index))
+                error = KE_POLICY_VIOLATION;
             if (error == KE_NONE &&
                 (offsets_find(hmap_get(&g->offsets, name), index) || offsets_are_pending(g, name, index)))
                 offsets_write(g, name, index, NULL);

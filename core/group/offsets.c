@@ -42,8 +42,9 @@ static int64_t topic_bytes(const struct topic_offsets *t)
 
 static void free_offset(struct topic_offsets *t, struct committed_offset *o)
 {
-    group_charge(t->group, -(FOOTPRINT_OFFSET_BYTES + (int64_t)o->metadata.len));
+    group_charge(t->group, -(FOOTPRINT_OFFSET_BYTES + (int64_t)(o->metadata.len + o->before_drill.len)));
     text_free(&o->metadata);
+    text_free(&o->before_drill);
 }
 
 static struct committed_offset *find_or_add(struct group *g, struct hmap *topics, struct slice topic,
@@ -112,6 +113,10 @@ static void store(struct group *g, struct committed_offset *o, const struct kp_o
     o->origin = kp_tag_get_offset_origin(&value->unknown_tags);
     group_charge(g, (int64_t)value->metadata.len - (int64_t)o->metadata.len);
     text_set(&o->metadata, value->metadata);
+    struct slice before_drill = kp_tag_get(&value->unknown_tags, KP_TAG_BEFORE_DRILL);
+    group_charge(g, (int64_t)before_drill.len - (int64_t)o->before_drill.len);
+    if (before_drill.len > 0 || o->before_drill.len > 0)
+        text_set(&o->before_drill, before_drill);
 }
 
 void offsets_replay(struct group *g, struct slice topic, partition_id partition,

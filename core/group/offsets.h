@@ -17,6 +17,7 @@ struct committed_offset {
     struct slice metadata; // owned; the client's note
     uint64_t order;        // of its record in the log
     struct offset_origin origin;
+    struct slice before_drill; // owned; empty unless it was committed in a drill (drill_offsets.h)
 };
 
 struct topic_offsets {

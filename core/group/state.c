@@ -5,11 +5,13 @@
 #include "core/base/mem.h"
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
+#include "core/group/drill_offsets.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
 #include "core/group/streams.h"
 #include "core/metadata/delta.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 
 struct group *group_find(struct shard *s, struct slice id)
@@ -180,6 +182,7 @@ static void activate_group(struct group *g)
         classic_activate(g->classic);
     }
     offsets_delete_orphans(g); // topics may have been deleted while the shard had no coordinator
+    drill_offsets_take_back(g);
 }
 
 static void activate(struct shard *s)
@@ -210,6 +213,8 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         gs->topics_version = image_offset(delta->to);
     if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
         each_group(s, forget_deleted_topics);
+    if (mirror_delta_matters(delta))
+        each_group(s, drill_offsets_take_back);
 }
 
 const struct shard_type group_shard_type = {

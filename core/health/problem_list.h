@@ -177,8 +177,8 @@ PROBLEM(TIER_FAILING, "tier_failing", FAILING, "tiers",
     "remove the cause that 'kraft-admin tier status {topic}' names; the broker keeps trying")
 PROBLEM(MIRROR_STOPPED, "mirror_stopped", FAILING, "mirrors",
     "the mirror of 1 partition has stopped", "the mirrors of {count} partitions have stopped",
-    "run 'kraft-admin mirror recopy {mirror} {topic} -p {partition}', which sets its records aside; if that "
-    "is refused, save them and delete the topic here")
+    "if the source has created the topic again, save its records and delete the topic here; otherwise run "
+    "'kraft-admin mirror recopy {mirror} {topic} -p {partition}', which sets them aside")
 PROBLEM(CLEANUP_PAUSED, "cleanup_paused", FAILING, "brokers",
     "retention and compaction are paused on broker {node}",
     "retention and compaction are paused on {count} brokers",

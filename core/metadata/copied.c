@@ -109,6 +109,19 @@ void copied_write(struct record_list *records, const struct image *image, struct
         slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value));
 }
 
+bool copied_acl_is_revoked(const struct image *image, struct slice name, struct arena *arena)
+{
+    const struct image_config *rows =
+        image_config(image, MIRROR_RESOURCE, joined(arena, slice_str(prefixes[COPIED_ACL]), "", name));
+    for (int32_t i = 0; rows && i < rows->entries_count; i++) {
+        struct slice value = rows->entries[i].value;
+        (void)take_count(&value);
+        if (slice_equal_str(value, COPIED_REVOKED))
+            return true;
+    }
+    return false;
+}
+
 // ---- eras
 
 int64_t copied_era(const struct image *image, struct uuid topic)

@@ -9,6 +9,7 @@
 
 #include "core/metadata/image.h"
 
+struct arena;
 struct record_list;
 
 #define COPIED_TEXT_BYTES_MAX 30000 // of a name, part or value
@@ -30,6 +31,9 @@ void copied_each(const struct image *image, struct slice cluster,
 // Adds the record unless the image has a newer row. A null value deletes the row.
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row);
+// Whether the source of a mirror has revoked the ACL of this name during a drill, which its row then says.
+#define COPIED_REVOKED "revoked"
+bool copied_acl_is_revoked(const struct image *image, struct slice name, struct arena *arena);
 struct slice copied_topic_section(struct slice topic, char out[COPIED_TOPIC_SECTION_BYTES]);
 
 // ---- the era of a copy, which rises whenever a failback or a discard makes the topic a copy again

@@ -3,6 +3,7 @@
 metadata_lib = static_library('metadata',
   files(
     'acl_index.c',
+    'acl_text.c',
     'copied.c',
     'delta.c',
     'fence_reason.c',

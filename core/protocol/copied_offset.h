@@ -28,4 +28,8 @@ int64_t kp_tag_get_commit_age(const struct kp_unknown_tags *tags);
 void kp_tag_add_replaced_offset(struct kp_unknown_tags *tags, log_offset offset, struct arena *arena);
 bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *offset);
 
+// Per partition of an OffsetCommitValue that was committed in a drill; core/group/drill_offsets.c has the
+// layout.
+#define KP_TAG_BEFORE_DRILL 10034
+
 #endif

@@ -6,6 +6,7 @@
 //
 // - A call that fails is listed as a problem, and the next round tries again.
 // - An AlterMirror closes the clients, which drops all calls, and starts a new round.
+// - While a discard rewinds groups, every other round is local, so that a lost source does not hold it up.
 // - The pause between rounds grows with their length. During a switch, short rounds run in between.
 #include "core/server/mirror/mirror_sync.h"
 
@@ -42,15 +43,6 @@ static const stage_start stages[SYNC_STAGES] = {
     sync__copy_group_configs, sync__copy_groups,         sync__copy_acls,    sync__store_copied,
     sync__list_users,         sync__compare_ends,
 };
-
-// A discard must not depend on the source, since the next step may be to promote for the loss of it.
-static bool is_skipped(const struct sync_round *r, stage_start stage)
-{
-    if (r->sw.phase != SWITCH_REWINDING)
-        return r->aborted;
-    return stage != sync__list_topics && stage != sync__read_status && stage != sync__lower_groups &&
-           stage != sync__compare_ends;
-}
 
 static struct node_loop *loop_of(const struct sync_task *t)
 {
@@ -130,7 +122,8 @@ static void publish_problems(struct sync_task *t)
 // The list outlasts the source, so that a forced promotion can show it.
 static void publish_omissions(struct sync_task *t)
 {
-    if (t->round.knows_copied && !t->round.aborted && (t->found.count == 0 || t->omitted.count > 0)) {
+    if (t->round.knows_copied && !t->round.local && !t->round.aborted &&
+        (t->found.count == 0 || t->omitted.count > 0)) {
         clear_problems(&t->omissions[t->stage]);
         t->omissions[t->stage] = t->omitted;
         t->omitted = (struct sync_problems){0};
@@ -158,12 +151,13 @@ static void end_round(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     mono_us now = node_now(loop_of(t));
-    sync__judge_writers(t);
+    if (!r->local)
+        sync__judge_writers(t);
     if (r->thorough) {
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
         t->thorough_due = now + (pause < PAUSE_US_MAX ? pause : PAUSE_US_MAX);
-        if (!r->failed && !r->aborted)
+        if (!r->failed)
             t->completed = r->started;
     }
     if (r->aborted)
@@ -175,6 +169,12 @@ static void end_round(struct sync_task *t)
         t->urgent_until = now + URGENT_US;
     free_round(t);
     node_timer_start(loop_of(t), &t->timer, pause_ms);
+}
+
+static bool is_local(stage_start stage)
+{
+    return stage == sync__list_topics || stage == sync__read_copied || stage == sync__read_status ||
+           stage == sync__lower_groups || stage == sync__compare_ends;
 }
 
 static void run(struct sync_task *t)
@@ -194,7 +194,7 @@ static void run(struct sync_task *t)
             t->round.cursor = 0;
             step = stages[t->stage];
         }
-        if (!is_skipped(&t->round, stages[t->stage]))
+        if (!t->round.aborted && (!t->round.local || is_local(stages[t->stage])))
             step(t);
     }
 }
@@ -212,7 +212,8 @@ static void start_round(struct node_timer *timer)
     }
     r->sw = mirror_switch_of(r->image, &r->mirror);
     r->started = node_now(loop_of(t));
-    r->thorough = r->started >= t->thorough_due || t->level > 0;
+    r->local = t->was_local = r->sw.phase == SWITCH_REWINDING && !t->was_local;
+    r->thorough = !r->local && (r->started >= t->thorough_due || t->level > 0);
     t->stage = 0;
     t->next = stages[0];
     run(t);
@@ -299,7 +300,7 @@ static void stop_task(struct sync_task *t)
     t->knows_transactions = false;
     t->thorough_due = 0;
     t->source_ahead = 0;
-    t->users_refused = false;
+    t->users_refused = t->was_local = false;
     t->copied_refused_until = t->group_configs_refused_until = 0;
     sync__free_offsets(t);
     clear_problems(&t->omitted);

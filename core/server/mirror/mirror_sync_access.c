@@ -4,12 +4,11 @@
 // An ACL does not say who created it, so its row says whether both clusters have had it. If so, whichever
 // lacks it has revoked it: it is deleted here if that is the source, and not created again if it is this
 // cluster. The row is "copying" from before the ACL is created until afterwards, so a crash cannot leave one
-// unowned.
-//
-// A drill must not change the source, also not by a later reversal. So the row of an ACL that only one
-// cluster has during a drill says so, and neither follows the other while that lasts.
+// unowned. During a drill here, ACLs are only revoked, and their rows keep the discard from bringing them
+// back.
 #include "core/base/mem.h"
 #include "core/metadata/acl_index.h"
+#include "core/metadata/acl_text.h"
 #include "core/protocol/gen/create_acls_request.h"
 #include "core/protocol/gen/create_acls_response.h"
 #include "core/protocol/gen/delete_acls_request.h"
@@ -21,14 +20,11 @@
 #include "core/security/acl.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
-#define ACL_BYTES_MAX 2048 // of the strings of one ACL
 #define ACLS_BYTES_MAX (128U << 20)
 #define BATCH_ACLS 1000
 #define NO_PART SLICE_LIT("")
 #define COPYING "copying"
 #define COMMON "common"
-#define ONLY_HERE "only-here" // for the cluster that has written the row
-#define NOT_HERE "not-here"
 
 struct known_acl {
     struct image_acl acl;
@@ -52,33 +48,6 @@ struct comparison {
 
 typedef bool topic_test(const struct sync_task *t, const struct sync_topic *topic);
 
-// ---- names: four codes and two lengths, each with a space, and then the three strings
-
-static struct slice name_of(const struct image_acl *a, struct strbuf *out)
-{
-    strbuf_clear(out);
-    strbuf_printf(out, "%d %d %d %d %zu %zu ", a->resource_type, a->pattern_type, a->operation, a->permission,
-                  a->resource.len, a->principal.len);
-    strbuf_add_slice(out, a->resource);
-    strbuf_add_slice(out, a->principal);
-    strbuf_add_slice(out, a->host);
-    return strbuf_slice(out);
-}
-
-static bool parse_name(struct slice name, struct image_acl *out)
-{
-    int8_t *codes[] = {&out->resource_type, &out->pattern_type, &out->operation, &out->permission};
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        *codes[i] = (int8_t)sync_take_number(&name);
-    uint64_t resource = (uint64_t)sync_take_number(&name), principal = (uint64_t)sync_take_number(&name);
-    if (name.len > ACL_BYTES_MAX || resource > name.len || principal > name.len - resource)
-        return false;
-    out->resource = slice_of(name.data, resource);
-    out->principal = slice_of(name.data + resource, principal);
-    out->host = slice_of(name.data + resource + principal, name.len - resource - principal);
-    return sync_acl_is_copied(out);
-}
-
 // NULL if it is not copied.
 static struct known_acl *add_acl(struct comparison *c, struct slice name)
 {
@@ -88,7 +57,7 @@ static struct known_acl *add_acl(struct comparison *c, struct slice name)
         return k;
     k = arena_zalloc(arena, sizeof *k);
     k->name = arena_dup_slice(arena, name);
-    if (!parse_name(k->name, &k->acl))
+    if (!acl_text_parse(k->name, &k->acl) || !sync_acl_is_copied(&k->acl))
         return NULL;
     (void)hmap_put(&c->by_name, k->name, k);
     return k;
@@ -108,23 +77,16 @@ static void omit(struct sync_task *t, const struct image_acl *a, const char *bef
 // A right is revoked here also if its topic is gone at the source, waits for a cut or is in a drill.
 static bool is_copy(const struct sync_task *t, const struct sync_topic *topic)
 {
-    return topic && (topic->local.ours || topic->local.drill);
-}
-
-static bool is_in_drill(const struct sync_task *t, const struct sync_topic *topic)
-{
-    return topic && topic->local.drill;
-}
-
-static bool names_one(const struct image_acl *a)
-{
-    return a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
+    struct mirrored_topic copy;
+    if (topic && topic->local.promoted && mirrored_topic_of(t->round.image, topic->local.id, &copy))
+        return copy.promotion == PROMOTION_DRILL;
+    return topic && topic->local.ours;
 }
 
 static bool covers_a_topic(const struct sync_task *t, const struct image_acl *a, topic_test *counts)
 {
     const struct sync_round *r = &t->round;
-    if (names_one(a))
+    if (a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*"))
         return counts(t, hmap_get(&r->by_name, a->resource));
     struct slice prefix = a->pattern_type == ACL_LITERAL ? SLICE_LIT("") : a->resource;
     size_t low = 0;
@@ -151,14 +113,8 @@ static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a
         return covers_a_topic(t, a, counts);
     if (a->resource_type != ACL_GROUP)
         return true;
-    return names_one(a) ? sync__matches(t->groups, a->resource) : t->groups != NULL;
-}
-
-// On a site that also serves in earnest, only a topic's own ACLs are known to be the drill's.
-static bool concerns_drill(const struct sync_task *t, const struct image_acl *a)
-{
-    return (t->round.only_drills || (a->resource_type == ACL_TOPIC && names_one(a))) &&
-           concerns_mirror(t, a, is_in_drill);
+    bool one_group = a->pattern_type == ACL_LITERAL && !slice_equal_str(a->resource, "*");
+    return one_group ? sync__matches(t->groups, a->resource) : t->groups != NULL;
 }
 
 // ---- changes
@@ -189,9 +145,9 @@ static void take_deleted(struct sync_task *t, void *data, const void *response, 
     struct known_acl **sent = data;
     const struct kp_delete_acls_response *in = response;
     for (int32_t i = 0; i < in->filter_results_count && sent[i]; i++) {
-        if (in->filter_results[i].error_code == KE_NONE)
+        if (in->filter_results[i].error_code == KE_NONE && !t->round.only_revokes)
             remember_gone(t, sent[i]);
-        else
+        else if (in->filter_results[i].error_code != KE_NONE)
             sync__fail(t, "cannot delete an ACL here: %s",
                        sync__error(t, in->filter_results[i].error_code, in->filter_results[i].error_message));
     }
@@ -263,7 +219,7 @@ static void add_listed(struct comparison *c, const struct kp_describe_acls_respo
                                   .pattern_type = resource->pattern_type,
                                   .operation = resource->acls[j].operation,
                                   .permission = resource->acls[j].permission_type};
-            struct known_acl *k = sync_acl_is_copied(&a) ? add_acl(c, name_of(&a, &c->name)) : NULL;
+            struct known_acl *k = sync_acl_is_copied(&a) ? add_acl(c, acl_text_of(&a, &c->name)) : NULL;
             if (k)
                 k->listed = true;
             else if (sync_acl_is_copied(&a))
@@ -287,35 +243,12 @@ static void add_remembered(struct comparison *c)
 static int mark_present(const struct image_acl *a, void *data)
 {
     struct comparison *c = data;
-    struct known_acl *k = hmap_get(&c->by_name, name_of(a, &c->name));
-    if (!k && concerns_drill(c->task, a))
-        k = add_acl(c, strbuf_slice(&c->name));
+    struct known_acl *k = hmap_get(&c->by_name, acl_text_of(a, &c->name));
     if (k)
         k->present = true;
     else if (c->reversed && sync_acl_is_copied(a) && concerns_mirror(c->task, a, sync__follows))
         omit(c->task, a, "the absence of ", "which the source may never have had");
     return 0;
-}
-
-static bool is_apart(const struct sync_row *row)
-{
-    return row &&
-           (slice_equal_str(row->newest.value, ONLY_HERE) || slice_equal_str(row->newest.value, NOT_HERE));
-}
-
-// Whether only one cluster has it, and that is so since a drill.
-static bool stays_apart(struct sync_task *t, const struct known_acl *k, const struct sync_row *row,
-                        bool owned)
-{
-    if (k->listed == k->present)
-        return false;
-    if (is_apart(row) && k->present == (slice_equal_str(row->newest.value, ONLY_HERE) != row->swapped))
-        return true;
-    bool changed_here = k->present != owned;
-    if (!changed_here || !concerns_drill(t, &k->acl))
-        return false;
-    sync__remember(t, COPIED_ACL, k->name, NO_PART, slice_str(k->present ? ONLY_HERE : NOT_HERE));
-    return true;
 }
 
 // Returns whether it must be created or deleted.
@@ -324,35 +257,24 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
     const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
     bool common = row && slice_equal_str(row->newest.value, COMMON);
     bool begun = row && !row->swapped && slice_equal_str(row->newest.value, COPYING);
-    if (stays_apart(t, k, row, common || (begun && k->present))) {
-        if (concerns_mirror(t, &k->acl, is_copy))
-            omit(t, &k->acl, k->present ? "the absence of " : "",
-                 k->present ? "which only this site has since a drill"
-                            : "which this site lacks since a drill");
-        return false;
-    }
+    bool revoked = row && !row->swapped && slice_equal_str(row->newest.value, COPIED_REVOKED);
     if (!k->listed) {
-        if (is_apart(row) || ((common || begun) && !k->present))
+        if (!common && !begun && !revoked)
+            return false;
+        bool follows = concerns_mirror(t, &k->acl, is_copy);
+        if (t->round.only_revokes && follows && !revoked)
+            sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COPIED_REVOKED));
+        if (!t->round.only_revokes && !k->present)
             remember_gone(t, k);
-        return (common || begun) && k->present && concerns_mirror(t, &k->acl, is_copy);
+        return k->present && follows;
     }
-    if (!concerns_mirror(t, &k->acl, k->present ? is_copy : sync__follows))
+    if (t->round.only_revokes || !concerns_mirror(t, &k->acl, sync__follows))
         return false;
     if (common && !k->present)
         omit(t, &k->acl, "", "which was removed here");
     if (!common && (k->present || !begun))
         sync__remember(t, COPIED_ACL, k->name, NO_PART, slice_str(k->present ? COMMON : COPYING));
     return !common && !k->present;
-}
-
-static bool has_reversed_topic(const struct sync_round *r)
-{
-    struct mirrored_topic copy;
-    for (size_t i = 0; i < r->topics_count; i++)
-        if (r->topics[i]->local.ours && mirrored_topic_of(r->image, r->topics[i]->local.id, &copy) &&
-            copy.adopted > 0)
-            return true;
-    return false;
 }
 
 static void compare_all(struct comparison *c)
@@ -377,7 +299,7 @@ static void take_acls(struct sync_task *t, void *data, const void *response, int
         sync__fail(t, "cannot list the source's ACLs: %s", sync__error(t, in->error_code, in->error_message));
         return;
     }
-    struct comparison c = {.task = t, .reversed = has_reversed_topic(&t->round)};
+    struct comparison c = {.task = t, .reversed = sync__has_reversed_topic(&t->round)};
     hmap_init_for_peers(&c.by_name, HMAP_SLICE);
     add_listed(&c, in);
     if (t->round.arena.used > ACLS_BYTES_MAX)
@@ -405,10 +327,12 @@ void sync__copy_acls(struct sync_task *t)
                                         .version_max = 3,
                                         .build = build_acls,
                                         .take = take_acls};
-    if (!t->round.mirror.acls)
+    if (!t->round.mirror.acls) {
         sync__omit(t, "ACLs, without --acls");
-    else if (t->round.knows_copied)
+    } else if (t->round.knows_copied && !sync__source_may_drill(t, "ACLs")) {
+        t->round.only_revokes = sync__drills_here(t, "new ACLs");
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
+    }
 }
 
 // ---- users

@@ -124,30 +124,6 @@ static void take_theirs(struct sync_task *t, void *data, const void *response, i
     }
 }
 
-// The round that ends a discard still counts, so that it sees the drill's last changes.
-static bool is_in_drill(const struct sync_round *r, const struct sync_topic *topic)
-{
-    struct mirrored_topic copy;
-    if (!topic->partitions || !mirrored_topic_of(r->image, topic->local.id, &copy))
-        return false;
-    if (copy.promoted)
-        return copy.promotion == PROMOTION_DRILL;
-    return r->sw.phase == SWITCH_REWINDING && mirror_switch_covers(&r->sw, topic->name) &&
-           mirrored_partition_of(r->image, topic->local.id, &copy, 0).discards;
-}
-
-static void find_drill(struct sync_round *r)
-{
-    bool drills = false, serves = r->peer.follows;
-    for (size_t i = 0; i < r->topics_count; i++) {
-        struct sync_topic *topic = r->topics[i];
-        topic->local.drill = is_in_drill(r, topic);
-        drills |= topic->local.drill;
-        serves |= topic->local.promoted && !topic->local.drill;
-    }
-    r->only_drills = drills && !serves;
-}
-
 void sync__read_copied(struct sync_task *t)
 {
     static const struct sync_api api = {.key = KP_API_DESCRIBE_COPIED,
@@ -156,17 +132,16 @@ void sync__read_copied(struct sync_task *t)
                                         .take = take_theirs,
                                         .fail = fail_theirs};
     struct sync_round *r = &t->round;
-    if (!r->thorough || t->state == MIRROR_PROMOTED || sync__exists_for_switch(r))
+    if (!(r->thorough || r->local) || t->state == MIRROR_PROMOTED || sync__exists_for_switch(r))
         return;
     if (r->unmatched.count > 0)
         sync__omit(t, "topics that do not match: %s", sync_names_text(&r->unmatched, &r->arena));
     r->knows_copied = true;
-    find_drill(r);
     copied_each(r->image, r->cluster, add_stored, t);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&t->unstored, &at));)
         add_copy(t, ((const struct unstored_row *)slot->value)->row, false);
-    if (r->started >= t->copied_refused_until)
+    if (!r->local && r->started >= t->copied_refused_until)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
 }
 

@@ -3,7 +3,7 @@
 //
 // A group's row has its configs as last seen (mirror_sync_owners.h). Both clusters may be mirroring each
 // other's groups, so a config is remembered only when the source changes it or the two agree: any other local
-// change is for the other mirror. A drill's is not, so it is remembered too, and stays with its site.
+// change is for the other mirror.
 #include "core/config/normalize.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
@@ -23,7 +23,7 @@ typedef struct kp_describe_configs_response_describe_configs_result described_gr
 typedef struct kp_incremental_alter_configs_request_alter_configs_resource altered_group;
 
 struct configured_groups {
-    struct slice *names; // that have configs at the source, or had, or have them in a drill
+    struct slice *names; // that have configs at the source, or had
     size_t count;
     struct sync_names denied;
 };
@@ -43,11 +43,6 @@ static struct seen_value own_value(const struct config_key *key, struct slice te
     if (slice_is_null(text))
         return (struct seen_value){0};
     return (struct seen_value){SEEN_OWN, config_normalize(key, text, arena)};
-}
-
-static struct slice text_of(struct seen_value v)
-{
-    return v.kind == SEEN_NONE ? SLICE_LIT("not set") : v.text;
 }
 
 static struct slice set_at_source(const described_group *in, struct slice name)
@@ -92,14 +87,12 @@ static struct slice compare_group(struct sync_task *t, const described_group *in
                     .config_operation = slice_is_null(theirs) ? OPERATION_DELETE : OPERATION_SET,
                     .value = now.source.text};
             now.local = now.source;
-        } else if (differs) {
-            sync__omit(t, "group " SLICE_FMT ": %s is " SLICE_FMT " at the source, and " SLICE_FMT " here",
-                       SLICE_ARG(out->resource_name), key->name, SLICE_ARG(text_of(now.source)),
-                       SLICE_ARG(text_of(now.local)));
+        } else if (differs && !slice_is_null(theirs)) {
+            sync__omit(t, "group " SLICE_FMT ": %s is " SLICE_FMT " at the source, but was changed here",
+                       SLICE_ARG(out->resource_name), key->name, SLICE_ARG(now.source.text));
         }
-        bool is_news =
-            !slice_equal(now.source.text, before.source.text) ||
-            ((!differs || t->round.only_drills) && !slice_equal(now.local.text, before.local.text));
+        bool is_news = !slice_equal(now.source.text, before.source.text) ||
+                       (!differs && !slice_equal(now.local.text, before.local.text));
         changed |= is_news;
         sync_seen_add(&seen, name, is_news ? now : before);
     }
@@ -223,22 +216,13 @@ static void describe_batch(struct sync_task *t)
 
 // ---- the list
 
-struct listing {
-    struct sync_task *task;
-    struct hmap named; // the keys are the groups
-};
-
-static void add_group(struct listing *l, struct slice name)
+static void add_group(struct sync_task *t, struct hmap *named, struct slice name)
 {
-    if (name.len > 0 && sync__matches(l->task->groups, name))
-        (void)hmap_put(&l->named, name, l);
-}
-
-static int add_local_group(const struct image_config *c, void *listing)
-{
-    if (c->type == CONFIG_RESOURCE_GROUP)
-        add_group(listing, c->name);
-    return 0;
+    struct configured_groups *all = t->round.configured;
+    if (name.len == 0 || !sync__matches(t->groups, name) || hmap_get(named, name))
+        return;
+    (void)hmap_put(named, name, all);
+    all->names[all->count++] = arena_dup_slice(&t->round.arena, name);
 }
 
 static void omit_all(struct sync_task *t)
@@ -259,25 +243,21 @@ static void take_list(struct sync_task *t, void *data, const void *response, int
     }
     if (in->error_code != KE_NONE)
         return;
-    struct listing l = {.task = t};
-    hmap_init_for_peers(&l.named, HMAP_SLICE);
+    r->configured = arena_zalloc(&r->arena, sizeof *r->configured);
+    r->configured->names = SYNC_ARRAY(&r->arena, r->configured->names,
+                                      (size_t)in->config_resources_count + hmap_count(&r->copied));
+    struct hmap named;
+    hmap_init_for_peers(&named, HMAP_SLICE);
     for (int32_t i = 0; i < in->config_resources_count; i++)
         if (in->config_resources[i].resource_type == CONFIG_RESOURCE_GROUP)
-            add_group(&l, in->config_resources[i].resource_name);
+            add_group(t, &named, in->config_resources[i].resource_name);
     size_t at = 0;
     for (const struct hmap_slot *slot; (slot = hmap_next(&r->copied, &at));) {
         const struct copied_row *row = &((const struct sync_row *)slot->value)->newest;
         if (row->kind == COPIED_GROUP && row->value.len > 0)
-            add_group(&l, row->name);
+            add_group(t, &named, row->name);
     }
-    if (r->only_drills)
-        (void)image_config_each(r->image, add_local_group, &l);
-    struct configured_groups *all = r->configured = arena_zalloc(&r->arena, sizeof *all);
-    all->names = SYNC_ARRAY(&r->arena, all->names, hmap_count(&l.named));
-    at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&l.named, &at));)
-        all->names[all->count++] = arena_dup_slice(&r->arena, slot->key.slice);
-    hmap_fini(&l.named);
+    hmap_fini(&named);
     t->next = describe_batch;
 }
 
@@ -297,7 +277,8 @@ void sync__copy_group_configs(struct sync_task *t)
                                          .optional = true,
                                          .build = build_list,
                                          .take = take_list};
-    if (!t->round.knows_copied || !t->groups)
+    if (!t->round.knows_copied || !t->groups || sync__drills_here(t, "the configs of groups") ||
+        sync__source_may_drill(t, "the configs of groups"))
         return;
     if (t->round.started < t->group_configs_refused_until)
         omit_all(t);

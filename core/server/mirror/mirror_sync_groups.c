@@ -47,10 +47,13 @@ static struct sync_offset offset_of(log_offset offset, const struct kp_unknown_t
     return (struct sync_offset){offset, kp_tag_get_offset_origin(tags), kp_tag_get_commit_age(tags)};
 }
 
-static bool is_wanted(const struct offset_snapshot *s, const struct group_offset *o)
+static bool is_wanted(const struct offset_snapshot *s, const struct synced_group *g,
+                      const struct group_offset *o)
 {
     const struct sync_partition *p = &o->topic->now->partitions[o->partition];
-    return s->lowering ? sync_partition_has_tail(p) && o->read.offset > p->source_fork : o->read.offset >= 0;
+    if (!s->lowering)
+        return o->read.offset >= 0;
+    return sync_partition_has_tail(p) && (g->share || o->read.offset > p->source_fork);
 }
 
 static void add_offset(struct sync_task *t, struct synced_group *g, struct group_offset o)
@@ -80,7 +83,7 @@ static void take_offset(struct sync_task *t, const struct reading *reading, stru
     if (error != KE_NONE)
         groups__fail(t, g, reading->compare ? "read an offset here" : "read an offset", error);
     if (!reading->compare) {
-        if (error == KE_NONE && is_wanted(t->round.snapshot, &o))
+        if (error == KE_NONE && is_wanted(t->round.snapshot, g, &o))
             add_offset(t, g, o);
         return;
     }

@@ -91,9 +91,11 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
     bool keeps_origin = release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
     for (int32_t i = first; i < end; i++) {
         const struct local_offset *local = &g->local[i];
+        struct sync_offset here = local->read;
+        if (t->state == MIRROR_DRAINING) // no later round could bring the source's offset
+            here.age_ms = INT64_MAX;
         struct offset_change c;
-        if (local->unreadable ||
-            !decide(&g->offsets[i], &local->read, g->offsets[i].read, reversed, changes, &c))
+        if (local->unreadable || !decide(&g->offsets[i], &here, g->offsets[i].read, reversed, changes, &c))
             continue;
         bool same_origin = local->read.origin.copied == c.offset && !local->read.origin.on_copy;
         if (c.offset != c.replaced || !local->same_metadata || (keeps_origin && !same_origin))
@@ -142,12 +144,22 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     strbuf_fini(&text);
 }
 
-static void change_to_fork(int32_t first, int32_t end, struct group_changes *changes)
+// After a discard, a share group goes back to the start that was last copied.
+static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, struct group_changes *changes)
 {
     const struct synced_group *g = changes->group;
+    const struct snapshot_topic *topic = g->offsets[first].topic;
+    const struct sync_row *row =
+        g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
+    struct slice own = row ? row->own : SLICE_NULL;
+    (void)sync_take_number(&own);
+    const log_offset *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
     for (int32_t i = first; i < end; i++) {
         const struct sync_offset *local = &g->local[i].read;
-        log_offset fork = g->offsets[i].topic->now->partitions[g->offsets[i].partition].source_fork;
+        partition_id index = g->offsets[i].partition;
+        log_offset fork = topic->now->partitions[index].source_fork;
+        if (copied && copied[index] >= 0 && copied[index] < fork)
+            fork = copied[index];
         if (local->offset > fork)
             changes->offsets[changes->count++] =
                 (struct offset_change){&g->offsets[i], fork, local->offset, local->origin};
@@ -167,7 +179,7 @@ static struct group_changes *changes_of(struct sync_task *t, const struct synced
         if (!g->offsets[first].topic->now)
             continue;
         if (t->round.snapshot->lowering)
-            change_to_fork(first, end, changes);
+            change_to_fork(t, first, end, changes);
         else if (!g->share)
             change_committed(t, first, end, changes);
         else if (t->round.knows_copied)

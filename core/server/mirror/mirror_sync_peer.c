@@ -129,8 +129,6 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
     r->peer.answered = true;
     r->peer.tells_waits = in->stores_switches;
     for (const mirror_report *m = in->mirrors; m < in->mirrors + in->mirrors_count; m++) {
-        r->peer.follows |= is_of_this_cluster(t, m->source_cluster_id) &&
-                           !slice_equal_str(m->state, mirror_state_name(MIRROR_PROMOTED));
         r->mutual |= r->mirror.failback && may_adopt_from_here(t, m);
         if (slice_equal(m->name, r->mirror.name) && is_of_this_cluster(t, m->source_cluster_id)) {
             r->peer.version = m->version;
@@ -139,8 +137,10 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
             r->peer.forced = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_FORCE));
             r->peer.busy = r->peer.phase == SWITCH_APPLYING;
         }
-        for (int32_t i = 0; i < m->topics_count; i++)
+        for (int32_t i = 0; i < m->topics_count; i++) {
+            r->peer.drills |= slice_equal_str(m->topics[i].promotion, promotion_name(PROMOTION_DRILL));
             take_topic(t, m, &m->topics[i]);
+        }
     }
 }
 
@@ -187,6 +187,44 @@ void sync__read_source_mirrors(struct sync_task *t)
     sync__send(t, t->source, CLUSTER_ANY_BROKER, &mirrors, NULL);
     if (is_giving(&t->round))
         t->next = sync__step_give;
+}
+
+// ---- drills
+
+bool sync__has_reversed_topic(const struct sync_round *r)
+{
+    struct mirrored_topic copy;
+    for (size_t i = 0; i < r->topics_count; i++)
+        if (r->topics[i]->local.ours && mirrored_topic_of(r->image, r->topics[i]->local.id, &copy) &&
+            copy.adopted > 0)
+            return true;
+    return false;
+}
+
+// Its discard would take back what was copied meanwhile, too.
+bool sync__drills_here(struct sync_task *t, const char *what)
+{
+    const struct image *image = t->round.image;
+    struct mirrored_topic copy;
+    for (const struct image_topic *topic = NULL; (topic = image_topic_next(image, topic));) {
+        if (mirrored_topic_of(image, topic_id(topic), &copy) && copy.promotion == PROMOTION_DRILL) {
+            sync__omit(t, "%s, until the drill is discarded", what);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool sync__source_may_drill(struct sync_task *t, const char *what)
+{
+    const struct sync_round *r = &t->round;
+    if (r->peer.drills)
+        sync__omit(t, "%s, until the source has discarded its drill", what);
+    else if (!r->peer.answered && sync__has_reversed_topic(r))
+        sync__fail(t, "%s are not copied, since the source does not say whether it is in a drill", what);
+    else
+        return false;
+    return true;
 }
 
 // ---- what follows from it for a topic

@@ -29,13 +29,13 @@ struct sync_problems {
 // What the source says of its own mirrors.
 struct sync_peer {
     bool answered;
-    bool follows;            // it has a mirror of this cluster that is not promoted
     bool tells_waits;        // 0.3.0 does not
     int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
     bool in_switch;          // that one has the other half of this one's switch,
     enum switch_phase phase; // in this phase
     bool busy;               // or it is writing the records of another switch
     bool forced;             // its last switch is a forced promotion
+    bool drills;             // one of its mirrors is in a drill
     bool may_lift_fence;     // some switch there has made topics read-only, but not for this one
 };
 
@@ -64,13 +64,14 @@ struct sync_round {
     size_t cursor;      // of a stage that works in batches
     struct hmap copied; // struct sync_row of mirror_sync_copied.c
     bool knows_copied;  // it has them all, so configs and ACLs can be compared
-    bool only_drills;   // this site has a drill and serves nothing that the source is to follow
     sync_step *after_store;
     struct sync_names unmatched;          // topics of the source
     struct offset_snapshot *snapshot;     // that is being read or written
     struct configured_groups *configured; // of mirror_sync_group_configs.c
     struct acl_set *acls;                 // of mirror_sync_access.c
     bool thorough;                        // also does configs, groups and ACLs
+    bool only_revokes;                    // of ACLs, since this cluster is in a drill
+    bool local;                           // it only rewinds the groups of a discard, and needs no source
     bool waiting;                         // a partition waits for its cut
     bool switching;                       // the source has fenced a topic that is being promoted
     bool mutual;                          // a failback of the source would adopt what this mirror creates
@@ -117,6 +118,7 @@ struct sync_task {
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;
+    bool was_local;        // the last round
     bool users_refused;    // by the source, so it is not asked again
     bool asked_for_groups; // a coordinator was looked up here
 };
@@ -165,6 +167,10 @@ struct kp_describe_mirrors_response_partition;
 bool sync__plan_for_switch(struct sync_task *t, const struct sync_topic *topic, enum sync_action *action);
 // The mirror runs only for a switch that may be undone, so it must copy nothing yet.
 bool sync__exists_for_switch(const struct sync_round *r);
+bool sync__has_reversed_topic(const struct sync_round *r); // one whose original was here
+// What a drill changes must stay where it is. If the answer is true, both list `what` as not copied.
+bool sync__drills_here(struct sync_task *t, const char *what);
+bool sync__source_may_drill(struct sync_task *t, const char *what);
 
 // mirror_sync_steps.c
 bool sync__is_promoting(const struct sync_task *t, const struct sync_topic *topic); // it is being drained

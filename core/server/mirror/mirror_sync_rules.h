@@ -43,7 +43,6 @@ struct sync_topic {
         bool read_only;        // a copy of any mirror, and not promoted
         bool ours;             // a topic of this mirror
         bool promoted;         // this mirror has promoted it, so it is not ours any more
-        bool drill;            // it is in a drill, or that is being discarded
         struct uuid source_id; // if it is either
         int32_t waiting;       // partitions
     } local;

@@ -225,6 +225,6 @@ void sync__step(struct sync_task *t)
     const struct sync_round *r = &t->round;
     if (r->sw.phase <= SWITCH_READY)
         step_promotion(t);
-    else if (r->sw.phase == SWITCH_REWINDING && !r->lowering_failed)
+    else if (r->local && !r->lowering_failed)
         go_to(t, SWITCH_DONE);
 }

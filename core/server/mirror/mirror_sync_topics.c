@@ -174,15 +174,13 @@ void sync__list_topics(struct sync_task *t)
                                         .build = build_metadata,
                                         .take = take_metadata,
                                         .fail = fail_metadata};
-    struct sync_round *r = &t->round;
-    if (r->sw.phase != SWITCH_REWINDING) {
+    if (!t->round.local) {
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
         return;
     }
-    r->aborted = true; // as far as the source is concerned
-    r->cluster = r->mirror.source_cluster;
+    t->round.cluster = t->round.mirror.source_cluster;
     add_own_topics(t);
-    sort_topics(r);
+    sort_topics(&t->round);
 }
 
 // ---- commits

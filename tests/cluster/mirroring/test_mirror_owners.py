@@ -129,7 +129,7 @@ def test_a_group_config_follows_again_once_it_has_the_sources_value(east, west):
     until('the newer value', lambda: share_configs(west, 'agreed') == {'share.delivery.count.limit': '7'})
 
 
-def test_rights_and_group_configs_of_a_drill_are_listed_and_never_reach_the_primary(east, cluster):
+def test_rights_and_group_configs_of_a_drill_are_taken_back_and_never_reach_the_primary(east, cluster):
     access = {key: east[1].extra[key] for key in ('authorizer.class.name', 'super.users', 'allow.everyone.if.no.acl.found')}
     west = Site([cluster.single(extra=SINGLE | access)])  # no other test has made the source follow this one
     east.create_topic('trial', [[1]])
@@ -145,9 +145,11 @@ def test_rights_and_group_configs_of_a_drill_are_listed_and_never_reach_the_prim
     west.admin('acls', 'add', '--principal', 'User:tester', '--operation', 'write', '--topic', 'trial')
     west.admin('groups', 'alter', 'trial-job', '-c', 'share.isolation.level=read_uncommitted')
     west.admin('groups', 'alter', 'trial-other', '-c', 'share.auto.offset.reset=earliest')
-    west.admin('mirror', 'discard', 'trial')
-    for words in 'User:needed', 'User:tester', 'trial-job: share.isolation.level', 'trial-other: share.auto.offset.reset':
-        wait_listed(west, 'trial', words)
+    until('the row', lambda: b'revoked' in remembered(west, 'trial').replace(b'User:revoked', b''))
+    with east.cut_off():
+        assert 'can be promoted' in west.admin('mirror', 'discard', 'trial', '--wait', '0', check=False).stderr
+        assert principals(west, 'trial') == {'User:needed'}
+        assert [share_configs(west, group) for group in ('trial-job', 'trial-other')] == [{'share.isolation.level': 'read_committed'}, {}]
 
     west.admin('mirror', 'reverse', 'trial')
     wait_whole_round(west, east, 'trial')

@@ -448,7 +448,7 @@ def test_a_drill_is_discarded_without_a_full_copy_or_a_trace(east, west):
             assert 'mirror discard' in west.admin(*command, check=False).stderr
         west.admin('mirror', 'discard', 'drill')
         wait_equal(east, west, 'drill')
-        assert west.committed('tester', 'drill') == fork
+        assert west.committed('tester', 'drill') == -1
         assert f'log=drill-0 fork={fork} old_end={fork + 7} new_end={fork}' in west[1].log_tail(1000)
     assert 'state' not in east.status('drill') and west.try_to_write('drill') != wire.NONE
 
@@ -463,7 +463,7 @@ def test_a_drill_that_ends_without_the_source_leaves_no_group_beyond_the_cut(eas
     with east.cut_off():
         assert west.admin('mirror', 'discard', 'alone', '--wait', '0', check=False).returncode == 1
         west.promote('alone', '--force')
-        assert west.committed('alone', 'alone') == 1
+        assert west.committed('alone', 'alone') == -1
 
 
 def test_a_promotion_by_mistake_can_be_discarded_and_keeps_its_records(east, west):

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror drill and discard: makes the copies writable for a test, and takes that back.
-#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
+
+#define REWIND_MS_MIN 15000 // that a discard waits for the groups, which need no source
 
 static bool is_in_drill(const mirror_topic_report *t)
 {
@@ -100,6 +102,61 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
                  "source again, and set aside what was written here, add --force");
 }
 
+// Resets the arena. `found` gets the listed groups that have members, by name.
+static int list_active_groups(struct admin *a, json_t *found)
+{
+    struct group_client g;
+    json_t *all = NULL;
+    int status = group_open(&g, a), rc = status == ADMIN_OK ? kclient_refresh(a->client, &a->err) : 0;
+    if (status == ADMIN_OK)
+        status = rc != 0 ? admin_failed(a, rc) : group_list_cluster(&g, group_list_broker, &all);
+    for (void *it = json_object_iter(all); it; it = json_object_iter_next(all, it)) {
+        const char *state = field_text(json_object_iter_value(it), "state");
+        if (strcmp(state, "Empty") != 0 && strcmp(state, "Dead") != 0)
+            json_object_set(found, json_object_iter_key(it), json_object_iter_value(it));
+    }
+    group_close(&g);
+    return status;
+}
+
+// *topic is one of the report's in which the group has offsets, or NULL.
+static int find_read_topic(struct group_client *g, const mirror_report *m, const char **topic)
+{
+    json_t *answer = NULL;
+    int status =
+        g->share ? group_call(g, KP_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0,
+                              json_pack("{s:[{s:s, s:n}]}", "groups", "groupId", g->id, "topics"), &answer)
+                 : group_committed(g, &answer);
+    *topic = NULL;
+    if (status != ADMIN_OK)
+        return status;
+    const json_t *row;
+    for (size_t i = 0; g->share && (row = field_at(field_at(answer, "groups", 0), "topics", i)); i++)
+        if (mirror_find_topic(m, slice_str(field_text(row, "topicName"))))
+            *topic = field_text(row, "topicName");
+    for (void *it = g->share ? NULL : json_object_iter(answer); it; it = json_object_iter_next(answer, it))
+        if (mirror_find_topic(m, slice_str(field_text(json_object_iter_value(it), "topic"))))
+            *topic = field_text(json_object_iter_value(it), "topic");
+    return g->share ? group_check(g, answer) : ADMIN_OK;
+}
+
+// A member would go on from where the drill has taken it, and commit that over the group's real offset.
+static int check_group(struct admin *a, const mirror_report *m, const json_t *listed)
+{
+    struct group_client g;
+    const char *topic = NULL;
+    int status = group_open(&g, a);
+    g.id = field_text(listed, "group");
+    g.share = strcmp(field_text(listed, "protocol_type"), "share") == 0;
+    if (status == ADMIN_OK && (status = find_read_topic(&g, m, &topic)) == ADMIN_OK && topic)
+        status = admin_refused(a,
+                               "nothing was changed: group %s has offsets in %s, and still has members. Stop "
+                               "them first, or give --ignore-members",
+                               g.id, topic);
+    group_close(&g);
+    return status;
+}
+
 static json_t *losses_json(const mirror_report *m)
 {
     json_t *rows = json_array();
@@ -138,15 +195,22 @@ static int carry_out(struct admin *a, struct mirror_selection *chosen, int64_t l
                               &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD}, &id);
     if (status != ADMIN_OK)
         return status;
-    if (mirror_wait_for_switch(a, name, limit_ms, &(struct mirror_ending){.id = id}) == ADMIN_OK &&
-        mirror_wait(a, name, limit_ms, until_copying, chosen) == ADMIN_OK)
+    if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
+                               &(struct mirror_ending){.id = id}) == ADMIN_OK)
+        return ADMIN_OK;
+    return admin_refused(a, "the discard goes on, and may not have rewound all groups yet: %s", a->said.text);
+}
+
+static int await_source(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
+{
+    if (mirror_wait(a, args_value(&a->args, "mirror"), limit_ms, until_copying, chosen) == ADMIN_OK)
         return ADMIN_OK;
     return admin_refused(
         a, "the topics are copies again, and can be promoted, but do not follow the source yet: %s",
         a->said.text);
 }
 
-static int discard(struct admin *a)
+static int discard_unless_read(struct admin *a, json_t *active_groups)
 {
     static const struct view view = {.line = "{outcome} the writes to {topics|no topic} of mirror {mirror}",
                                      .rows = "partitions",
@@ -166,16 +230,46 @@ static int discard(struct admin *a)
                              SLICE_ARG(m->name), selection.count > 0 ? "such " : "");
     m = mirror_narrow(a, m, &chosen);
     bool dry_run = args_flag(&a->args, "dry-run");
+    for (void *it = json_object_iter(active_groups); it; it = json_object_iter_next(active_groups, it))
+        if (check_group(a, m, json_object_iter_value(it)) != ADMIN_OK)
+            status = ADMIN_REFUSED;
+    if (status != ADMIN_OK)
+        return status;
     if (!dry_run && !admin_confirm(a, "%d topic%s lose what was written here since the promotion.",
                                    chosen.count, chosen.count == 1 ? " is to" : "s are to"))
         return admin_refused(a, "nothing was changed");
+    struct acl_list before = {0}, after = {0};
+    bool compares = !dry_run && slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true") &&
+                    mirror_read_acls(a, &before);
     if (!dry_run && (status = carry_out(a, &chosen, limit_ms)) != ADMIN_OK)
         return status;
-    return admin_print(a,
-                       json_pack("{s:o, s:s, s:o, s:o}", "mirror", admin_text(m->name), "outcome",
-                                 dry_run ? "would discard" : "discarded", "topics", names_json(m),
-                                 "partitions", losses_json(m)),
-                       &view);
+    json_t *acls =
+        compares && mirror_read_acls(a, &after) ? mirror_acl_changes(&before, &after) : json_array();
+    if (!a->json)
+        mirror_print_acl_changes(acls, "These ACLs are as before the drill again:", stdout);
+    if (dry_run || (status = await_source(a, &chosen, limit_ms)) == ADMIN_OK)
+        status = admin_print(a,
+                             json_pack("{s:o, s:s, s:o, s:o, s:O}", "mirror", admin_text(m->name), "outcome",
+                                       dry_run ? "would discard" : "discarded", "topics", names_json(m),
+                                       "partitions", losses_json(m), "acls", acls),
+                             &view);
+    json_decref(acls);
+    return status;
+}
+
+static int discard(struct admin *a)
+{
+    if (!admin_need(a, "mirror"))
+        return ADMIN_USAGE;
+    json_t *groups = json_object();
+    bool checks = !args_flag(&a->args, "ignore-members") && !args_flag(&a->args, "dry-run");
+    int status = checks ? list_active_groups(a, groups) : ADMIN_OK;
+    if (status == ADMIN_OK)
+        status = discard_unless_read(a, groups);
+    else if (status != ADMIN_USAGE)
+        (void)admin_refused(a, "nothing was changed; --ignore-members does without the list of groups");
+    json_decref(groups);
+    return status;
 }
 
 static const struct args_option drill_options[] = {
@@ -185,6 +279,7 @@ static const struct args_option discard_options[] = {
     MIRROR_TOPICS_OPTION,
     {"force", NULL,
      "also take back a real promotion whose source still takes writes; its records are set aside"},
+    {"ignore-members", NULL, "go on although groups that read the topics have members"},
     {"dry-run", NULL, "show what would be cut off, and change nothing"},
     MIRROR_WAIT_OPTION,
     ADMIN_YES_OPTION,

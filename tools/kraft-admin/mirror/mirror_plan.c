@@ -12,7 +12,7 @@
 #include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
-#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
 #include "tools/kraft-admin/topics/topics.h"
@@ -396,7 +396,8 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");
     admin_sort(json_object_get(p.plan, "configs"), "topic");
-    return status;
+    const struct takeover rest = {here, source, ours, theirs, &all, &p.seen};
+    return status == ADMIN_OK ? mirror_plan_takeover(&rest, p.plan) : status;
 }
 
 // ---- printing
@@ -435,6 +436,7 @@ void mirror_print_plan(json_t *plan, FILE *out)
     print_part(plan, "starts", "No log start rises.",
                "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
     print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);
+    mirror_print_takeover(plan, out);
     const json_t *note;
     for (size_t i = 0; (note = field_at(plan, "notes", i)); i++)
         (void)fprintf(out, "%s\n", json_string_value(note));

@@ -8,10 +8,13 @@
 #include <cmocka.h>
 
 #include "core/controller/controller_mirrors.h"
+#include "core/controller/private_state.h"
 #include "core/protocol/gen/alter_mirror_request.h"
 #include "core/protocol/gen/alter_mirror_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"
+#include "core/protocol/gen/incremental_alter_configs_request.h"
+#include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
 
@@ -239,6 +242,53 @@ static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
 }
 
+static void configure(int8_t type, const char *name, const char *value)
+{
+    struct kp_incremental_alter_configs_request_alterable_config config = {.name = SLICE_LIT("key"),
+                                                                           .value = slice_str(value)};
+    struct kp_incremental_alter_configs_request_alter_configs_resource resource = {
+        .resource_type = type, .resource_name = slice_str(name), .configs = &config, .configs_count = 1};
+    struct kp_incremental_alter_configs_response out;
+    controller_incremental_alter_configs(
+        cluster_op(k),
+        &(struct kp_incremental_alter_configs_request){.resources = &resource, .resources_count = 1}, &out,
+        &k->records);
+    cluster_commit(k);
+    assert_int_equal(out.responses[0].error_code, KE_NONE);
+}
+
+static bool has_value(int8_t type, const char *name, const char *value)
+{
+    return slice_equal(image_config_value(k->img, type, slice_str(name), SLICE_LIT("key")), slice_str(value));
+}
+
+static void a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups(void **state)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, false), KE_NONE);
+    assert_int_equal(commit_topic("u", 1, false), KE_NONE);
+    configure(CONFIG_RESOURCE_TOPIC, "t", "real");
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
+    report_fork("t", 0, 5);
+    configure(CONFIG_RESOURCE_TOPIC, "t", "first");
+    configure(CONFIG_RESOURCE_TOPIC, "t", "second");
+    configure(CONFIG_RESOURCE_TOPIC, "u", "test");
+    configure(CONFIG_RESOURCE_GROUP, "a group", "test");
+    assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
+    assert_true(has_value(CONFIG_RESOURCE_TOPIC, "t", "real") && part("t", 0).drill);
+    assert_int_equal(pass(0), 1);
+    assert_true(has_value(CONFIG_RESOURCE_TOPIC, "u", "test") &&
+                has_value(CONFIG_RESOURCE_GROUP, "a group", "test"));
+
+    (void)cluster_op(k);
+    record_list_add(&k->records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id =
+        topic_id(image_topic_named(k->img, SLICE_LIT("u")));
+    cluster_commit(k);
+    assert_int_equal(pass(0), 1);
+    assert_null(image_config(k->img, CONFIG_RESOURCE_GROUP, SLICE_LIT("a group")));
+    assert_int_equal(private_state_section(k->img, "drill/dr")->entries_count, 0);
+}
+
 static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
 {
     const struct mirror_fork first = {10, -1, false}, second = {20, 10, false};
@@ -264,6 +314,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_standby_is_promoted_only_in_order_and_in_time),
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
+        TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A drill leaves nothing behind, and a switch says what it takes along."""
+import json
+
+import monitoring
+import pytest
+from confluent_kafka import Consumer
+from sites import until, wait_equal
+from test_mirror_owners import config, principals, wait_listed, wait_whole_round
+
+pytestmark = pytest.mark.slow
+
+
+def allow(site, user, topic):
+    site.admin('acls', 'add', '--principal', f'User:{user}', '--operation', 'read', '--topic', topic)
+
+
+def share_start(site, group):
+    return json.loads(site.admin('groups', 'describe', group, '-o', 'json').stdout)['partitions'][0]['committed_offset']
+
+
+def test_a_discard_brings_offsets_and_configs_back_without_the_source(east, west):
+    east.create_topic('back', [[1]], {'retention.ms': -1})
+    east.write('back', *[b'real'] * 5)
+    monitoring.commit(east.nodes, 'back', 'back', 2)
+    east.admin('groups', 'reset-offsets', 'back-share', '--share', '--topic', 'back', '--to-offset', '1')
+    west.mirror('back', east, '--groups', 'back.*')
+    until('the offset', lambda: west.committed('back', 'back') == 2)
+    wait_whole_round(east, west, 'back')
+    before = config(west, 'topic', 'back')
+
+    west.admin('mirror', 'drill', 'back')
+    west.write('back', b'test')
+    for offset in 4, 7:
+        monitoring.commit(west.nodes, 'back', 'back', offset)
+    west.admin('groups', 'reset-offsets', 'back-share', '--share', '--topic', 'back', '--to-offset', '4')
+    west.admin('topics', 'alter', 'back', '-c', 'retention.ms=1', '-c', 'segment.ms=7200000')
+    assert 'POLICY_VIOLATION' in west.admin('groups', 'delete', 'back', '--yes', check=False).stderr
+    west[1].stop()
+    west[1].start()
+    member = Consumer({'bootstrap.servers': west[1].address, 'group.id': 'back', 'enable.auto.commit': False})
+    try:
+        member.subscribe(['back'])
+        until('the assignment', lambda: member.poll(0.1) or member.assignment())
+        assert 'group back has offsets in back, and still has members' in west.admin('mirror', 'discard', 'back', check=False).stderr
+        with east.cut_off():
+            assert 'can be promoted' in west.admin('mirror', 'discard', 'back', '--wait', '0', '--ignore-members', check=False).stderr
+            west.promote('back', '--force')
+    finally:
+        member.close()
+    assert (west.committed('back', 'back'), share_start(west, 'back-share'), config(west, 'topic', 'back')) == (2, 1, before)
+    assert west.values('back') == ['real'] * 5
+
+
+def test_the_changes_of_a_drill_do_not_reach_a_source_that_follows_other_topics(east, west):
+    for topic in 'split-stays', 'split-moves':
+        east.create_topic(topic, [[1]])
+    east.admin('acls', 'add', '--principal', 'User:kept', '--operation', 'read', '--group', 'split')
+    west.mirror('split', east, '--acls', '--groups', 'split')
+    wait_equal(east, west, 'split-moves')
+    west.admin('mirror', 'reverse', 'split', '--topics', 'split-moves')
+
+    def state(site):
+        return site.admin('acls', 'list', '--group', 'split').stdout, config(site, 'group', 'split')
+    before = state(east)
+    west.admin('mirror', 'drill', 'split')
+    west.admin('acls', 'add', '--principal', 'User:tester', '--operation', 'all', '--group', 'split')
+    west.admin('acls', 'remove', '--principal', 'User:kept', '--group', 'split', '--yes')
+    west.admin('groups', 'alter', 'split', '-c', 'consumer.session.timeout.ms=50000')
+    wait_whole_round(west, east, 'split-moves')
+    wait_listed(east, 'split', 'ACLs, until the source has discarded its drill')
+    assert state(east) == before
+    undone = json.loads(west.admin('mirror', 'discard', 'split', '-o', 'json').stdout)['acls']
+    assert [(row['change'], row['principal']) for row in undone] == [('removed', 'User:tester'), ('added', 'User:kept')]
+    assert state(east) == state(west) == before
+
+
+def test_a_switch_shows_what_it_takes_along_and_rewinds_no_group(east, west):
+    east.create_topic('along', [[1]])
+    east.write('along', *[b'v'] * 5)
+    monitoring.commit(east.nodes, 'along', 'along', 1)
+    allow(east, 'old', 'along')
+    west.mirror('along', east, '--acls', '--groups', 'along')
+    until('the offset', lambda: west.committed('along', 'along') == 1)
+    wait_whole_round(east, west, 'along')
+    west.create_topic('along-local', [[1]])
+    west.admin('acls', 'remove', '--principal', 'User:old', '--yes')
+    allow(west, 'new', 'along')
+    monitoring.commit(west.nodes, 'along', 'along', 2)
+    wait_listed(west, 'along', 'since it has committed 2 here')
+    assert 'since it has committed 2 here' in west.admin('mirror', 'reverse', 'along', '--dry-run').stdout
+    monitoring.commit(west.nodes, 'along', 'along', 3)
+    monitoring.commit(east.nodes, 'along', 'along', 4)
+    plan = json.loads(west.admin('mirror', 'reverse', 'along', '-o', 'json').stdout)['plan']
+    assert west.committed('along', 'along') == 4 and plan['new_topics'] == ['along-local']
+    assert [(row['change'], row['principal']) for row in plan['acls']] == [('removed', 'User:old'), ('added', 'User:new')]
+    until('the ACLs', lambda: principals(east, 'along') == {'User:new'})
