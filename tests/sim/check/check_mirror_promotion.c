@@ -196,8 +196,9 @@ static void note_peer_offsets(void *state, const struct sim_note *n)
     struct sim_txn *written = &x->written[n->client];
     if (n->txn->kind == TXN_OFFSET_WRITTEN)
         *written = *n->txn;
-    if (n->txn->kind == TXN_COMMITTED && n->txn->number == written->number && gives_promises(x->sim->peer) &&
-        !x->sim->mirror->was_forced && written->number > x->promised[written->partition])
+    if (n->txn->kind == TXN_COMMITTED && n->txn->number == written->number &&
+        gives_promises(x->sim->peer, true) && !x->sim->mirror->was_forced &&
+        written->number > x->promised[written->partition])
         x->promised[written->partition] = written->number;
 }
 
