@@ -27,21 +27,21 @@ struct reversal {
     unsigned attempts;
     int64_t id, last_id; // of the attempt's switch, or -1; of the standby's switch before
     uint64_t begun_ms;
-    bool told;            // the source has had its half
-    bool forces_source;   // and is to be promoted
-    bool in_waves;        // a switch of one topic has come first
-    bool swapped;         // the old source follows
-    char source_name[8];  // of its mirror before
+    bool told;           // the source has had its half
+    bool forces_source;  // and is to be promoted
+    bool in_waves;       // a switch of one topic has come first
+    bool swapped;        // the old source follows
+    char source_name[8]; // of its mirror before
 };
 
 struct operator_state {
     struct sim_mirror shared; // first member
     struct run *sites[2];
-    size_t next;                   // index of the event to look at after this step
-    const struct plan_event *step; // NULL between steps
-    const enum goal *goal;         // of it
-    struct sim *copy, *source;     // when the step began; before the first mirror, as after a promotion
-    unsigned mirrors;              // created so far
+    size_t next;                    // index of the event to look at after this step
+    const struct plan_event *step;  // NULL between steps
+    const enum goal *goal;          // of it
+    struct sim *copy, *source;      // when the step began; before the first mirror, as after a promotion
+    unsigned mirrors;               // created so far
     uint64_t since_ms, asked_ms[2]; // of the goal; on each site
     struct reversal reversal;
     bool source_was_forced; // such a request may take effect much later

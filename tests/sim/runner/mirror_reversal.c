@@ -72,9 +72,11 @@ static bool interrupt(struct operator_state *o)
     bool done = true;
     r->forces_source |= (how == PLAN_FORCE_SOURCE || how == PLAN_FORCE_BOTH) && is_switching(o->source);
     o->source_was_forced |= r->forces_source;
-    if (r->forces_source && operator_state_of(o->source) >= 0 && operator_state_of(o->source) != MIRROR_PROMOTED)
+    if (r->forces_source && operator_state_of(o->source) >= 0 &&
+        operator_state_of(o->source) != MIRROR_PROMOTED)
         done = operator_force(o, o->source);
-    if ((how == PLAN_FORCE_STANDBY || how == PLAN_FORCE_BOTH) && operator_state_of(o->copy) != MIRROR_PROMOTED)
+    if ((how == PLAN_FORCE_STANDBY || how == PLAN_FORCE_BOTH) &&
+        operator_state_of(o->copy) != MIRROR_PROMOTED)
         done = operator_force(o, o->copy);
     return done;
 }
@@ -143,7 +145,8 @@ bool operator_reverse(struct operator_state *o)
     struct sim_mirror *m = &o->shared;
     struct reversal *r = &o->reversal;
     if (r->swapped) // a mirror that is left makes the next switch take it up
-        return operator_state_of(o->copy) < 0 || o->step->id % 3 == 0 || operator_ask(o, o->copy, MIRROR_RETIRE);
+        return operator_state_of(o->copy) < 0 || o->step->id % 3 == 0 ||
+               operator_ask(o, o->copy, MIRROR_RETIRE);
     bool is_over = run_switch(o), promoted = operator_state_of(o->copy) == MIRROR_PROMOTED;
     if (promoted) {
         m->copying = false;
