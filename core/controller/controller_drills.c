@@ -18,6 +18,7 @@
 
 #define TAKEN_BACK_MAX 1000 // records of one batch, to which clearing an ELR may add
 #define NOTE_BYTES_MAX 30000
+#define TAKEN_BACK_BYTES_MAX (1U << 20) // of the notes of one batch
 
 static const char *section_of(const struct mirror *m, char out[MIRROR_SECTION_BYTES])
 {
@@ -214,7 +215,10 @@ bool drills__take_back(struct controller *c, const struct mirror *m, const struc
     const struct image_config *notes = notes_of(c->image, m);
     bool is_last = notes->entries_count > 0 && !goes_on(c->image, m, s);
     uint32_t first = records->count;
-    for (int32_t i = 0; i < notes->entries_count && records->count - first < TAKEN_BACK_MAX; i++) {
+    size_t bytes = 0;
+    for (int32_t i = 0; i < notes->entries_count; i++) {
+        if (records->count - first >= TAKEN_BACK_MAX || bytes >= TAKEN_BACK_BYTES_MAX)
+            break;
         struct slice rest = notes->entries[i].key, kind = private_state_take_word(&rest);
         struct slice value = arena_dup_slice(records->arena, notes->entries[i].value);
         struct slice before =
@@ -236,6 +240,7 @@ bool drills__take_back(struct controller *c, const struct mirror *m, const struc
             take_back_acl(c, rest, before, records);
         }
         private_state_set(records, section_of(m, section), notes->entries[i].key, SLICE_NULL);
+        bytes += notes->entries[i].key.len + value.len;
     }
     return records->count > first;
 }

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <cmocka.h>
 
 #include "core/controller/controller_mirrors.h"
@@ -289,6 +290,27 @@ static void a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_gr
     assert_int_equal(private_state_section(k->img, "drill/dr")->entries_count, 0);
 }
 
+static void a_discard_takes_back_long_notes_in_batches_that_the_log_accepts(void **state)
+{
+    static char name[25000];
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
+    report_fork("t", 0, 5);
+    for (int i = 0; i < 200; i++) {
+        (void)snprintf(name, sizeof name, "%0*d", (int)sizeof name - 1, i);
+        configure(CONFIG_RESOURCE_GROUP, name, "test");
+    }
+    assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_NONE);
+    size_t bytes = 0;
+    for (uint32_t i = 0; i < k->records.count; i++)
+        bytes += metadata_record_size(&k->records.items[i]);
+    assert_in_range(bytes, sizeof name, 4 << 20);
+    assert_true(pass(0) > 1);
+    assert_null(image_config(k->img, CONFIG_RESOURCE_GROUP, slice_str(name)));
+    assert_int_equal(part("t", 0).mode, MIRROR_MODE_COPY);
+}
+
 static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
 {
     const struct mirror_fork first = {10, -1, false}, second = {20, 10, false};
@@ -315,6 +337,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
+        TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
         cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
