@@ -6,6 +6,7 @@
 #include "core/metadata/producer_range.h"
 #include "core/record/batch.h"
 #include "core/server/partition/partition_priv.h"
+#include "storage/repair/log_verify.h"
 
 bool partition_is_on_mirror_site(const struct partition *p)
 {
@@ -25,17 +26,12 @@ static uint8_t *read_stored(struct partition *p, const struct producer_duplicate
 {
     struct plog_read_args args = {
         .offset = dup->base_offset, .bound = dup->last_offset + 1, .max_bytes = 1, .min_one = true};
-    struct plog_range range;
-    bool found = plog_read(p->log, &args, &range, NULL) == 0 && range.len > 0;
-    uint8_t *stored = found ? mem_alloc(range.len) : NULL;
-    size_t size;
-    found = found && plog_range_copy(&range, stored) == 0 &&
-            batch_parse(slice_of(stored, range.len), &size, NULL) == 0 &&
-            batch_check_crc(stored, NULL) == 0 && batch_base_offset(stored) == dup->base_offset &&
-            batch_count(stored) == dup->last_offset - dup->base_offset + 1 &&
-            !batch_has_delete_horizon(stored);
-    plog_range_release(&range);
-    if (found)
+    struct slice batch = SLICE_NULL;
+    bool found =
+        plog_read_verified(p->log, &args, NULL, &batch, NULL) == 0 && batch.len >= BATCH_HEADER_BYTES;
+    uint8_t *stored = (uint8_t *)(uintptr_t)batch.data;
+    if (found && batch_base_offset(stored) == dup->base_offset &&
+        batch_count(stored) == dup->last_offset - dup->base_offset + 1 && !batch_has_delete_horizon(stored))
         return stored;
     mem_free(stored);
     return NULL;
@@ -51,6 +47,7 @@ static struct slice records_of(const uint8_t *batch)
 bool partition_is_retry_locked(struct partition *p, const uint8_t *batch,
                                const struct producer_duplicate *dup)
 {
+    MUST_HOLD(&p->lock);
     if (!partition_may_be_namesake_locked(p, batch, dup))
         return true;
     uint8_t *stored = read_stored(p, dup);
