@@ -2,7 +2,8 @@
 // no-duplicate-from-idempotent-producer: at the end every record stands once, and those of an idempotent
 // producer in the order in which they were numbered.
 //
-// Plain producers never send a number again, so theirs must stand once as well.
+// Plain producers never send a number again, so theirs must stand once as well. The marker of a promotion
+// makes a log forget its producers, so a batch without an answer may be stored again behind it.
 #include <stdlib.h>
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
@@ -40,14 +41,20 @@ static bool is_idempotent(const struct sim *s, int client)
 static void check_client(struct once *o, const struct ledger_partition *p, int client)
 {
     uint64_t last = 0;
+    size_t fork = 0;
     bool ordered = is_idempotent(o->sim, client);
     memset(o->numbers, 0, o->cap * sizeof *o->numbers);
     for (size_t i = 0; i < p->count; i++) {
         const struct ledger_slot *s = &p->slots[i];
+        if (o->sim->plan->mirror && s->flags != 0 && s->client < 0)
+            fork = i;
         if (!(s->flags & SLOT_FINAL) || s->client != client)
             continue;
         MUST(s->number < o->cap);
-        if (o->numbers[s->number])
+        uint64_t behind_first = o->numbers[s->number];
+        if (behind_first > 0 && behind_first <= fork && !(p->slots[behind_first - 1].flags & SLOT_ACKED))
+            last = s->number;
+        else if (behind_first > 0)
             sim_fail(o->sim, NAME, "%s-%d: client %d's number %llu stands at offset %llu and at %zu",
                      p->topic, p->partition, client, (unsigned long long)s->number,
                      (unsigned long long)o->numbers[s->number] - 1, i);
