@@ -647,10 +647,22 @@ static struct producer *find_twin(const struct client *c)
     return NULL;
 }
 
+// Both sites may have given out an id before the mirror. The holder with the lower epoch is then rightly
+// refused until it restarts.
+static bool has_namesake(const struct client *c, int64_t id)
+{
+    for (unsigned i = 0; i < c->load->count; i++) {
+        const struct client *o = c->load->clients[i];
+        if (o && o != c && o->plan.kind == PLAN_IDEMPOTENT_PRODUCER && o->state && producer_of(o)->id == id)
+            return true;
+    }
+    return false;
+}
+
 static void take_over(struct client *c)
 {
     struct producer *p = producer_of(c), *twin = find_twin(c);
-    if (!twin || p->under_way > 0 || p->asking)
+    if (!twin || p->under_way > 0 || p->asking || has_namesake(c, twin->id))
         return;
     give_up_id(p);
     p->id = twin->id;
