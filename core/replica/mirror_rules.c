@@ -150,6 +150,12 @@ static enum mirror_step take_batches(struct mirror_position *at, const struct mi
     return MIRROR_STEP_APPEND;
 }
 
+// A time that lies far ahead comes from a wrong clock, and vouches for nothing.
+static bool is_recent(time_ms then, time_ms now, int64_t span_ms)
+{
+    return (then > now ? then - now : now - then) < span_ms;
+}
+
 // A tombstone or marker stays for delete.retention.ms after the records that it applies to have gone. So the
 // copy has missed none if it was empty or whole within that time. Kraft also tells where it has purged, and
 // whether it has done so since the copy began.
@@ -165,8 +171,10 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
     }
     at->purge_known = at->purge_known && told && at->purge_count == r->purge_count;
     if (told)
-        return at->log_end < r->purged_below && !at->purge_known && now - at->began >= r->delete_retention_ms;
-    return compacted && now - later(at->began, at->whole_at) >= at->delete_retention_ms;
+        return at->log_end < r->purged_below && !at->purge_known &&
+               !is_recent(at->began, now, r->delete_retention_ms);
+    return compacted && !is_recent(at->began, now, at->delete_retention_ms) &&
+           !is_recent(at->whole_at, now, at->delete_retention_ms);
 }
 
 // A source that has just restarted may give its log start as its high watermark, and the start may lie inside

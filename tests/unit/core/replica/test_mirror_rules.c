@@ -154,6 +154,18 @@ static void a_gap_stops_a_copy_that_was_behind_for_the_delete_retention(void **s
     assert_non_null(strstr(s.why.text, "purged"));
 }
 
+static void a_beginning_by_a_clock_that_was_ahead_excuses_no_purge(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(true);
+    at.began = NOW + 100 * RETENTION_MS;
+    ANSWER(&s, 20, 23)->purged_below = 20;
+    s.response.delete_retention_ms = RETENTION_MS;
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_STOP);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 20, 23), NOW + RETENTION_MS, &s.why).step,
+                     MIRROR_STEP_STOP);
+}
+
 static void a_shorter_source_stops_the_copy_only_if_it_stays_so(void **state)
 {
     struct errmsg why;
@@ -181,6 +193,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(a_new_leader_must_have_the_last_batch),
         cmocka_unit_test(an_empty_copy_that_ends_inside_the_first_batch_begins_again),
         cmocka_unit_test(damaged_batches_are_not_appended),
+        cmocka_unit_test(a_beginning_by_a_clock_that_was_ahead_excuses_no_purge),
         cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
         cmocka_unit_test(a_deleted_range_is_skipped_unless_the_mirror_keeps),
         cmocka_unit_test(a_skip_to_the_end_of_an_empty_source_has_caught_up),
