@@ -10,6 +10,7 @@
 #include "core/record/batch.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/disk_log.h"
+#include "tests/sim/check/mirror_pair.h"
 #include "tests/sim/check/records.h"
 #include "tests/sim/check/reference.h"
 #include "tests/sim/check/remote_log.h"
@@ -125,6 +126,15 @@ static bool must_survive(struct last_copy *c, const struct ledger_partition *p, 
                         record_key(p->topic_id, p->partition, r->offset, r->client, r->number));
 }
 
+// A failback cuts a compacted or damaged log below its fork, and copies that part from the other site.
+static bool is_copied_anew(struct sim *sim, const struct ledger_partition *p, struct search s)
+{
+    struct mirror_pair pair;
+    return sim->mirror && mirror_pair_named(sim, p->topic, p->partition, &pair) &&
+           pair.state.cut_epoch >= 0 && batch_last_offset(s.batch.data) < pair.state.cut_offset &&
+           has_other_copy(sim->peer, s, NULL, NULL);
+}
+
 static bool is_tiered(const struct remote_log *remote, struct slice batch)
 {
     struct slice copy = remote_log_find(remote, batch_base_offset(batch.data));
@@ -151,7 +161,8 @@ static void on_discard(void *data, struct world_host *h, const char *path, uint6
     for (struct batch_iter it = batch_iter_of(file); batch_iter_next(&it);) {
         struct search s = {.batch = slice_of(it.batch, it.size), .name = name, .doomed_from = from};
         if ((uint64_t)(it.batch - file.data) + it.size > from && !is_tiered(&remote, s.batch) &&
-            must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path))
+            must_survive(c, p, s.batch) && !has_other_copy(c->sim, s, n, path) &&
+            !is_copied_anew(c->sim, p, s))
             sim_fail(c->sim, NAME,
                      "broker %d cuts %s at byte %llu, with the last copy of committed offset %lld", n->id,
                      path, (unsigned long long)from, (long long)batch_base_offset(it.batch));

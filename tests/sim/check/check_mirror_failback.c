@@ -77,7 +77,9 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
         t->slots[count - 1] = p->slots[--p->count];
         p->slots[p->count] = (struct ledger_slot){0};
     }
-    for (size_t i = 0; p->trimmed > from && i < p->count; i++) // the log is copied anew, in later epochs
+    // The log is copied anew, in later epochs, also if the cut runs into damage.
+    bool is_copied_anew = p->trimmed > from || plan_has_event(f->sim->plan, PLAN_DAMAGE);
+    for (size_t i = 0; is_copied_anew && i < p->count; i++)
         p->slots[i].epoch = -1;
     p->loss_epoch = epoch;
     p->surely_deleted = 0;
