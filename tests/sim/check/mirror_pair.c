@@ -54,8 +54,12 @@ bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
     struct mirror_pair back;
     if (!p->source || !p->origin.promoted || p->origin.promotion == PROMOTION_DRILL)
         return false;
-    return !mirror_pair_named(p->sim->peer, p->source->topic, p->source->partition, &back) ||
-           (back.origin.promoted && back.origin.promotion != PROMOTION_DRILL);
+    if (mirror_pair_named(p->sim->peer, p->source->topic, p->source->partition, &back))
+        return back.origin.promoted && back.origin.promotion != PROMOTION_DRILL;
+    // A mirror with --failback, as 0.3.0 made them, fences a new topic only once the other site has it.
+    struct mirror m;
+    const char *name = p->sim->mirror->name[p->sim->peer->site];
+    return !mirror_find(sim_committed(p->sim->peer), slice_str(name), &m) || !m.failback;
 }
 
 bool mirror_pair_is_uncut(const struct mirror_pair *p)
