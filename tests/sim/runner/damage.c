@@ -247,8 +247,10 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
     bool synced = p && p->log && first < p->log->recovery_on_disk;
     if (it.err != 0 || (first >= 0 && !synced && cuts_a_source(r, d, first)))
         return false;
-    if (d->event->a != PLAN_DAMAGE_FLIP && sim_topic_is_compacted(&r->sim, d->partition->topic) &&
-        hides_a_damaged_gap(r, d, known_below))
+    bool is_only_batch = first >= 0 && d->pos == 0 && batch_size(file.data) == file.len;
+    if ((d->event->a != PLAN_DAMAGE_FLIP || is_only_batch) &&
+        sim_topic_is_compacted(&r->sim, d->partition->topic) &&
+        hides_a_damaged_gap(r, d, is_only_batch ? 0 : known_below))
         return false;
     d->ends_file = to > file.len;
     d->unsynced = d->event->a != PLAN_DAMAGE_FLIP && !synced;
