@@ -280,6 +280,7 @@ static bool must_go(struct run *r, const struct finding *f)
     case PROBLEM_MIRROR_WRITABLE_TWICE:
         return !is_writable_twice(r);
     case PROBLEM_TRANSACTION_HANGING:
+    case PROBLEM_TRANSACTION_BLOCKING:
         return !r->sim.transactions_damaged;
     case PROBLEM_JOURNAL_DAMAGED: // it takes a restart
         return r->sim.counts[PLAN_DAMAGE] + r->sim.counts[PLAN_READ_ROT] == 0;
