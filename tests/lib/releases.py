@@ -26,7 +26,7 @@ def release_tools(commit, variable):
             source.mkdir(exist_ok=True)
             subprocess.run(['tar', '-x'], cwd=source, input=archive.stdout, check=True)
             subprocess.run(['meson', 'setup', 'build', '-Doptimization=0', '-Ddebug=false', '-Dtests=false'], cwd=source, check=True)
-        subprocess.run(['ninja', '-C', 'build', 'tools/kraft-server', 'tools/kraft-format'], cwd=source, check=True)
+        subprocess.run(['ninja', '-C', 'build', 'tools/kraft-server', 'tools/kraft-format', 'tools/kraft-admin'], cwd=source, check=True)
     return source / 'build' / 'tools'
 
 
