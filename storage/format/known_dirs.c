@@ -90,7 +90,7 @@ static int mark_new_disks(struct vfs *fs, const struct meta_dirs *dirs, const ch
 }
 
 // The marks come first, so that a start that is interrupted between the two forgets nothing.
-int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *metadata_dir,
+int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *metadata_dir, bool remembers,
                       struct errmsg *msg)
 {
     char *path = path_join(metadata_dir, KNOWN_DIRS_NAME), *text = NULL;
@@ -102,7 +102,7 @@ int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *
         list_known(dirs, before, &after);
     if (err == 0 || err == ERR_NOTFOUND)
         err = mark_new_disks(fs, dirs, metadata_dir, before, msg);
-    if (err == 0 && !slice_equal_str(before, strbuf_text(&after)))
+    if (err == 0 && remembers && !slice_equal_str(before, strbuf_text(&after)))
         err = small_file_replace(fs, path, slice_str(strbuf_text(&after)), true, msg);
     strbuf_fini(&after);
     mem_free(text);

@@ -15,8 +15,8 @@
 #define KNOWN_DIRS_NAME ".kraft-log-dirs"
 #define KNOWN_DIRS_NEW_DISK ".kraft-new-disk"
 
-// Marks the new directories, and remembers the present ones. After meta_dirs_complete. Blocks.
-int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *metadata_dir,
+// Marks the new directories, and with `remembers` notes the present ones. After meta_dirs_complete. Blocks.
+int known_dirs_update(struct vfs *fs, const struct meta_dirs *dirs, const char *metadata_dir, bool remembers,
                       struct errmsg *msg);
 // Whether the directory has the mark. Blocks.
 bool known_dirs_is_new_disk(struct vfs *fs, const char *dir);

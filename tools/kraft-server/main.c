@@ -213,6 +213,16 @@ static unsigned lend_files(void *data, unsigned wanted)
     return p->node ? node_lend_descriptors(p->node, wanted) : wanted;
 }
 
+// A start that is refused must leave the directories untouched, so only a successful one remembers them.
+static void compare_dirs(struct program *p, bool has_started)
+{
+    struct errmsg why;
+    if (known_dirs_update(vfs_posix(), p->dirs, p->config->metadata_log_dir, has_started, &why) != 0)
+        log_warn(&p->loggers.sink, "server",
+                 "cannot compare the log directories with those of the last start", "reason=\"%s\"",
+                 why.text);
+}
+
 static int create(struct program *p, struct errmsg *msg)
 {
     const struct server_config *c = p->config;
@@ -248,11 +258,7 @@ static int create(struct program *p, struct errmsg *msg)
         err = http_start(&p->http, p->node, c, &p->loggers, p->tls, msg);
     if (err != 0)
         return err;
-    struct errmsg why;
-    if (known_dirs_update(vfs_posix(), p->dirs, c->metadata_log_dir, &why) != 0)
-        log_warn(&p->loggers.sink, "server",
-                 "cannot compare the log directories with those of the last start", "reason=\"%s\"",
-                 why.text);
+    compare_dirs(p, false);
     next_start_init(&p->next_start, &p->options, c, p->dirs);
     struct uuid *ids = mem_calloc(c->log_dirs_count + 1, sizeof *ids);
     for (uint32_t i = 0; i < c->log_dirs_count; i++)
@@ -305,6 +311,7 @@ static int run(struct program *p)
         return fail(EXIT_FAILED, &msg);
     }
     monitor_attach(p->http.monitor, p->server);
+    compare_dirs(p, true);
     mem_free(p->dirs);
     p->dirs = NULL;
     certificates_watch(p->tls, server_signal_loop(p->server));
