@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A node gets over files that were deleted under it, and the advice for those that it cannot replace keeps the records."""
 import base64
+import contextlib
 import json
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -35,12 +37,23 @@ def restart(node):
     return node.start()
 
 
+@contextlib.contextmanager
+def frozen(node):
+    """Or it may write files back into a directory that is being removed."""
+    node.signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        node.signal(signal.SIGCONT)
+
+
 def delete_a_segment(node):
     verifying.segments(node, 't')[1].unlink()
 
 
 def delete_the_directory(node):
-    shutil.rmtree(Path(node.data, 't-0'))
+    with frozen(node):
+        shutil.rmtree(Path(node.data, 't-0'))
 
 
 def replace_the_last_segment_by_a_copy(node):
@@ -106,10 +119,11 @@ def test_a_deleted_segment_of_an_idle_only_replica_fails_health(cluster):
 def test_an_only_voter_writes_its_metadata_anew(cluster, pattern):
     node, _ = filled(cluster)
     directory = Path(node.data, '__cluster_metadata-0')
-    for path in directory.glob(pattern):
-        path.unlink()
-    if pattern == '*':
-        directory.rmdir()
+    with frozen(node):
+        for path in directory.glob(pattern):
+            path.unlink()
+        if pattern == '*':
+            directory.rmdir()
     kraft.wait_for('a snapshot', lambda: 'replaced the damaged metadata' in node.log_tail(), step=0.1)
     assert offsets(restart(node)) == list(range(verifying.BATCHES))
     kraft.admin(node.address, 'health')
