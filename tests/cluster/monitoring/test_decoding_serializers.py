@@ -269,7 +269,10 @@ def built_in_types(site):
     for number, kind in enumerate(types_of_files, 1):
         fields.add(name=f'field_{number}', number=number, label='LABEL_REPEATED', type_name=f'.{kind.full_name}')
         values[f'field_{number}'] = list(kind.values_by_number if hasattr(kind, 'values') else samples_of(kind))
-    holder = descriptor_pool.Default().AddSerializedFile(holder.SerializeToString())
+    try:  # two files of tests call this, and may share a process
+        holder = descriptor_pool.Default().FindFileByName(holder.name)
+    except KeyError:
+        holder = descriptor_pool.Default().AddSerializedFile(holder.SerializeToString())
     message = message_factory.GetMessageClass(holder.message_types_by_name['BuiltIn'])(**values)
     imports = ''.join(f'import "{file.name}";' for file in files)
     text = ''.join(f'repeated {field.type_name} {field.name} = {field.number};' for field in fields)
