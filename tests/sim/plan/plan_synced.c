@@ -68,9 +68,10 @@ static void sync_later(struct plan_maker *m)
     for (struct plan_event *e = p->events; e < p->events + p->events_count; e++)
         if (e->kind != PLAN_TOPIC_CREATE || e->at_ms >= SET_AT_MS)
             e->at_ms += p->syncs_from_ms;
-    add(m,
-        (struct plan_event){
-            .at_ms = SET_AT_MS, .kind = PLAN_CONFIG_SET, .node = -1, .a = -1, .b = PLAN_KEY_FLUSH_MESSAGES});
+    // A cluster that is slow to form may not take the first attempt.
+    for (uint64_t at = SET_AT_MS; at <= SET_AT_MS + SET_AT_MS / 2; at += SET_AT_MS / 4)
+        add(m, (struct plan_event){
+                   .at_ms = at, .kind = PLAN_CONFIG_SET, .node = -1, .a = -1, .b = PLAN_KEY_FLUSH_MESSAGES});
 }
 
 void plan_make_synced(struct plan_maker *m)
