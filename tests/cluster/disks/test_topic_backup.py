@@ -303,12 +303,14 @@ def test_a_confirmation_lets_the_records_expire(cluster):
 
 
 def test_a_copy_is_held_although_its_broker_stopped_before_the_controller_knew(cluster):
-    site = Site(cluster, 1)
+    site = Site(cluster, 1, {'log.flush.start.offset.checkpoint.interval.ms': 50})
     (node,), (controller,) = site.nodes, site.brokers.controllers
     site.hand_out(site.fill_and_back_up())
     site.admin('topics', 'alter', 'orders', '-c', 'retention.ms=30')
     kraft.wait_for('expiry', lambda: site.start_offset() == 300, step=0.05)
     kraft.wait_for('the deletion', lambda: not Path(node.data, 'orders-0', f'{0:020}.log').exists(), step=0.05)
+    starts = Path(node.data, 'log-start-offset-checkpoint')  # until then a kill leaves the notes of the log before the expiry
+    kraft.wait_for('the checkpoint', lambda: 'orders 0 300' in starts.read_text().splitlines(), step=0.05)
     node.kill()
     controller.stop()
     site.run(PUT_BACK)
