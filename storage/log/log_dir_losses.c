@@ -6,6 +6,7 @@
 #include "core/base/mem.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/log_impl.h"
+#include "storage/log/log_witness.h"
 #include "storage/small_file.h"
 
 #define BLANK_TOPIC "*" // no topic has this name; its entry stands for a directory that was found empty
@@ -128,12 +129,6 @@ static log_offset former_end_of(const struct log_dir_saved *s, log_offset end)
     return had > end ? had : 0;
 }
 
-// A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
-static bool ends_as_noted(const struct partition_log *log)
-{
-    return log && log->stamp && log->notes.exact && log->notes.end == plog_end_offset(log);
-}
-
 void log_dir_find_losses(struct log_dir *d)
 {
     struct hmap open;
@@ -159,7 +154,9 @@ void log_dir_find_losses(struct log_dir *d)
         const struct partition_log *log = hmap_get(&open, slice_str(s->name));
         struct slice topic = slice_of(s->name, s->topic_len);
         log_offset former_end = former_end_of(s, log ? plog_end_offset(log) : 0);
-        if (former_end > 0 && !ends_as_noted(log) && !slice_equal_str(topic, "__cluster_metadata")) {
+        // A checkpoint may lie above a log that was truncated. The table of log ends follows each truncation.
+        bool is_whole = log && log_witness__reaches_noted_end(log);
+        if (former_end > 0 && !is_whole && !slice_equal_str(topic, "__cluster_metadata")) {
             (void)add(d, topic, s->partition, former_end);
             urgent = true;
         }

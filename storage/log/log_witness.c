@@ -198,16 +198,26 @@ void log_witness_recall(struct log_dir *d)
     }
 }
 
+static log_offset noted_end(const struct partition_log *log)
+{
+    const struct witness_table *t = log->dir->witness_early->base;
+    return t->slots[log->stamp->next_free - 1].end;
+}
+
 void log_witness__claim(struct partition_log *log)
 {
     struct witness_slot *s = log->stamp = hmap_get_u64(&log->dir->stamps, name_of(log));
     if (!s || s->end == LOG_STAMP_UNKNOWN)
         return;
-    const struct witness_table *t = log->dir->witness_early->base;
     log->notes = (struct log_notes){.stamp = s->end < 0 ? LOG_STAMP_NONE : (int64_t)(uint32_t)s->epoch,
                                     .first = s->end < 0 ? 0 : s->end,
-                                    .end = t->slots[s->next_free - 1].end,
+                                    .end = noted_end(log),
                                     .exact = true};
+}
+
+bool log_witness__reaches_noted_end(const struct partition_log *log)
+{
+    return log->stamp && plog_end_offset(log) >= noted_end(log);
 }
 
 const char *log_witness_start(struct log_dir *d)

@@ -30,6 +30,8 @@ broker_epoch log_witness_intact_epoch(const struct log_dir *d);
 void log_witness__take_over_mark(struct log_dir *d);
 // Before a log is recovered: takes over its stamp and end as its notes.
 void log_witness__claim(struct partition_log *log);
+// After that, and before log_witness_start. False if the previous process has left no note of the log.
+bool log_witness__reaches_noted_end(const struct partition_log *log);
 // The log's `checksums` file has this stamp now. Pass LOG_STAMP_UNKNOWN before the file changes.
 void log_witness__stamp(struct partition_log *log, int64_t stamp);
 void log_witness__add(struct partition_log *log);    // under the directory's mutex
