@@ -99,7 +99,7 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
             continue;
         struct restore other;
         if (!restore_find_apart(c->image, own.topic_id, b->index, b->replicas[i], &other)) {
-            other.log = (struct restored_log){0};
+            other.log = own.log;
             store(c, other, RESTORE_REPLACED, records);
         } else if (own.state == RESTORE_WAITING && restored_logs_agree(&other.log, &own.log)) {
             restore_delete(records, &other);

@@ -44,6 +44,7 @@ void controller_describe_restores(struct controller *c, const struct kp_describe
     out->restores_count = s.count;
     for (int32_t i = 0; i < s.count; i++) { // the response outlives the image
         const struct restore *r = &s.restores[i];
+        struct restored_log log = r->state == RESTORE_REPLACED ? (struct restored_log){0} : r->log;
         out->restores[i] = (struct kp_describe_restores_response_restore){
             .topic = arena_dup_slice(c->arena, topic_name(image_topic(c->image, r->topic_id))),
             .partition_index = r->partition,
@@ -51,10 +52,10 @@ void controller_describe_restores(struct controller *c, const struct kp_describe
             .time_ms = r->time,
             .state = slice_str(restore_state_name(r->state)),
             .broker_id = r->broker,
-            .start_offset = r->log.start,
-            .end_offset = r->log.end,
-            .former_start = r->log.former_start,
-            .former_end = r->log.former_end};
+            .start_offset = log.start,
+            .end_offset = log.end,
+            .former_start = log.former_start,
+            .former_end = log.former_end};
     }
 }
 

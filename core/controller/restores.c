@@ -43,6 +43,11 @@ bool restored_logs_agree(const struct restored_log *a, const struct restored_log
     return matched && a->start == b->start && a->end == b->end;
 }
 
+bool restored_log_is_current(const struct restored_log *copy)
+{
+    return copy->end == copy->former_end && !copy->other_topic;
+}
+
 static const char *section_of(struct uuid topic, char out[SECTION_BYTES])
 {
     char id[UUID_TEXT_BYTES];

@@ -33,6 +33,8 @@ struct restored_log {
 int64_t restore_fingerprint(uint32_t first, uint32_t last);
 // Whether they are copies of one log. One of the two batches may be unreadable, so that it can be repaired.
 bool restored_logs_agree(const struct restored_log *a, const struct restored_log *b);
+// Whether the copy passes for the log before it: one of the same topic that ends at the same offset.
+bool restored_log_is_current(const struct restored_log *copy);
 
 struct restore {
     struct uuid topic_id;
@@ -41,7 +43,7 @@ struct restore {
     enum restore_state state;
     log_offset id;           // metadata offset of its record, so a later entry has a higher one
     time_ms time;            // when it entered this state
-    struct restored_log log; // zero for RESTORE_REPLACED
+    struct restored_log log; // for RESTORE_REPLACED the copy that has replaced its log
 };
 
 // What a broker reports about a log that it did not write itself.

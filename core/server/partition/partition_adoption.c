@@ -129,8 +129,8 @@ void partition_set_apart(struct partition *p, log_offset id, bool may_repair)
 void partition_note_restore(struct partition *p, const struct restored_log *copy)
 {
     mutex_lock(&p->lock);
-    bool is_current = copy->end == copy->former_end && !copy->other_topic;
-    bool aborts = !is_current && can_report(p) && !topic_name_is_internal(slice_str(plog_topic(p->log)));
+    bool aborts = !restored_log_is_current(copy) && can_report(p) &&
+                  !topic_name_is_internal(slice_str(plog_topic(p->log)));
     p->adoption.copy_end = copy->end;
     p->adoption.abort_below = aborts ? copy->next_epoch : 0;
     report(p);

@@ -370,6 +370,14 @@ static void set_mirror(const struct image *image, struct partition *p)
     }
 }
 
+// Whether the log of a replica that is apart passes for an earlier state of the leader's.
+static bool passes_for_earlier(const struct restore *apart, bool is_restored)
+{
+    if (apart->state == RESTORE_REPLACED)
+        return restored_log_is_current(&apart->log);
+    return apart->log.end <= apart->log.former_end && !is_restored;
+}
+
 static void set_apart(const struct image *image, struct partition *p)
 {
     struct restore r;
@@ -379,8 +387,7 @@ static void set_apart(const struct image *image, struct partition *p)
     if (is_restored) {
         partition_note_restore(p, &held.log);
     }
-    bool is_earlier = apart && r.state == RESTORE_WAITING && r.log.end <= r.log.former_end && !is_restored;
-    partition_set_apart(p, apart ? r.id : 0, is_earlier);
+    partition_set_apart(p, apart ? r.id : 0, apart && passes_for_earlier(&r, is_restored));
 }
 
 // NULL: the walk was abandoned.
