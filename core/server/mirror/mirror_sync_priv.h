@@ -180,7 +180,7 @@ void sync__mark_discarded(struct sync_task *t); // their partitions then wait, s
 sync_step sync__step_give, sync__step;
 
 // mirror_sync_writers.c
-sync_step sync__note_unshared;                 // the matching topics that a promoted mirror has not copied
+sync_step sync__note_unshared;                 // the matching topics that a promotion has left without a copy
 void sync__judge_writers(struct sync_task *t); // at the end of every round
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena);

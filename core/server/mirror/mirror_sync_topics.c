@@ -367,10 +367,9 @@ static void copy_batch(struct sync_task *t)
 
 void sync__copy_topics(struct sync_task *t)
 {
-    if (t->state == MIRROR_PROMOTED) {
-        sync__note_unshared(t);
+    sync__note_unshared(t);
+    if (t->state == MIRROR_PROMOTED)
         return;
-    }
     if (t->round.topics_count == 0)
         sync__note(t, "no topic of the source matches, or access to them is denied");
     if (t->round.mirror.source_cluster.len == 0)

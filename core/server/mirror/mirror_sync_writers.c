@@ -55,7 +55,7 @@ void sync__note_unshared(struct sync_task *t)
 {
     for (size_t i = 0; i < t->round.topics_count; i++) {
         const struct sync_topic *topic = t->round.topics[i];
-        if (is_unshared(t, topic))
+        if ((t->state == MIRROR_PROMOTED || topic->local.promoted) && is_unshared(t, topic))
             sync__note(t, "topic " SLICE_FMT ": %s delete it there, or exclude it", SLICE_ARG(topic->name),
                        topic->local.partitions > 0
                            ? "the old source has another topic of that name; save its records and"
