@@ -244,11 +244,8 @@ int plog_open(struct log_dir *dir, const struct plog_open_args *args, struct par
             log->size = saved.size;
             log->last_epoch = saved.last_epoch;
             log->metadata_written = true;
-            if (saved.recovery < saved.end) { // marks a damaged log, which was synced like the others
-                plog__store(&log->recovery, saved.end);
-                if (plog_load(log, NULL) != 0) // the error comes again with its first use
-                    plog__store(&log->recovery, saved.recovery);
-            }
+            if (saved.recovery < saved.end) // marks a damaged log; an error comes again with its first use
+                (void)plog_load(log, NULL);
         } else {
             rc = check_metadata(log, args->clean, report, msg);
             if (rc == 0) {
@@ -297,6 +294,7 @@ static int load_or_restore(struct partition_log *log, bool clean, struct plog_re
     // is read once more.
     struct log_notes notes = log->notes;
     uint64_t size = log->size;
+    plog__store(&log->recovery, end); // a lower one only marks the log as damaged
     int rc = load_files(log, clean, clean ? end : -1, report, msg);
     if (rc) {
         log->notes = notes;

@@ -64,6 +64,12 @@ static const uint8_t *find_copy(struct plog_patch *p, const uint8_t *bad, size_t
     return guess;
 }
 
+void plog_patch_limit_epochs(struct plog_patch *p, leader_epoch highest)
+{
+    if (p->hole->from >= p->epoch_limit && highest < p->epoch_to)
+        p->epoch_to = highest;
+}
+
 void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset committed)
 {
     if (!p->held && hole_bytes(p) > 0) {

@@ -34,6 +34,8 @@ bool plog_patch_may_restore(const struct plog_patch *patch);
 //   ERR_AGAIN      there is no whole batch in `batches`
 //   other          the patch cannot be written, for example ERR_NOSPACE; abort it
 int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);
+// The partition has had no higher leader epoch. Only that shows a flipped one where the history is lost.
+void plog_patch_limit_epochs(struct plog_patch *patch, leader_epoch highest);
 // Instead of plog_patch_add, where the source is damaged in the range too. Keeps this log's good batches, and
 // replaces bad ones with their copies among `batches` that end at or below `committed`. It stops at the first
 // one without a copy.

@@ -112,6 +112,9 @@ void partition_review_adoption_locked(struct partition *p)
         a->copy = COPY_NONE;
     if (a->apart_id == APART_UNLISTED && p->state.role == REPLICA_LEADER && !p->resigned)
         a->apart_id = 0;
+    // No follower could copy a batch of a later epoch than its leader's, whatever has put it there.
+    if (p->state.role == REPLICA_LEADER && can_report(p) && plog_last_epoch(p->log) > p->state.epoch)
+        require_epoch(p, plog_last_epoch(p->log), false);
     report(p);
 }
 

@@ -553,6 +553,7 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
     // Above the high watermark, only the range's last epoch shows that the source has not diverged.
     if (a->range.leads && a->range.to > a->range.high_watermark && a->asked_epoch >= a->range.last_epoch)
         committed = a->range.to;
+    plog_patch_limit_epochs(a->patch, a->epoch);
     plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
     log_offset next = plog_patch_next(a->patch);
     if (next > a->range.next)

@@ -40,6 +40,7 @@ struct run_damage {
     log_offset first; // first and last offset that it made unreadable; -1: none
     log_offset last;
     bool in_header;                     // a bit has flipped where no checksum covers it
+    bool raises_epoch;                  // and the epoch is then above that of the partition
     uint8_t header[BATCH_HEADER_BYTES]; // as it is since then
 };
 
@@ -380,6 +381,7 @@ static const char *inflict(struct run *r, struct run_damage *d)
     d->in_header = how == PLAN_DAMAGE_FLIP && d->first >= 0 && from < d->pos + BATCH_CRC_START;
     if (d->in_header)
         memcpy(d->header, vfs_faulty_peek(disk, d->path, false).data + d->pos, sizeof d->header);
+    d->raises_epoch = d->in_header && batch_leader_epoch(d->header) > partition_of(r, d->partition)->epoch;
     return NULL;
 }
 
@@ -452,10 +454,17 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
 
 // ---- afterwards -------------------------------------------------------------------------------------------
 // The first damaged offset that the replica still lacks; -1 if there is none.
+// After a power failure nothing may contradict a flipped epoch in the last batch. The controller then goes on
+// above it, and the other replicas copy the batch, whose records are intact.
+static bool has_become_the_epoch(const struct run_damage *d, const struct image_partition *ip)
+{
+    return d->raises_epoch && d->partition->machine_ms != 0 && ip->epoch > batch_leader_epoch(d->header);
+}
+
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
 {
     const struct image_partition *ip = d->first < 0 ? NULL : partition_of(r, d->partition);
-    if (!ip || !partition_has_replica(ip, d->node->id))
+    if (!ip || !partition_has_replica(ip, d->node->id) || has_become_the_epoch(d, ip))
         return -1;
     const struct partition *p = sim_node_replica(d->node, d->partition->topic_id, d->partition->partition);
     log_offset at = p && plog_start_offset(p->log) > d->first ? plog_start_offset(p->log) : d->first;

@@ -12,6 +12,7 @@
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/repair/log_check.h"
+#include "storage/repair/log_patch_impl.h"
 #include "storage/log/log_prefix.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"
@@ -166,6 +167,24 @@ static void a_batch_that_the_source_contradicts_is_not_kept_by_mending(void **st
     patch_all(&r);
     assert_whole(&r);
     batch_free(other);
+    replica_fini(&r);
+}
+
+static void mending_keeps_no_batch_whose_epoch_the_partition_has_not_had(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    replica_init(&r, NULL, true);
+    flip(&r, BATCHES - 1, 14, 0x20);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, END - RECORDS, 0, &patch, NULL), 0);
+    epoch_cache_clear(&patch->history);
+    plog_patch_limit_epochs(patch, 5);
+    plog_patch_mend(patch, SLICE_NULL, INT64_MAX);
+    assert_int_equal(plog_patch_next(patch), END - RECORDS);
+    plog_patch_mend(patch, fetch(&r, END - RECORDS, 1), INT64_MAX);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    assert_whole(&r);
     replica_fini(&r);
 }
 
@@ -884,6 +903,7 @@ TEST_GROUP("patch")
         cmocka_unit_test(a_bad_block_is_restored_in_place_on_a_full_disk),
         cmocka_unit_test(two_replicas_that_are_damaged_in_one_extent_mend_each_other),
         cmocka_unit_test(a_batch_that_the_source_contradicts_is_not_kept_by_mending),
+        cmocka_unit_test(mending_keeps_no_batch_whose_epoch_the_partition_has_not_had),
         cmocka_unit_test(mending_takes_from_behind_damage_only_the_batch_that_was_lost),
         cmocka_unit_test(a_part_of_a_range_does_not_replace_the_good_batches_in_the_rest),
         cmocka_unit_test(a_lowered_base_offset_behind_a_gap_does_not_cost_the_batch_before_it),
