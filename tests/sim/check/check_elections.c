@@ -93,6 +93,8 @@ static void follow(struct elections *e, const struct image *img, struct uuid top
     bool was_led = p->replicas.leader >= 0;
     if (was_led)
         p->replicas.leaderless_at = world_now(e->sim->world);
+    if (now->leader != p->replicas.leader)
+        p->replicas.led_since = world_now(e->sim->world);
     struct election_verdict v = replica_set_update(&p->replicas, img, now);
     sim_trace(e->sim, "partition", "%s-%d leader %d epoch %d/%d isr %#x elr %#x of %u%s", p->topic, index,
               now->leader, now->epoch, now->partition_epoch, p->replicas.isr, p->replicas.elr,

@@ -59,7 +59,8 @@ bool mirror_pair_is_writable_twice(const struct mirror_pair *p)
     // A mirror with --failback, as 0.3.0 made them, fences a new topic only once the other site has it.
     struct mirror m;
     const char *name = p->sim->mirror->name[p->sim->peer->site];
-    return !mirror_find(sim_committed(p->sim->peer), slice_str(name), &m) || !m.failback;
+    return !mirror_find(sim_committed(p->sim->peer), slice_str(name), &m) || !m.failback ||
+           m.state == MIRROR_PROMOTED;
 }
 
 bool mirror_pair_is_uncut(const struct mirror_pair *p)

@@ -23,6 +23,7 @@ struct replica_set {
     broker_id leader;      // as committed; -1: none
     broker_id last_leader; // the most recent one; 0 before the first record
     mono_us leaderless_at; // when the last leader went; kept by elections-are-safe
+    mono_us led_since;     // when the current one came; the same
     uint32_t isr, elr;     // bits by broker id
     uint32_t complete;     // in the ISR or ELR under the last leader, or since
     uint32_t filled;       // replicas that were in the ISR when a record was acknowledged

@@ -59,6 +59,8 @@ static void on_fetched(void *state, const void *answer)
     const struct kp_fetch_response_partition_data *d = &a->responses[0].partitions[0];
     int32_t p = d->partition_index;
     client_note_error(x->link.client, d->error_code);
+    if (d->error_code == KE_OFFSET_OUT_OF_RANGE && x->link.client->load->sim->mirror && !x->last_pass)
+        x->position[p] = 0; // a mirror has cut the log
     if (d->error_code != KE_NONE) {
         topics_refresh_soon(&x->link.client->topics);
         return;

@@ -91,6 +91,17 @@ static bool listed(struct run *r, bool (*counts)(struct run *r, const struct fin
     return len > 0;
 }
 
+// Each leader times a hanging transaction anew.
+static bool may_hang_unlisted(struct run *r, const struct sim_note *n)
+{
+    const struct image_topic *t =
+        n->topic ? image_topic_named(sim_committed(&r->sim), slice_str(n->topic)) : NULL;
+    const struct ledger_partition *p =
+        t ? sim_ledger_find(sim_checks_ledger(r->sim.checks), topic_id(t), n->partition) : NULL;
+    return p && r->sim.transactions_damaged && sim_topic_is_reserved(p->topic) &&
+           world_now(r->sim.world) < p->replicas.led_since + STUCK_US;
+}
+
 void run_truth_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world);
@@ -104,7 +115,7 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
         n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
     mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
     *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition));
-    if (*n->explained || now < n->asked_us + timeout_us + STUCK_US)
+    if (*n->explained || now < n->asked_us + timeout_us + STUCK_US || may_hang_unlisted(r, n))
         return;
     char partition[48] = "";
     if (n->topic)
