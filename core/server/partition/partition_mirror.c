@@ -222,12 +222,15 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
 
 // ---- the cut
 
-// Whether the log has records of older epochs beyond the cut, or starts beyond a cut that was never made.
+// Whether the log has records of older epochs beyond the cut, or starts beyond a cut that was never made. A
+// record of a later epoch shows that it was, also if the controller has not heard of it.
 static bool is_cut_due(struct partition *p)
 {
     const struct mirrored_partition *role = &p->mirror->role;
     log_offset old_end = role->cut_epoch >= 0 ? start_of_epoch(p, role->cut_epoch) : -1;
-    return old_end >= 0 && old_end > role->cut_offset && (old_end > p->state.log_start || !role->cut_done);
+    if (old_end < 0 || old_end <= role->cut_offset)
+        return false;
+    return old_end > p->state.log_start || (!role->cut_done && old_end == p->state.log_end);
 }
 
 // The writes of a drill are the first to go when space is short.
@@ -267,8 +270,8 @@ bool partition_mirror_holds_readers_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct partition_mirror *m = p->mirror;
-    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
-        m->progress.phase != MIRROR_PHASE_CHECKING)
+    bool is_trying = m->progress.phase == MIRROR_PHASE_CHECKING || m->progress.phase == MIRROR_PHASE_RETRYING;
+    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 || !is_trying)
         return false;
     return plog_is_loaded(p->log) ? is_cut_due(p) : !m->role.cut_done;
 }
@@ -289,7 +292,7 @@ static int find_half_emptied(struct partition *p, struct errmsg *why)
 }
 
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
-// anew. During a drill there was none.
+// anew, unless a promotion has ended the copying. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                       struct errmsg *why)
 {
@@ -305,7 +308,8 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
                        "records from offset %lld on, which the source lacks, were uploaded; save them, and "
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
-    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
+    bool may_lack = p->rules->log->cleanup_compact && !role.discards && role.mode == MIRROR_MODE_COPY;
+    bool whole = may_lack || role.cut_offset < p->state.log_start;
     struct plog_keep keep = {
         .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
     name_cut(&role, &keep);

@@ -27,7 +27,7 @@ void partition_note_remote_read_locked(struct partition *p, log_offset offset, b
     }
 }
 
-static const char *refusal_of(const struct partition *p)
+static const char *refusal_of(struct partition *p)
 {
     if (p->resigned)
         return "its log is damaged, and no other replica has taken over";
@@ -35,6 +35,8 @@ static const char *refusal_of(const struct partition *p)
         return "its log was restored, and the controller has not answered";
     if (partition_epoch_is_low(p))
         return "its log has higher leader epochs, and only a controller of Kraft 0.4 or later raises them";
+    if (p->mirror && partition_mirror_holds_readers_locked(p))
+        return "its log is not cut yet; 'kraft-admin mirror status' says why";
     if (p->realigning)
         return "it waits for the object store";
     if (p->load_error != KE_NONE && !plog_is_loaded(p->log))
