@@ -9,11 +9,12 @@
 
 #define NAME_TRIES_MAX 1000 // a clock that was set back can repeat a name
 
-static int free_path(const struct plog_keep *k, log_offset offset, char path[LAYOUT_PATH_BYTES])
+static int free_path(const struct plog_keep *k, enum aside_reason reason, log_offset offset,
+                     char path[LAYOUT_PATH_BYTES])
 {
     struct vfs *fs = log_dir_fs(k->dir);
     struct cutoff_name name = {.offset = offset,
-                               .reason = k->reason,
+                               .reason = reason,
                                .time = k->now > 0 ? k->now : 0,
                                .fork = k->fork,
                                .begin = k->begin};
@@ -111,7 +112,7 @@ int plog_keep_begin(struct partition_log *log, struct plog_keep *k, struct errms
              (k->offset > l->segments[first]->base || first == 0))
         rc = add_part(log, k, first++, k->offset, msg); // what stays in the log is not copied
     k->unsynced = mem_calloc(l->count, sizeof(struct vfs_file *));
-    for (unsigned i = first; i < l->count && rc == 0; i++) {
+    for (unsigned i = k->reason == ASIDE_TAIL && k->restart ? 0 : first; i < l->count && rc == 0; i++) {
         if (l->segments[i]->synced >= l->segments[i]->size)
             continue;
         rc = plog__open(log, l->segments[i], &k->unsynced[k->unsynced_count], msg);
@@ -125,7 +126,7 @@ static int try_copy(struct plog_keep *k, const struct plog_kept_part *part)
     char path[LAYOUT_PATH_BYTES];
     bool zeros;
     const struct plog_range *r = &part->range;
-    int rc = log_dir__has_room(k->dir, r->len) ? free_path(k, part->offset, path) : ERR_NOSPACE;
+    int rc = log_dir__has_room(k->dir, r->len) ? free_path(k, k->reason, part->offset, path) : ERR_NOSPACE;
     return rc ? rc : log_salvage_copy(r->file, r->pos, r->pos + r->len, k->path, path, &zeros);
 }
 
@@ -165,8 +166,17 @@ int plog_keep_run(struct plog_keep *k, struct errmsg *msg)
     return err_set(msg, rc, "cannot keep the truncated records of %s: %s", k->path, err_text(rc));
 }
 
+static void release_files(struct plog_keep *k)
+{
+    while (k->unsynced_count > 0)
+        vfs_file_unref(k->unsynced[--k->unsynced_count]);
+    while (k->parts_count > 0)
+        plog_range_release(&k->parts[--k->parts_count].range);
+}
+
 int plog_keep_cut(struct partition_log *log, struct plog_keep *k, struct errmsg *msg)
 {
+    release_files(k); // a truncation that finds no descriptor halfway takes the directory offline
     if (log->dir != k->dir || !log->loaded || log->loaded->generation != k->generation ||
         plog__load(&log->end) != k->end)
         return err_set(msg, ERR_AGAIN, "the log changed while its end was being set aside");
@@ -176,14 +186,18 @@ int plog_keep_cut(struct partition_log *log, struct plog_keep *k, struct errmsg 
 
 int plog__keep_segment(struct plog_keep *k, const struct segment *s, log_offset end, struct errmsg *msg)
 {
-    if (s->size == 0 || (end <= kept_from(k) && !k->whole) || s->base < k->copied_below)
+    bool is_in_front = (end <= kept_from(k) && !k->whole) || s->base < k->copied_below;
+    if (s->size == 0 || (is_in_front && k->reason != ASIDE_TAIL))
         return 0;
     struct vfs *fs = log_dir_fs(k->dir);
     char from[LAYOUT_PATH_BYTES], to[LAYOUT_PATH_BYTES];
-    int rc = layout_path(from, k->path, s->base, LAYOUT_LOG, LAYOUT_PLAIN) ? free_path(k, s->base, to)
-                                                                           : ERR_TOO_LARGE;
+    int rc = ERR_TOO_LARGE;
+    if (layout_path(from, k->path, s->base, LAYOUT_LOG, LAYOUT_PLAIN))
+        rc = free_path(k, is_in_front ? ASIDE_REPLACED : k->reason, s->base, to);
     if (rc == 0)
         rc = fs->ops->rename(fs, from, to);
+    if (is_in_front && (rc == 0 || rc == ERR_NOSPACE))
+        return 0;
     k->kept_bytes += rc == 0 ? s->size : 0;
     k->dropped_bytes += rc == ERR_NOSPACE && !k->needs_room ? s->size : 0;
     if (goes_on(k, rc) || rc == ERR_NOTFOUND)
@@ -193,10 +207,7 @@ int plog__keep_segment(struct plog_keep *k, const struct segment *s, log_offset 
 
 void plog_keep_fini(struct plog_keep *k)
 {
-    for (unsigned i = 0; i < k->unsynced_count; i++)
-        vfs_file_unref(k->unsynced[i]);
+    release_files(k);
     mem_free(k->unsynced);
-    for (unsigned i = 0; i < k->parts_count; i++)
-        plog_range_release(&k->parts[i].range);
     mem_free(k->parts);
 }

@@ -6,7 +6,8 @@
 // because a full disk must not stop a follower.
 //
 // The tail of a failback (ASIDE_TAIL) begins at its fork, wherever the log is cut. If transactions were open
-// there, the batches from the first of them on are copied too.
+// there, the batches from the first of them on are copied too. Segments in front of it that must go become
+// ASIDE_REPLACED, since the other cluster may be lost before they are copied again.
 //
 //   plog_keep_begin   with the lock
 //   plog_keep_run     without it; slow

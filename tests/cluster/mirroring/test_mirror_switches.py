@@ -315,11 +315,11 @@ def test_a_tail_of_a_compacted_topic_brings_back_no_value_that_was_replaced(east
     for key, value in ((b'shared', b'new'), (b'changed', b'west'), (b'deleted', None)):
         west.produce('table', keyed(key, value))
     west.admin('mirror', 'reverse', 'table')
-    tail, = cutoff_files(east, 'table')
-    assert tail.name.endswith('-fork-1.cutoff')
+    before, tail = cutoff_files(east, 'table')
+    assert tail.name.endswith('-fork-1.cutoff') and '.replaced-' in before.name and b'old' in before.read_bytes()
     assert 'tail' in east.admin('log-dirs', 'remove', '--broker', '1', '--reason', 'tail', '--dry-run').stdout
     for records in (1, 0):
-        outcome = json.loads(west.admin('replay', '--topic', 'table', '--partition', '0', tail, '-o', 'json').stdout)
+        outcome = json.loads(west.admin('replay', '--topic', 'table', '--partition', '0', before, tail, '-o', 'json').stdout)
         assert (outcome['records'], outcome['replaced']) == (records, 3 - records)
     wait_equal(west, east, 'table')
 

@@ -128,13 +128,14 @@ static void a_tail_begins_at_its_fork_wherever_the_log_is_cut_and_is_never_evict
         assert_false(log_aside_has_tail(log));
         assert_int_equal(cut(log, &keep), 0);
         assert_int_equal(plog_end_offset(log), keep.offset);
-        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(fork, RECORDS));
-        assert_true(log_aside_has_tail(log));
+        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(keep.offset, RECORDS));
         struct aside_list list;
         assert_int_equal(log_aside_list(s.dir, &list, NULL), 0);
-        assert_int_equal(list.items[0].reason, ASIDE_TAIL);
-        assert_int_equal(log_aside_evict(s.dir, &list, UINT64_MAX, ASIDE_STRAY), 0);
+        assert_int_equal(log_aside_evict(s.dir, &list, UINT64_MAX, ASIDE_STRAY) > 0, keep.offset < fork);
         aside_list_fini(&list);
+        assert_int_equal(vfs_faulty_fs(s.disk)->ops->sync_dir(vfs_faulty_fs(s.disk), "/data/t-0"), 0);
+        assert_int_equal(durable_offsets(&s, ".cutoff"), offsets(fork, RECORDS));
+        assert_true(log_aside_has_tail(log));
         plog_drop(log);
         store_fini(&s);
     }

@@ -31,18 +31,41 @@ static void warn_of_other_topic(struct admin *a, const char *path)
                             args_value(&a->args, "topic"));
 }
 
+static bool has_reason(const char *path, enum aside_reason reason, struct cutoff_name *name)
+{
+    const char *slash = strrchr(path, '/');
+    return cutoff_name_parse(slash ? slash + 1 : path, name) && name->reason == reason;
+}
+
+// A log that is copied anew leaves what lay in front of its tail beside it.
+static void leave_out_replaced(struct admin *a)
+{
+    struct cutoff_name name;
+    bool has_tail = false;
+    for (int i = 0; i < a->args.words_count; i++)
+        has_tail |= has_reason(a->args.words[i], ASIDE_TAIL, &name);
+    int kept = 0;
+    for (int i = 0; i < a->args.words_count; i++) {
+        if (has_tail && has_reason(a->args.words[i], ASIDE_REPLACED, &name))
+            (void)admin_refused(a, "warning: %s is no part of the tail, and is left out", a->args.words[i]);
+        else
+            a->args.words[kept++] = a->args.words[i];
+    }
+    a->args.words_count = kept;
+}
+
 int replay_tail_open(struct replay_tail *t, struct admin *a)
 {
     *t = (struct replay_tail){.fork = -1};
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
+    leave_out_replaced(a);
     for (int i = 0; i < a->args.words_count; i++) {
-        const char *path = a->args.words[i], *slash = strrchr(path, '/');
+        const char *path = a->args.words[i];
         struct cutoff_name name;
-        bool is_cutoff = cutoff_name_parse(slash ? slash + 1 : path, &name);
-        bool is_tail = is_cutoff && name.reason == ASIDE_TAIL;
-        if (is_cutoff && name.reason == ASIDE_RECOPIED && !args_flag(&a->args, "from"))
+        bool is_tail = has_reason(path, ASIDE_TAIL, &name);
+        if (has_reason(path, ASIDE_RECOPIED, &name) && !args_flag(&a->args, "from"))
             return admin_usage(
                 a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
         if (i == 0 && is_tail)
