@@ -81,9 +81,13 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
     bool is_copied_anew = p->trimmed > from || plan_has_event(f->sim->plan, PLAN_DAMAGE);
     for (size_t i = 0; is_copied_anew && i < p->count; i++)
         p->slots[i].epoch = -1;
+    // These were deleted here, and a promotion by force gives their offsets to others if it comes first.
+    while (p->trimmed > from && p->count > 0)
+        p->slots[--p->count] = (struct ledger_slot){0};
     p->loss_epoch = epoch;
     p->surely_deleted = 0;
-    p->promised = p->promised < from ? p->promised : from;
+    log_offset kept = is_copied_anew || sim_topic_is_compacted(f->sim, p->topic) ? 0 : from;
+    p->promised = p->promised < kept ? p->promised : kept;
     f->sim->mirror->cuts[f->sim->site]++;
     sim_trace(f->sim, "failback", "%s-%d is cut at %lld in epoch %d", p->topic, p->partition, (long long)from,
               epoch);

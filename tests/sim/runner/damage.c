@@ -260,11 +260,13 @@ static bool is_expendable(struct run *r, struct run_damage *d, struct slice file
     return true;
 }
 
-// Without its recovery points, a node takes all damage on its disk for unfinished writes.
+// Without its recovery points, a node takes all damage on its disk for unfinished writes, and the batches
+// of a foreign block for its own.
 static bool may_lose_recovery_points(struct run *r, const struct sim_node *n)
 {
     for (const struct run_damage *o = r->damages; o; o = o->next)
-        if (o->node == n && first_unhealed(r, o) >= 0 && cuts_a_source(r, o, o->first))
+        if (o->node == n && first_unhealed(r, o) >= 0 &&
+            (o->event->a == PLAN_DAMAGE_FOREIGN || cuts_a_source(r, o, o->first)))
             return false;
     for (struct run_damage *o = r->damages; o; o = o->next)
         o->unsynced |= o->node == n;
@@ -497,8 +499,12 @@ const char *run_damage_open(struct run *r)
         log_offset at = p ? first_unhealed(r, d) : -1;
         bool lacks =
             at >= 0 && at < plog_end_offset(p->log) && !sim_topic_is_compacted(&r->sim, d->partition->topic);
-        if (lacks || (p && plog_is_damaged(p->log)))
-            return "a damaged segment is not repaired";
+        if (!lacks && !(p && plog_is_damaged(p->log)))
+            continue;
+        static char text[PATH_BYTES + 80];
+        (void)snprintf(text, sizeof text, "the damaged segment %s of n%u is not repaired", d->path,
+                       d->node->index);
+        return text;
     }
     return NULL;
 }

@@ -58,9 +58,28 @@ bool operator_cannot_catch_up(struct sim *s)
     return s->peer->transactions_damaged; // one may stay open
 }
 
+// A partition that only the old source has is cut once the other site has it too, as the mirror advises.
+static bool adds_partitions(struct sim *copy)
+{
+    for (struct mirror_pair p = {.sim = copy}; mirror_pair_next(&p);) {
+        const struct image_topic *source = image_topic(sim_committed(copy->peer), p.origin.source_id);
+        if (!p.newest || !p.origin.promoted || !source ||
+            topic_partition_count(source) <= topic_partition_count(p.topic))
+            continue;
+        if (world_now(copy->world) / 1000 % ASK_MS < LOOK_MS)
+            sim_load_operate(copy->load, &(struct plan_event){.kind = PLAN_PARTITIONS_ADD,
+                                                              .a = p.copy->topic[1] - '0',
+                                                              .b = topic_partition_count(source)});
+        return true;
+    }
+    return false;
+}
+
 bool operator_has_adopted(struct sim *copy, enum mirror_mode mode)
 {
     struct mirror_pair back;
+    if (mode == MIRROR_MODE_COPY && adds_partitions(copy))
+        return false;
     for (struct mirror_pair p = {.sim = copy}; mirror_pair_next(&p);) {
         if (!p.newest || !p.source)
             continue;
