@@ -56,17 +56,15 @@ static void drop(void *state)
     free(f);
 }
 
-static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch epoch, log_offset from,
-                bool of_drill)
+static void cut(struct failbacks *f, const struct mirror_pair *pair)
 {
+    struct ledger_partition *p = pair->copy;
+    leader_epoch epoch = pair->state.cut_epoch;
+    log_offset from = pair->state.cut_offset;
+    bool of_drill = pair->state.discards;
     for (const struct tail *t = f->tails; t; t = t->next)
         if (t->partition == p && t->epoch == epoch)
             return;
-    // After an election that lost copied records, a batch may span the fork. It is cut whole.
-    while (p->machine_ms && from > 0 && (size_t)from < p->count &&
-           p->slots[from - 1].client == p->slots[from].client &&
-           p->slots[from - 1].number + 1 == p->slots[from].number)
-        from--;
     size_t count = p->count > (size_t)from ? p->count - (size_t)from : 0;
     struct tail *t = malloc(sizeof *t);
     MUST(t != NULL);
@@ -76,6 +74,15 @@ static void cut(struct failbacks *f, struct ledger_partition *p, leader_epoch ep
     for (; count > 0; count--) {
         t->slots[count - 1] = p->slots[--p->count];
         p->slots[p->count] = (struct ledger_slot){0};
+    }
+    // After an election that lost records on either site, a batch may span the fork. It is cut whole.
+    for (struct ledger_slot next = t->slots[0]; mirror_pair_has_lost(pair) && t->count > 0 && p->count > 0;
+         from--) {
+        struct ledger_slot *last = &p->slots[p->count - 1];
+        if (last->client != next.client || last->number + 1 != next.number)
+            break;
+        next = *last;
+        p->slots[--p->count] = (struct ledger_slot){0};
     }
     // The log is copied anew, in later epochs, also if the cut runs into damage.
     bool is_copied_anew = p->trimmed > from || plan_has_event(f->sim->plan, PLAN_DAMAGE);
@@ -100,7 +107,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         return;
     for (struct mirror_pair p = {.sim = f->sim}; mirror_pair_next(&p);) {
         if (p.state.cut_epoch >= 0)
-            cut(f, p.copy, p.state.cut_epoch, p.state.cut_offset, p.state.discards);
+            cut(f, &p);
         for (struct tail *t = f->tails; t && mirror_pair_is_uncut(&p); t = t->next)
             t->uploaded |= t->partition == p.copy && t->epoch == p.state.cut_epoch;
     }
