@@ -470,6 +470,11 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *f
         err = fork_locked(p, *fork, now, &wl, why);
     if (err == 0)
         p->mirror->forked = true;
+    // The old source will cut its log at the fork, and an election may still take what is not committed.
+    if (err == 0 && !p->mirror->role.drill && p->mirror->role.fork_offset != *fork &&
+        p->state.high_watermark < *fork)
+        err = err_set(why, ERR_AGAIN,
+                      "its last copied records are not committed yet; too few replicas are in sync");
     return end_after_cut(p, was_cut, err, &wl);
 }
 
@@ -564,7 +569,7 @@ static void fill_status(struct partition *p, time_ms now, struct mirror_status *
         out->phase =
             m->role.mode == MIRROR_MODE_NONE || m->forked ? MIRROR_PHASE_PROMOTED : MIRROR_PHASE_PROMOTING;
     if (out->phase == progress->phase ||
-        (out->phase == MIRROR_PHASE_PROMOTING && progress->phase == MIRROR_PHASE_RETRYING))
+        (m->role.mode == MIRROR_MODE_PROMOTED && progress->phase == MIRROR_PHASE_RETRYING))
         (void)snprintf(out->reason, sizeof out->reason, "%s", progress->reason);
 }
 
