@@ -120,19 +120,20 @@ struct run {
     struct run_pauses *pauses;            // NULL unless the plan has pause_ms
     struct run_recovery *recovery;        // the last one of the quorum; NULL none
     struct sim_node *wrong_clock;         // whose clock is days ahead; NULL: nobody's
-    struct sim_node *bad_clock;  // the only node whose clock may be wrong in this run; NULL: not chosen yet
-    int64_t wrong_clock_ms;      // by how much
-    uint64_t begin_ms;           // time of the world when the plan begins: disks are formatted
-    bool over;                   // callbacks that are still due do nothing
-    bool copy_looked_lost;       // a restored log was a shorter one or another topic's to its broker
-    char cut_logs[4096];         // " log=NAME " of those whose end a recovery has cut off
-    bool power_cut_at_call;      // such an event has been armed
-    bool faults_over;            // everything was healed
-    uint64_t last_us, same_time; // hang: events at one time
-    uint64_t leaderless_ms;      // since when the operator waits before unclean elections
-    uint64_t distracted_ms;      // until then the operator does not look at health
-    mono_us health_us;           // when health was last asked on behalf of a waiting client
-    bool stops_all;              // it then listed a cause that may hold up any client
+    struct sim_node *bad_clock; // the only node whose clock may be wrong in this run; NULL: not chosen yet
+    int64_t wrong_clock_ms;     // by how much
+    uint64_t begin_ms;          // time of the world when the plan begins: disks are formatted
+    bool over;                  // callbacks that are still due do nothing
+    bool copy_looked_lost;      // a restored log was a shorter one or another topic's to its broker
+    bool started_over;      // a follower has emptied its log, which it notes as a loss until it is refilled
+    char cut_logs[4096];    // " log=NAME " of those whose end a recovery has cut off
+    bool power_cut_at_call; // such an event has been armed
+    bool faults_over;       // everything was healed
+    uint64_t last_us, same_time;    // hang: events at one time
+    uint64_t leaderless_ms;         // since when the operator waits before unclean elections
+    uint64_t distracted_ms;         // until then the operator does not look at health
+    mono_us health_us;              // when health was last asked on behalf of a waiting client
+    bool stops_all;                 // it then listed a cause that may hold up any client
     char stopped[RUN_REASON_BYTES]; // and these partitions, each after ", "
     uint64_t advised_ms;            // when the operator last changed a mirror on health's advice
     struct run_voters voters;       // PLAN_BREAK

@@ -143,7 +143,9 @@ static bool may_have_lost_records(const struct run *r)
 
 void run_truth_logged(struct run *r, const struct sim_note *n)
 {
-    bool doubts = strstr(n->text, "may have lost records") || strstr(n->text, "log is shorter than it was");
+    r->started_over |= strstr(n->text, "copying the log again") != NULL;
+    bool doubts = strstr(n->text, "may have lost records") ||
+                  (strstr(n->text, "log is shorter than it was") && !r->started_over);
     const char *cut = strstr(n->text, "log: truncated") ? strstr(n->text, " log=") : NULL;
     size_t len = strlen(r->cut_logs);
     if (cut)
