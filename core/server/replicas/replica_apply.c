@@ -311,6 +311,9 @@ static void report_loss(struct replica_manager *m, struct partition *p, log_offs
     if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
         log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
                  plog_topic(p->log), p->index);
+    } else if (p->log != NULL && p->state.log_end >= former_end) {
+        log_warn(m->env->log, "log", "log was about to be copied again, and counts as out of sync",
+                 "log=%s-%d", plog_topic(p->log), p->index);
     } else if (p->log != NULL) {
         log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
