@@ -45,6 +45,8 @@ struct client {
     void *state;                    // of its kind
 };
 
+#define LOAD_SHARED_IDS_MAX 256
+
 struct sim_load {
     struct sim *sim;                          // the run
     struct client *clients[PLAN_CLIENTS_MAX]; // the plan's
@@ -55,7 +57,10 @@ struct sim_load {
     int64_t commits;                          // offsets committed by group members
     uint32_t transactions;                    // begun so far
     log_offset txn_ends[PLAN_TXN_PARTITIONS]; // after their last acknowledged record
-    char waiting[300];                        // answer of sim_load_waiting_for
+    int64_t
+        shared_ids[LOAD_SHARED_IDS_MAX]; // the first that its producers got, which another site may give too
+    unsigned shared_ids_count;           // of them
+    char waiting[300];                   // answer of sim_load_waiting_for
 };
 
 extern const struct client_type producer_type, consumer_type, operator_type, ghost_type, member_type,

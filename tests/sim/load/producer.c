@@ -604,6 +604,8 @@ static void on_producer_id(void *data, enum wire_outcome outcome, const void *an
         return; // the next tick asks again
     p->id = m->producer_id;
     p->foreign = false;
+    if (p->id < PRODUCER_SHARED_END && c->load->shared_ids_count < LOAD_SHARED_IDS_MAX)
+        c->load->shared_ids[c->load->shared_ids_count++] = p->id;
     p->epoch = (int16_t)(c->plan.epochs > 0 ? INT16_MAX + 1 - (int)c->plan.epochs : m->producer_epoch);
     p->getting_id = (struct effort){0};
 }
@@ -647,16 +649,14 @@ static struct producer *find_twin(const struct client *c)
     return NULL;
 }
 
-// Both sites may have given out an id before the mirror. The holder with the lower epoch is then rightly
-// refused until it restarts.
+// Both sites may have given out an id before the mirror. A partition that remembers the one holder then
+// rightly refuses the other until it restarts.
 static bool has_namesake(const struct client *c, int64_t id)
 {
-    for (unsigned i = 0; i < c->load->count; i++) {
-        const struct client *o = c->load->clients[i];
-        if (o && o != c && o->plan.kind == PLAN_IDEMPOTENT_PRODUCER && o->state && producer_of(o)->id == id)
+    for (unsigned i = 0; i < c->load->shared_ids_count; i++)
+        if (c->load->shared_ids[i] == id)
             return true;
-    }
-    return false;
+    return id < PRODUCER_SHARED_END && c->load->shared_ids_count == LOAD_SHARED_IDS_MAX;
 }
 
 static void take_over(struct client *c)
