@@ -154,6 +154,8 @@ void partition_state_replaced(struct partition_state *s, log_offset log_start, l
                               time_ms now);
 // The log was emptied and continues at `log_end`, below which all is committed. The log start does not rise.
 void partition_state_restarted(struct partition_state *s, log_offset log_end, time_ms now);
+// The same for a log that keeps its records below `log_end`, which are no more committed than they were.
+void partition_state_cut(struct partition_state *s, log_offset log_end, time_ms now);
 // The records below `offset`, which is in the log, are known to be committed.
 void partition_state_committed(struct partition_state *s, log_offset offset);
 // The log start moved (retention, DeleteRecords): pulls the high watermark up where it is below. Whether that

@@ -159,8 +159,12 @@ static void adopt_log_locked(struct partition *p, time_ms now, struct wake_list 
     log_offset log_end = plog_end_offset(p->log);
     if (p->move != NULL)
         p->move->truncated_to = 0;
-    partition_state_restarted(&p->state, log_end, now);
-    if (plog_start_offset(p->log) == log_end && !partition_starts_remotely_locked(p))
+    bool is_empty = plog_start_offset(p->log) == log_end;
+    if (is_empty)
+        partition_state_restarted(&p->state, log_end, now);
+    else
+        partition_state_cut(&p->state, log_end, now);
+    if (is_empty && !partition_starts_remotely_locked(p))
         (void)partition_state_log_start(&p->state, log_end);
     (void)plog_assign_epoch(p->log, p->state.epoch, log_end, NULL);
     partition_end_waits_locked(p, KE_NOT_LEADER_OR_FOLLOWER, wl);
