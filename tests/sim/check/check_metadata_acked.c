@@ -292,8 +292,9 @@ static void take_batch(struct model *m, const struct reference_batch *b)
     arena_reset(&m->arena);
     for (size_t i = 0; i < m->topics_count; i++) {
         struct topic_life *t = &m->topics[i];
+        bool may_be_copy = is_mirrored(b, t->name) || (m->sim->mirror && t->deleted == b->last);
         if (t->partitions != t->partitions_seen && !wished_partitions(m, t->name, t->partitions) &&
-            !sim_topic_is_internal(t->name) && !is_mirrored(b, t->name))
+            !sim_topic_is_internal(t->name) && !may_be_copy)
             sim_fail(m->sim, DURABLE, "offset %lld gives topic %s %d partitions, which nobody asked for",
                      (long long)b->last, t->name, t->partitions);
         t->partitions_seen = t->partitions;
