@@ -5,6 +5,7 @@ server_sources += files(
   'replica_apply.c',
   'replica_aside.c',
   'replica_commit.c',
+  'replica_create.c',
   'replica_flush.c',
   'replica_manager.c',
   'replica_open.c',

@@ -22,444 +22,13 @@
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/partition_usage.h"
 #include "core/server/replicas/replica_aside.h"
+#include "core/server/replicas/replica_applying.h"
 #include "core/server/replicas/replica_internal.h"
 #include "core/server/replicas/topic_needs.h"
-#include "storage/format/known_dirs.h"
 #include "storage/log/log_aside.h"
-#include "core/server/scheduler/stall_guard.h"
 #include "storage/log/log_dir_losses.h"
-#include "storage/log/log_witness.h"
-#include "storage/log/log_tiered.h"
 
 #define NEEDS_NAMED_MAX 10 // warnings for one image
-
-// One walk over a delta.
-struct applying {
-    struct replica_manager *m;       // whose
-    const struct image *image;       // the new one
-    const struct image_delta *delta; // what changed
-    struct stall_guard *guard;       // NULL: not watched
-    bool abandoned;                  // another thread has taken over: change nothing more
-    bool cleared;                    // the high watermark of a deleted log was cleared
-    bool removed;                    // a log was deleted
-    struct wake_list wl;             // loops to wake
-    const struct image_topic *topic; // topic that `rules` belong to
-    struct topic_rules *rules;       // shared by consecutive partitions of a topic; one reference
-    unsigned needs_named;            // warnings so far
-};
-
-// Every use of a disk or of a partition's lock is one step.
-static void step_begin(struct applying *a, struct log_dir *dir)
-{
-    stall_guard_enter(a->guard, dir);
-}
-
-static bool step_end(struct applying *a)
-{
-    a->abandoned = !stall_guard_leave(a->guard);
-    return !a->abandoned;
-}
-
-void replica_random_hex(struct replica_manager *m, char out[33])
-{
-    static const char digits[] = "0123456789abcdef";
-    uint8_t bytes[16];
-    node_random(m->env->node, bytes, sizeof bytes);
-    for (unsigned i = 0; i < sizeof bytes; i++) {
-        out[2 * i] = digits[bytes[i] >> 4];
-        out[2 * i + 1] = digits[bytes[i] & 15];
-    }
-    out[32] = 0;
-}
-
-static unsigned find_dir(const struct replica_manager *m, struct uuid id)
-{
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (uuid_equal(m->dirs[i].id, id)) {
-            return i;
-        }
-    }
-    return m->dirs_count;
-}
-
-// A directory that could not even be read at the start is offline and has no id that we know: what the image
-// has in none of the others may be there, and must not begin anew elsewhere.
-static unsigned find_unread_dir(const struct replica_manager *m)
-{
-    unsigned i = find_dir(m, UUID_ZERO);
-    return i < m->dirs_count && replica_manager_dir_is_online(m, i) ? m->dirs_count : i;
-}
-
-static unsigned find_offline_dir(const struct replica_manager *m)
-{
-    unsigned i = 0;
-    while (i < m->dirs_count && replica_manager_dir_is_online(m, i)) {
-        i++;
-    }
-    return i;
-}
-
-static bool is_better_dir(const struct replica_dir *a, const struct replica_dir *b, bool by_room)
-{
-    int64_t own = a->room, other = b->room;
-    if (a->cordoned != b->cordoned) {
-        return b->cordoned;
-    }
-    return own != other && (by_room || (own < 0) != (other < 0)) ? own > other
-                                                                 : a->partitions < b->partitions;
-}
-
-// The image's directory where it names one of ours, else the one that AlterReplicaLogDirs asked for, else the
-// one with the fewest partitions. A crowded or cordoned one is the last resort. The autopilot has
-// planned its moves `by_room`, for the roomiest one.
-static unsigned choose_dir(struct replica_manager *m, const struct delta_partition *d, struct uuid wanted,
-                           bool by_room)
-{
-    unsigned best = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
-    if (best == m->dirs_count && !uuid_is_reserved(wanted)) {
-        best = find_unread_dir(m);
-    } else if (best == m->dirs_count && !m->seen_image) {
-        // The replica may have been written before this start without the controller learning where.
-        best = find_offline_dir(m);
-    }
-    if (best < m->dirs_count) {
-        return best;
-    }
-    int asked = replica_take_preferred_dir(m, topic_name(d->topic), d->index);
-    if (asked >= 0 && replica_manager_dir_is_online(m, (unsigned)asked) && !m->dirs[asked].cordoned) {
-        return (unsigned)asked;
-    }
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (replica_manager_dir_is_online(m, i) &&
-            (best == m->dirs_count || is_better_dir(&m->dirs[i], &m->dirs[best], by_room))) {
-            best = i;
-        }
-    }
-    return best;
-}
-
-static struct partition_log *new_log(struct replica_manager *m, unsigned dir, const struct delta_partition *d,
-                                     const char *name, struct topic_rules *rules)
-{
-    if (dir >= m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
-        return NULL;
-    }
-    struct plog_open_args args = {.topic = name,
-                                  .partition = d->index,
-                                  .topic_id = topic_id(d->topic),
-                                  .config = rules->log,
-                                  .intact_below = -1};
-    struct partition_log *log = NULL;
-    struct errmsg why = {""};
-    if (plog_open(m->dirs[dir].dir, &args, &log, &why) != 0) {
-        log_error(m->env->log, "log", "log cannot be opened", "topic=%s partition=%d reason=%s", name,
-                  d->index, why.text);
-        return NULL;
-    }
-    (void)atomic_fetch_add(&m->dirs[dir].partitions, 1);
-    return log;
-}
-
-static bool accepts_older_metadata(const struct replica_manager *m)
-{
-    return config_resolve_bool(&(struct config_chain){.file = m->env->settings->config}, CONFIG_KIND_BROKER,
-                               "kraft.metadata.accept.older");
-}
-
-// Puts a log that nobody claims aside.
-static void keep_aside(struct replica_manager *m, struct stored_log *s)
-{
-    char hex[33];
-    replica_random_hex(m, hex);
-    if (plog_adoption(s->log).kind == PLOG_COPIED_IN || accepts_older_metadata(m)) {
-        memcpy(hex, STRAY_KEPT_PREFIX, sizeof STRAY_KEPT_PREFIX - 1);
-    }
-    (void)atomic_fetch_sub(&m->dirs[s->dir].partitions, 1);
-    (void)plog_set_stray(s->log, hex, NULL);
-    replica_aside_changed(m);
-    mem_free(s->name);
-    mem_free(s);
-}
-
-// Of logs of one name in several directories the one in the directory that the image names comes first.
-static struct stored_log *wanted_first(struct replica_manager *m, struct stored_log *list, struct uuid wanted)
-{
-    for (struct stored_log **at = &list; *at != NULL; at = &(*at)->twin) {
-        struct stored_log *s = *at;
-        if (uuid_equal(m->dirs[s->dir].id, wanted)) {
-            *at = s->twin;
-            s->twin = list;
-            return s;
-        }
-    }
-    return list;
-}
-
-static bool is_of_topic(struct replica_manager *m, struct stored_log *s, struct uuid topic)
-{
-    struct errmsg why = {""};
-    // What a crash left without partition.metadata was never flushed, and may be of a topic that is no more.
-    bool copied = plog_adoption(s->log).kind == PLOG_COPIED_IN;
-    bool unknown = uuid_is_zero(plog_topic_id(s->log)) && plog_end_offset(s->log) > 0 && !copied;
-    if (unknown)
-        (void)err_set(&why, ERR_NOTFOUND, "partition.metadata is missing, so its topic is not known");
-    if (!unknown && plog_set_topic_id(s->log, topic, &why) == 0) {
-        if (!copied && plog_adoption(s->log).kind == PLOG_COPIED_IN) {
-            plog_adoption_save(s->log);
-            partition_log_adoption(m->env->log, s->log);
-        }
-        return true;
-    }
-    log_write(m->env->log, copied ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
-              "log belongs to an older topic of this name and was set aside",
-              "log=%s reason=%s. " RESTORE_ADVICE, s->name, why.text);
-    return false;
-}
-
-// The log of this name that was on disk at the start. One of an older topic of the same name is put aside,
-// and so is a second one in another directory than `wanted`.
-static struct partition_log *claim_stored(struct replica_manager *m, const struct delta_partition *d,
-                                          const char *name, struct uuid wanted, struct topic_rules *rules)
-{
-    char key[300];
-    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
-    struct stored_log *s = hmap_remove(&m->stored, slice_str(key));
-    struct partition_log *log = NULL;
-    for (struct stored_log *next = s = wanted_first(m, s, wanted); s != NULL; s = next) {
-        next = s->twin;
-        if (log != NULL) {
-            log_warn(m->env->log, "log", "log also exists in another directory; this copy was set aside",
-                     "log=%s dir=%s", key, log_dir_path(m->dirs[s->dir].dir));
-            keep_aside(m, s);
-        } else if (is_of_topic(m, s, topic_id(d->topic))) {
-            log = s->log;
-            plog_set_config(log, rules->log);
-            mem_free(s->name);
-            mem_free(s);
-        } else {
-            keep_aside(m, s);
-        }
-    }
-    return log;
-}
-
-// A power failure takes the topic id of a log that was never flushed. The controller learns of that stop when
-// the broker registers, and knows from the promises whether it can have cost an acknowledged record.
-static bool is_left_by_power_failure(const struct stored_log *s)
-{
-    return plog_high_watermark(s->log) <= 0 && log_witness_intact_epoch(plog_dir(s->log)) < 0;
-}
-
-// Whether this start has found an empty directory in place of a former one.
-static bool has_lost_a_disk(const struct replica_manager *m)
-{
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        struct log_dir *dir = m->dirs[i].dir;
-        if (replica_manager_dir_is_online(m, i) && log_dir_is_blank(dir) &&
-            known_dirs_is_new_disk(log_dir_fs(dir), log_dir_path(dir))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-// At startup: where the replica's log ended before it lost records (log_dir_losses.h); 0 if it lost none. A
-// replaced directory that the image names does not count here. *cut_end becomes that of the stored log.
-static log_offset loss_at_start(struct replica_manager *m, const struct delta_partition *d, const char *name,
-                                struct uuid wanted, log_offset *cut_end)
-{
-    // A new broker may be given replicas before it has seen any metadata, and its directories are blank.
-    bool was_never_in_sync =
-        d->after->partition_epoch == 0 && !partition_in_isr(d->after, m->env->settings->id);
-    if (m->seen_image || was_never_in_sync) {
-        return 0;
-    }
-    char key[300];
-    (void)snprintf(key, sizeof key, "%s-%d", name, d->index);
-    unsigned dir = uuid_is_reserved(wanted) ? m->dirs_count : find_dir(m, wanted);
-    const struct stored_log *own = NULL;
-    bool unidentified = false, recreated = false;
-    for (const struct stored_log *s = hmap_get(&m->stored, slice_str(key)); s != NULL; s = s->twin) {
-        bool anonymous = uuid_is_zero(plog_topic_id(s->log));
-        if (anonymous && plog_adoption(s->log).kind != PLOG_COPIED_IN) { // about to be set aside
-            unidentified = unidentified || (plog_end_offset(s->log) > 0 && !is_left_by_power_failure(s));
-        } else if (!anonymous && !uuid_equal(plog_topic_id(s->log), topic_id(d->topic))) {
-            recreated = true; // the checkpoints describe an older topic of this name
-        } else if (own == NULL || s->dir == dir) {
-            own = s;
-        }
-    }
-    *cut_end = own != NULL ? own->cut_end : 0;
-    if (own != NULL && plog_end_offset(own->log) > 0) {
-        return log_dir_loss(m->dirs[own->dir].dir, name, d->index);
-    }
-    // The controller never learned where this log was. It deals with such replicas unless they are alone.
-    if (own == NULL && uuid_is_reserved(wanted) && d->after->replicas_count == 1 && has_lost_a_disk(m)) {
-        return LOG_LOST_WHOLE;
-    }
-    if (recreated || dir == m->dirs_count || !replica_manager_dir_is_online(m, dir)) {
-        return 0;
-    }
-    return unidentified || log_dir_is_blank(m->dirs[dir].dir)
-               ? LOG_LOST_WHOLE
-               : log_dir_loss(m->dirs[dir].dir, name, d->index);
-}
-
-static void report_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
-{
-    mutex_lock(&p->lock);
-    if (p->log != NULL && former_end == LOG_LOST_WHOLE) {
-        log_warn(m->env->log, "log", "log is missing and will be copied from the leader", "log=%s-%d",
-                 plog_topic(p->log), p->index);
-    } else if (p->log != NULL && p->state.log_end >= former_end) {
-        log_warn(m->env->log, "log", "log was about to be copied again, and counts as out of sync",
-                 "log=%s-%d", plog_topic(p->log), p->index);
-    } else if (p->log != NULL) {
-        log_warn(m->env->log, "log", "log is shorter than it was and will be copied from the leader",
-                 "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
-                 (long long)p->state.log_end, (long long)former_end);
-    }
-    partition_report_loss_locked(p, former_end);
-    mutex_unlock(&p->lock);
-}
-
-static void report_only_loss(struct replica_manager *m, struct partition *p, log_offset former_end)
-{
-    mutex_lock(&p->lock);
-    if (p->log != NULL) {
-        log_error(m->env->log, "log",
-                  "the only replica has lost records, and will give out their offsets again",
-                  "log=%s-%d end_offset=%lld former_end=%lld", plog_topic(p->log), p->index,
-                  (long long)p->state.log_end, former_end == LOG_LOST_WHOLE ? -1 : (long long)former_end);
-        partition_report_only_loss_locked(p, former_end);
-    }
-    mutex_unlock(&p->lock);
-}
-
-// Every replica has claimed its loss. What is left concerns logs that are no longer this broker's.
-static void settle_losses(struct replica_manager *m)
-{
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (replica_manager_dir_is_online(m, i)) {
-            log_dir_settle_losses(m->dirs[i].dir);
-            (void)log_dir_save_losses(m->dirs[i].dir, NULL); // else the next checkpoint does
-        }
-    }
-}
-
-// A held replica has no log, like one in a failed directory, and must not start empty in another.
-static bool is_held(const struct replica_manager *m, const char *topic, partition_id index)
-{
-    char key[300];
-    (void)snprintf(key, sizeof key, "%s-%d", topic, index);
-    for (unsigned i = 0; i < m->dirs_count; i++) {
-        if (m->dirs[i].dir != NULL && log_tiered_is_held(m->dirs[i].dir, key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void set_mirror(const struct image *image, struct partition *p)
-{
-    struct mirrored_topic origin;
-    if (mirrored_topic_of(image, p->topic_id, &origin)) {
-        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
-        partition_set_mirror(p, &role);
-    } else if (p->mirror != NULL) { // a switch was undone; only this thread sets the field
-        origin = (struct mirrored_topic){.promoted = true, .round = INT32_MAX};
-        struct mirrored_partition role = mirrored_partition_of(image, p->topic_id, &origin, p->index);
-        partition_set_mirror(p, &role);
-    }
-}
-
-// Whether the log of a replica that is apart passes for an earlier state of the leader's.
-static bool passes_for_earlier(const struct restore *apart, bool is_restored)
-{
-    if (apart->state == RESTORE_REPLACED)
-        return restored_log_is_current(&apart->log);
-    return apart->log.end <= apart->log.former_end && !is_restored;
-}
-
-static void set_apart(const struct image *image, struct partition *p)
-{
-    struct restore r;
-    bool apart = restore_find_apart(image, p->topic_id, p->index, p->env->settings->id, &r);
-    struct restore held;
-    bool is_restored = restore_find_held(image, p->topic_id, p->index, &held);
-    if (is_restored) {
-        partition_note_restore(p, &held.log);
-    }
-    partition_set_apart(p, apart ? r.id : 0, apart && passes_for_earlier(&r, is_restored));
-}
-
-// NULL: the walk was abandoned.
-static struct partition *create(struct applying *a, const struct delta_partition *d,
-                                struct topic_rules *rules)
-{
-    struct replica_manager *m = a->m;
-    struct uuid id = topic_id(d->topic);
-    struct uuid wanted = partition_directory_of(d->after, m->env->settings->id);
-    char *name = slice_dup_str(topic_name(d->topic));
-    bool held = is_held(m, name, d->index);
-    bool alone = d->after->replicas_count == 1;
-    log_offset cut_end = 0;
-    log_offset former_end = held ? 0 : loss_at_start(m, d, name, wanted, &cut_end);
-    struct partition_log *log = claim_stored(m, d, name, wanted, rules);
-    bool by_room = d->after->adding_count > 0 && !slice_is_null(autopilot_running_goal(a->image));
-    unsigned dir = log == NULL ? choose_dir(m, d, wanted, by_room) : find_dir(m, log_dir_id(plog_dir(log)));
-    if (log == NULL && !held) {
-        step_begin(a, dir < m->dirs_count ? m->dirs[dir].dir : NULL);
-        log = new_log(m, dir, d, name, rules);
-        if (!step_end(a) && log != NULL) {
-            plog_drop(log);
-            log = NULL;
-        }
-        if (log != NULL && !uuid_is_reserved(wanted) && find_dir(m, wanted) == m->dirs_count) {
-            char text[UUID_TEXT_BYTES];
-            uuid_format(wanted, text);
-            log_error(m->env->log, "log",
-                      "the replica's log directory is missing; it starts empty, and its records are lost "
-                      "unless another replica has them",
-                      "log=%s-%d directory.id=%s", name, d->index, text);
-            former_end =
-                alone ? LOG_LOST_WHOLE : 0; // of others, the directory assignment tells the controller
-        }
-    }
-    mem_free(name);
-    if (a->abandoned) {
-        return NULL;
-    }
-    // The controller moves leadership away from a replica that it knows to be in an offline directory.
-    bool placed = log != NULL || (!held && dir < m->dirs_count && !uuid_is_zero(m->dirs[dir].id) &&
-                                  !replica_manager_dir_is_online(m, dir));
-    if (placed && !uuid_equal(m->dirs[dir].id, wanted) && m->env->ops != NULL &&
-        m->env->ops->assign_replica_dir != NULL) {
-        m->env->ops->assign_replica_dir(m->env->broker, &id, d->index, &m->dirs[dir].id);
-    }
-    if (log != NULL && rules->log->flush_messages == 1) // so that the first write need not wait for it
-        committer_ask(replica_dir_of(m->env, plog_dir(log))->committer, COMMITTER_CREATE);
-    struct partition *p = partition_new(m->env, id, d->index, m->env->settings->id, log, rules);
-    struct remote_head head;
-    mutex_lock(&p->lock);
-    partition_tier_open(p, tier_head_of(a->image, id, d->index, &head) == 0 ? &head : NULL);
-    p->loss.former_end = cut_end; // for an election that compares logs
-    partition_note_epochs_locked(p, !m->seen_image && accepts_older_metadata(m), alone);
-    partition_note_adoption_locked(p);
-    mutex_unlock(&p->lock);
-    set_mirror(a->image, p);
-    set_apart(a->image, p);
-    mutex_lock(&m->lock);
-    struct partition *old = replica_table_put(&m->topics, partition_ref(p));
-    MUST(old == NULL);
-    mutex_unlock(&m->lock);
-    if (alone && (former_end > 0 || cut_end > 0)) {
-        report_only_loss(m, p, former_end > cut_end ? former_end : cut_end);
-    } else if (former_end > 0) {
-        report_loss(m, p, former_end);
-    }
-    return p;
-}
 
 void replica_manager_observe(struct replica_manager *m, struct replica_observer *o)
 {
@@ -559,7 +128,7 @@ static void delete_log(struct replica_manager *m, struct partition *p, const str
         (void)snprintf(topic, sizeof topic, SLICE_FMT, SLICE_ARG(topic_name(d->topic)));
         struct log_dir *dir = plog_dir(log);
         int64_t bytes = (int64_t)plog_size(log);
-        unsigned at = find_dir(m, log_dir_id(dir));
+        unsigned at = replica_find_dir(m, log_dir_id(dir));
         (void)atomic_fetch_sub(&m->dirs[at].partitions, 1);
         struct errmsg why = {""};
         if ((keep ? plog_set_stray(log, hex, &why) : plog_delete_unsynced(log, hex, &why)) != 0) {
@@ -629,7 +198,7 @@ static void abandon_failed(struct applying *a, const struct delta_partition *d)
         uuid_equal(wanted, partition_directory_of(d->before, self))) {
         return;
     }
-    unsigned dir = find_dir(m, wanted);
+    unsigned dir = replica_find_dir(m, wanted);
     struct partition *p = replica_manager_find(m, &id, d->index);
     struct log_dir *old = p != NULL ? p->dir : NULL;
     if (p != NULL && (old == NULL || log_dir_is_offline(old)) && dir < m->dirs_count &&
@@ -733,7 +302,7 @@ static void follow(struct applying *a, const struct delta_partition *d)
         report_if_unassigned(m->env, p, d);
     }
     bool is_new = p == NULL;
-    p = is_new ? create(a, d, rules_for(a, d->topic)) : p;
+    p = is_new ? replica_create(a, d, rules_for(a, d->topic)) : p;
     if (p == NULL) {
         return;
     }
@@ -842,7 +411,7 @@ static void apply_mirrors(struct applying *a)
             struct partition *p = replica_manager_find(a->m, &id, index);
             if (p != NULL) {
                 step_begin(a, p->dir);
-                set_mirror(a->image, p);
+                replica_set_mirror(a->image, p);
                 (void)step_end(a);
                 partition_unref(p);
             }
@@ -885,7 +454,7 @@ static void apply_restores(struct applying *a)
             struct partition *p = replica_manager_find(a->m, &id, index);
             if (p != NULL) {
                 step_begin(a, p->dir);
-                set_apart(a->image, p);
+                replica_set_apart(a->image, p);
                 (void)step_end(a);
                 partition_unref(p);
             }
@@ -893,19 +462,15 @@ static void apply_restores(struct applying *a)
     }
 }
 
-void replica_retire_strays(struct replica_manager *m)
+// Every replica has claimed its loss. What is left concerns logs that are no longer this broker's.
+static void settle_losses(struct replica_manager *m)
 {
-    size_t at = 0;
-    const struct hmap_slot *slot;
-    while ((slot = hmap_next(&m->stored, &at)) != NULL) {
-        for (struct stored_log *s = slot->value, *next; s != NULL; s = next) {
-            next = s->twin;
-            log_warn(m->env->log, "log", "log is not in the cluster's metadata and was set aside as stray",
-                     "log=%s dir=%s", s->name, log_dir_path(m->dirs[s->dir].dir));
-            keep_aside(m, s);
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        if (replica_manager_dir_is_online(m, i)) {
+            log_dir_settle_losses(m->dirs[i].dir);
+            (void)log_dir_save_losses(m->dirs[i].dir, NULL); // else the next checkpoint does
         }
     }
-    hmap_clear(&m->stored);
 }
 
 static void apply_role(struct applying *a, enum delta_role role,

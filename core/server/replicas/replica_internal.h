@@ -121,8 +121,9 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg);
 // replica_settings.c
 void replica_read_settings(struct replica_manager *m, const struct image *image);
 // replica_apply.c
-void replica_random_hex(struct replica_manager *m, char out[33]); // for the name of a retired directory
 void replica_notify(struct replica_manager *m, const struct role_change *change);
+// replica_create.c
+void replica_random_hex(struct replica_manager *m, char out[33]); // for the name of a retired directory
 void replica_retire_strays(struct replica_manager *m);
 
 #endif
