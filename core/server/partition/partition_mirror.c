@@ -296,7 +296,7 @@ static int find_half_emptied(struct partition *p, struct errmsg *why)
 }
 
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
-// anew, unless a promotion has ended the copying. During a drill there was none.
+// anew. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                       struct errmsg *why)
 {
@@ -312,8 +312,7 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
                        "records from offset %lld on, which the source lacks, were uploaded; save them, and "
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
-    bool may_lack = p->rules->log->cleanup_compact && !role.discards && role.mode == MIRROR_MODE_COPY;
-    bool whole = may_lack || role.cut_offset < p->state.log_start;
+    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
     struct plog_keep keep = {
         .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
     name_cut(&role, &keep);
@@ -445,7 +444,8 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
     return err;
 }
 
-// A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on.
+// A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on. So
+// does a compacted log with a tail, which nothing would copy again.
 static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                                   struct errmsg *why)
 {
@@ -453,6 +453,8 @@ static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_
     const struct mirrored_partition *role = &p->mirror->role;
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
         start_of_epoch(p, role->fork_epoch) < p->state.log_end)
+        return 0;
+    if (p->rules->log->cleanup_compact && !role->discards && !role->recopies)
         return 0;
     int err = cut_locked(p, epoch, now, wl, why);
     return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;

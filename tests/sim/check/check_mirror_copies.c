@@ -139,7 +139,9 @@ static void compare(const struct mirror_pair *p)
     open_log(&copy, p->sim, p->copy);
     open_log(&source, p->sim->peer, p->source);
     log_offset end = p->state.mode == MIRROR_MODE_COPY ? copy.replica->state.log_end : p->state.fork_offset;
-    compare_batches(p, &copy, &source, mirror_pair_is_uncut(p) ? p->state.cut_offset : end);
+    bool may_keep_tail = copy.compacted && p->state.mode == MIRROR_MODE_PROMOTED && p->state.cut_epoch >= 0 &&
+                         !p->state.cut_done && p->state.cut_offset < end;
+    compare_batches(p, &copy, &source, mirror_pair_is_uncut(p) || may_keep_tail ? p->state.cut_offset : end);
     if (follows && copy.compacted)
         compare_keys(p, &copy, &source);
     if (follows && !p->sim->plan->keeps && copy.replica->state.log_start < source.replica->state.log_start)

@@ -23,6 +23,7 @@ groups = [
   'broker_log_moves',
   'broker_loops',
   'broker_memory',
+  'broker_mirror',
   'broker_partitions',
   'broker_power',
   'broker_remote_reads',

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a promotion does to a log whose cut it has overtaken.
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "core/controller/private_state.h"
+#include "core/protocol/gen/errors.h"
+#include "core/server/partition/partition_mirror.h"
+#include "core/server/replicas/replica_manager.h"
+#include "tests/unit/core/server/broker_fixture.h"
+#include "tests/unit/test_group.h"
+
+#define RECORDS 5
+#define CUT 2
+
+static struct fixture f;
+
+static void compact_t(struct record_list *l)
+{
+    config_record_add(l, CONFIG_RESOURCE_TOPIC, SLICE_LIT("t"), SLICE_LIT("cleanup.policy"),
+                      SLICE_LIT("compact"));
+}
+
+static log_offset fork_after_promotion(bool compacted)
+{
+    log_offset base;
+    log_offset fork = -1;
+    fixture_start(&f, 1);
+    struct client *c = fixture_connect(&f, 0);
+    for (int i = 0; i < RECORDS; i++)
+        assert_int_equal(client_produce(c, "t", 0, 1, fixture_batch(&f, 1, -1, -1), &base), KE_NONE);
+    if (compacted)
+        fixture_change(&f, compact_t);
+    fixture_change(&f, fixture_lead_t_again);
+    const struct image_topic *t = image_topic_named(f.image, SLICE_LIT("t"));
+    struct uuid id = topic_id(t);
+    leader_epoch epoch = topic_partition(t, 0)->epoch;
+    struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
+    partition_set_mirror(p, &(struct mirrored_partition){.mode = MIRROR_MODE_PROMOTED,
+                                                         .cut_epoch = epoch,
+                                                         .cut_offset = CUT,
+                                                         .fork_epoch = epoch,
+                                                         .fork_offset = -1});
+    assert_int_equal(partition_mirror_fork(p, epoch, &fork, 1, &(struct errmsg){""}), 0);
+    partition_unref(p);
+    fixture_stop(&f);
+    return fork;
+}
+
+static void a_promotion_makes_the_cut_that_is_due(void **state)
+{
+    assert_int_equal(fork_after_promotion(false), CUT);
+}
+
+static void a_promotion_leaves_a_compacted_log_whole(void **state)
+{
+    assert_int_equal(fork_after_promotion(true), RECORDS);
+}
+
+TEST_GROUP("broker_mirror")
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_promotion_makes_the_cut_that_is_due),
+        cmocka_unit_test(a_promotion_leaves_a_compacted_log_whole),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
