@@ -101,6 +101,9 @@ void controller__elect_adopted(const struct partition_change *b, broker_id leade
         if (!restore_find_apart(c->image, own.topic_id, b->index, b->replicas[i], &other)) {
             other.log = own.log;
             store(c, other, RESTORE_REPLACED, records);
+        } else if (other.state == RESTORE_REPLACED) { // what replaced it says nothing of this log
+            other.log.other_topic |= !restored_logs_agree(&other.log, &own.log);
+            restore_store(records, &other);
         } else if (own.state == RESTORE_WAITING && restored_logs_agree(&other.log, &own.log)) {
             restore_delete(records, &other);
         }

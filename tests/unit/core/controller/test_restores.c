@@ -230,16 +230,42 @@ static void an_older_copy_on_the_last_leaders_new_disk_hides_no_loss(void **stat
     assert_string_equal(listed(), "waiting 3;log_lost 3;");
 }
 
-static void replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy(void **state)
+static void elect_a_copy_on_broker_3(int64_t fingerprint)
 {
-    all_die();
-    restart(3, 3);
-    put_copy(3, 5, 100);
+    put_copy(3, fingerprint, 100);
     answer(3, (struct log){.end = 100});
     struct kp_elect_leaders_request in = {.election_type = 1, .topic_partitions_count = -1};
     struct kp_elect_leaders_response out;
     controller_elect_leaders(cluster_op(k), &in, &out, &k->records);
     cluster_commit(k);
+    assert_non_null(strstr(listed(), "held 3"));
+}
+
+static bool may_repair(broker_id id)
+{
+    struct restore r;
+    assert_true(restore_find_apart(k->img, topic(), 0, id, &r));
+    assert_int_equal(r.state, RESTORE_REPLACED);
+    return restored_log_is_current(&r.log);
+}
+
+static void a_replaced_log_stays_apart_when_a_restore_is_repeated(void **state)
+{
+    all_die();
+    restart(3, 3);
+    for (int i = 0; i < 2; i++) {
+        elect_a_copy_on_broker_3(5);
+        assert_true(may_repair(1));
+    }
+    elect_a_copy_on_broker_3(6);
+    assert_false(may_repair(1));
+}
+
+static void replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy(void **state)
+{
+    all_die();
+    restart(3, 3);
+    elect_a_copy_on_broker_3(5);
     assert_non_null(strstr(listed(), "held 3;replaced 1;replaced 2;"));
     restart(1, 2);
     put_copy(1, 5, 100);
@@ -279,6 +305,7 @@ TEST_GROUP("restores")
         BOTH(the_last_leaders_files_on_a_new_disk_go_before_shorter_logs),
         BOTH(an_older_copy_on_the_last_leaders_new_disk_hides_no_loss),
         BOTH(replicas_that_miss_the_election_of_a_copy_keep_only_the_same_copy),
+        BOTH(a_replaced_log_stays_apart_when_a_restore_is_repeated),
         ONCE(the_producer_ids_of_a_copy_are_not_given_out_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
