@@ -63,6 +63,7 @@ static void require_epoch(struct partition *p, leader_epoch highest, bool above)
     } else if (highest + above > p->adoption.least_epoch) {
         p->adoption.least_epoch = highest + above;
         p->adoption.epochs_due = true;
+        p->adoption.only_as_leader = false;
     }
 }
 
@@ -104,6 +105,22 @@ void partition_note_adoption_locked(struct partition *p)
     report(p);
 }
 
+// No follower could copy a batch of a later epoch than its leader's, whatever has put it there. Once this
+// replica follows, that batch is truncated or repaired.
+static void review_last_epoch(struct partition *p)
+{
+    struct partition_adoption *a = &p->adoption;
+    bool leads = p->state.role == REPLICA_LEADER;
+    if (a->only_as_leader && !leads) {
+        a->least_epoch = 0;
+        a->epochs_due = a->only_as_leader = false;
+    }
+    if (leads && can_report(p) && !partition_epoch_is_low(p) && plog_last_epoch(p->log) > p->state.epoch) {
+        require_epoch(p, plog_last_epoch(p->log), false);
+        a->only_as_leader = true;
+    }
+}
+
 void partition_review_adoption_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
@@ -112,9 +129,7 @@ void partition_review_adoption_locked(struct partition *p)
         a->copy = COPY_NONE;
     if (a->apart_id == APART_UNLISTED && p->state.role == REPLICA_LEADER && !p->resigned)
         a->apart_id = 0;
-    // No follower could copy a batch of a later epoch than its leader's, whatever has put it there.
-    if (p->state.role == REPLICA_LEADER && can_report(p) && plog_last_epoch(p->log) > p->state.epoch)
-        require_epoch(p, plog_last_epoch(p->log), false);
+    review_last_epoch(p);
     report(p);
 }
 

@@ -41,6 +41,7 @@ struct partition_adoption {
     leader_epoch abort_below;              // transactions that began in the copy, in a lower epoch, are void
     enum copy_state copy;
     bool may_repair;              // although it is apart
+    bool only_as_leader;          // `least_epoch` holds only while it leads
     bool noted;                   // the log's adoption was seen
     bool epochs_due, emptied_due; // to be reported
     bool queued;                  // a report is under way
