@@ -111,6 +111,7 @@ struct replica_dir {
     struct uuid id;                    // directory.id
     atomic_int partitions;             // logs in it: new ones go where there are fewest
     atomic_bool cordoned;              // listed in cordoned.log.dirs
+    atomic_bool copy_lacks_room;       // a mirror's copy waits, so `replaced` cutoff files must go
     _Atomic int64_t room;              // bytes that moves may add, as the controller last said; 0 at first
     _Atomic int64_t releasing;         // bytes of removed replicas that wait for their deletion
     struct flusher *flusher;           // NULL without `dir`

@@ -274,8 +274,8 @@ bool partition_mirror_holds_readers_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     const struct partition_mirror *m = p->mirror;
-    bool is_trying = m->progress.phase == MIRROR_PHASE_CHECKING || m->progress.phase == MIRROR_PHASE_RETRYING;
-    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 || !is_trying)
+    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
+        m->progress.phase == MIRROR_PHASE_STOPPED)
         return false;
     return plog_is_loaded(p->log) ? is_cut_due(p) : !m->role.cut_done;
 }
@@ -480,7 +480,8 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *f
     if (err == 0 && !p->mirror->role.drill && p->mirror->role.fork_offset != *fork &&
         p->state.high_watermark < *fork)
         err = err_set(why, ERR_AGAIN,
-                      "its last copied records are not committed yet; too few replicas are in sync");
+                      "it takes writes, but its last copied records are not committed; start its other "
+                      "replicas, or lower min.insync.replicas");
     return end_after_cut(p, was_cut, err, &wl);
 }
 

@@ -86,7 +86,7 @@ int16_t partition_mirror_check_trim_locked(struct partition *p);
 // Whether the end of the log is to be cut off, so that nothing may be compacted, uploaded or deleted for it.
 bool partition_mirror_will_cut_locked(struct partition *p);
 // Whether the cut is about to be made. A consumer that checked its position in the new epoch before that
-// would never learn of it. A partition that is stopped or paused stays readable, so that its records can be
+// would never learn of it. A partition that has stopped stays readable, so that its records can be
 // saved.
 bool partition_mirror_holds_readers_locked(struct partition *p);
 // Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.

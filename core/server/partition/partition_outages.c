@@ -36,7 +36,7 @@ static const char *refusal_of(struct partition *p)
     if (partition_epoch_is_low(p))
         return "its log has higher leader epochs, and only a controller of Kraft 0.4 or later raises them";
     if (p->mirror && partition_mirror_holds_readers_locked(p))
-        return "its log is not cut yet; 'kraft-admin mirror status' says why";
+        return "its mirror has yet to cut its log, and is paused or retrying";
     if (p->realigning)
         return "it waits for the object store";
     if (p->load_error != KE_NONE && !plog_is_loaded(p->log))

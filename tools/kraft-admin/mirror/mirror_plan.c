@@ -195,8 +195,9 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     log_offset cut =
         mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, name), index), fork_of(o->copy, index));
     if (cut < 0)
-        say(p, "obstacles", SLICE_FMT "-%d has not stored its fork yet; it needs a leader", SLICE_ARG(name),
-            index);
+        say(p, "obstacles",
+            SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
+            SLICE_ARG(name), index);
     if (cut < 0 || cut >= end)
         return end;
     int64_t records = end - (cut > start ? cut : start);
