@@ -213,6 +213,7 @@ void copy__proceed(struct copy *c)
     } else if (awaits_count(c)) {
         hold(c, "the controller has yet to count the records that the source has deleted");
     } else if (room->bytes <= 0) {
+        c->service->broker->env.dirs[room - c->service->rooms].copy_lacks_room = true;
         hold(c, "the disk is nearly full; add space, or tier the topic with a lower local.retention.bytes");
     } else if (c->unconfirmed_bytes >= UNCONFIRMED_BYTES_MAX ||
                write_behind_congestion(c->partition, true) > 0) {

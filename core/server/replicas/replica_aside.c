@@ -70,8 +70,10 @@ int64_t replica_aside_dropped_bytes(const struct replica_manager *m)
 
 static bool can_make_room(const struct replica_manager *m, unsigned dir)
 {
-    if (!replica_manager_dir_is_online(m, dir) || !log_dir_is_full(m->dirs[dir].dir))
+    if (!replica_manager_dir_is_online(m, dir))
         return false;
+    if (!log_dir_is_full(m->dirs[dir].dir))
+        return m->dirs[dir].copy_lacks_room && replica_aside_bytes(m, dir, ASIDE_REPLACED) > 0;
     for (enum aside_reason reason = 0; aside_reason_is_evictable(reason); reason++)
         if (replica_aside_bytes(m, dir, reason) > 0)
             return true;
@@ -152,12 +154,14 @@ static uint64_t free_bytes(struct replica_aside *a, struct log_dir *dir, struct 
 }
 
 // Strays and tails do not count: one of them would leave no room for anything else.
-static void evict(struct replica_manager *m, unsigned index, struct aside_list *list)
+static void evict(struct replica_manager *m, unsigned index, struct aside_list *list, bool copy_waits)
 {
     struct log_dir *dir = m->dirs[index].dir;
+    uint64_t for_copy = copy_waits ? log_aside_evict(dir, list, UINT64_MAX, ASIDE_REPLACED) : 0;
+    m->env->aside_dropped += (int64_t)for_copy;
     uint64_t held = 0, limit = replica_aside_limit(m, index), shortage = shortage_of(dir);
     for (size_t i = 0; i < list->count; i++)
-        held += list->items[i].reason >= ASIDE_TAIL ? 0 : list->items[i].bytes;
+        held += list->items[i].reason >= ASIDE_TAIL || list->items[i].removed ? 0 : list->items[i].bytes;
     uint64_t excess = held > limit ? held - limit : 0;
     m->env->aside_dropped += (int64_t)free_bytes(m->aside, dir, list, excess, shortage);
     for (const struct aside_item *item = list->items; item < list->items + list->count; item++)
@@ -165,7 +169,7 @@ static void evict(struct replica_manager *m, unsigned index, struct aside_list *
             log_write(m->env->log, item->reason == ASIDE_COMMITTED ? LOG_LEVEL_ERROR : LOG_LEVEL_WARN, "log",
                       "deleted a cutoff file to free space", "dir=%s name=%s bytes=%llu cause=%s",
                       log_dir_path(dir), item->name, (unsigned long long)item->bytes,
-                      shortage > excess ? "the disk is full" : CUTOFF_LIMIT_KEY);
+                      shortage + for_copy > excess ? "the disk is full" : CUTOFF_LIMIT_KEY);
 }
 
 static void review_dir(struct replica_manager *m, unsigned index)
@@ -173,8 +177,9 @@ static void review_dir(struct replica_manager *m, unsigned index)
     struct aside_list list;
     if (log_aside_list(m->dirs[index].dir, &list, NULL) == 0) {
         int64_t bytes[ASIDE_REASONS] = {0};
+        bool copy_waits = atomic_exchange(&m->dirs[index].copy_lacks_room, false);
         if (list.count > 0)
-            evict(m, index, &list);
+            evict(m, index, &list, copy_waits);
         for (size_t i = 0; i < list.count; i++)
             bytes[list.items[i].reason] += list.items[i].removed ? 0 : (int64_t)list.items[i].bytes;
         for (int reason = 0; reason < ASIDE_REASONS; reason++)
@@ -187,8 +192,10 @@ void replica_aside_review(struct replica_manager *m)
 {
     remote_cache_review(m->env->remote); // copies go before records that may have no other
     bool changed = atomic_exchange(&m->env->aside_changed, false);
-    for (unsigned i = 0; i < m->dirs_count; i++)
-        if (changed ? replica_manager_dir_is_online(m, i)
-                    : can_make_room(m, i) && shortage_of(m->dirs[i].dir) > 0)
+    for (unsigned i = 0; i < m->dirs_count; i++) {
+        bool is_short =
+            can_make_room(m, i) && (m->dirs[i].copy_lacks_room || shortage_of(m->dirs[i].dir) > 0);
+        if (is_short || (changed && replica_manager_dir_is_online(m, i)))
             review_dir(m, i);
+    }
 }

@@ -54,10 +54,31 @@ static void appends_win_over_what_followers_kept_but_not_over_what_recovery_kept
     fixture_stop(&f);
 }
 
+static void a_copy_that_waits_for_room_takes_only_replaced_files(void **state)
+{
+    char kept[LAYOUT_PATH_BYTES], replaced[LAYOUT_PATH_BYTES];
+    fixture_start(&f, 1);
+    struct vfs_faulty *disk = world_host_disk(f.host);
+    (void)fixture_connect(&f, 0);
+    assert_int_equal(produce(), KE_NONE);
+    plant(kept, "t-0/00000000000000000001.committed-1.cutoff");
+    plant(replaced, "t-0/00000000000000000001.replaced-1.cutoff");
+    replica_aside_changed(f.broker.replicas);
+    world_run(f.world, 2 * REPLICA_ASIDE_REVIEW_MS);
+    assert_true(vfs_faulty_exists(disk, replaced));
+
+    f.broker.env.dirs[0].copy_lacks_room = true;
+    world_run(f.world, 2 * REPLICA_ASIDE_REVIEW_MS);
+    assert_false(vfs_faulty_exists(disk, replaced));
+    assert_true(vfs_faulty_exists(disk, kept));
+    fixture_stop(&f);
+}
+
 TEST_GROUP("broker_aside")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(appends_win_over_what_followers_kept_but_not_over_what_recovery_kept),
+        cmocka_unit_test(a_copy_that_waits_for_room_takes_only_replaced_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
