@@ -114,6 +114,18 @@ static bool is_worth_checking(struct segment_reader *r, uint64_t limit, unsigned
            (batch_scan_peek(&r->scan, following) && batch_base_offset(following) == batch_next_offset(b));
 }
 
+// No checksum covers the base offset of a run's only batch. The next header must not lie in front of it.
+static bool is_out_of_order(struct segment_reader *r, const struct batch_run *run)
+{
+    uint8_t b[BATCH_HEADER_BYTES];
+    r->scan.pos = run->pos;
+    if (!batch_scan_peek(&r->scan, b) || batch_size(b) != run->end - run->pos)
+        return false;
+    r->scan.pos = run->end;
+    return batch_scan_peek(&r->scan, b) && batch_base_offset(b) > r->next &&
+           batch_base_offset(b) < run->first;
+}
+
 struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, log_offset from,
                                         uint64_t limit)
 {
@@ -132,7 +144,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
         struct batch_run run = follow_run(r, header, limit, RUN_BYTES_MAX, may_have_gaps(r));
         misses += run.end == run.pos;
         pos = run.end + (run.end == run.pos);
-        if (run.end == run.pos || run.first == r->next)
+        if (run.end == run.pos || run.first == r->next || is_out_of_order(r, &run))
             continue;
         bool is_first = best.end == 0;
         run.after_one_bit = is_first && is_one_bit(r, bad, from, &run);

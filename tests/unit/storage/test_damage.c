@@ -206,6 +206,18 @@ static void a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss(void **s
     }
 }
 
+static void a_flipped_offset_behind_a_damaged_batch_is_not_believed(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, false);
+    go_down(&r, KILLED);
+    flip(&r, BATCHES - 4, 17, 1);   // its checksum
+    flip(&r, BATCHES - 3, 6, 0x80); // its base offset
+    come_up(&r, KILLED);
+    assert_true(plog_end_offset(r.locks.log) <= END);
+    replica_fini(&r);
+}
+
 static void missing_and_shortened_segments_are_damage_even_in_a_compacted_log(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -638,6 +650,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(recovery_keeps_flushed_records_behind_damage_that_follows_a_gap),
         cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
         cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),
+        cmocka_unit_test(a_flipped_offset_behind_a_damaged_batch_is_not_believed),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
         cmocka_unit_test(a_first_segment_that_was_rolled_since_the_last_flush_is_missed),
         cmocka_unit_test(the_first_segment_of_a_log_that_was_never_flushed_is_missed),
