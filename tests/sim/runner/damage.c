@@ -317,7 +317,10 @@ static bool passes_for_own(struct run *r, const struct run_damage *d, struct sli
     log_offset gap = intact > 0 ? batch_base_offset(block) - batch_base_offset(own) : -1;
     if (gap < 0 || (gap > 0 && !sim_topic_is_compacted(&r->sim, d->partition->topic)))
         return false;
-    return intact >= replaced || (d->unsynced && (rest <= BLOCK_BYTES || block[BLOCK_BYTES - 1] == 0));
+    char list[PATH_BYTES]; // without it, a load does not know that the file was synced
+    (void)snprintf(list, sizeof list, "%.*s/checksums", (int)(strrchr(d->path, '/') - d->path), d->path);
+    bool seems_unsynced = d->unsynced || was_damaged(r, d, list);
+    return intact >= replaced || (seems_unsynced && (rest <= BLOCK_BYTES || block[BLOCK_BYTES - 1] == 0));
 }
 
 static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
