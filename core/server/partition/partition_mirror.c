@@ -226,15 +226,15 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
 
 // ---- the cut
 
-// Whether the log has records of older epochs beyond the cut, or starts beyond a cut that was never made. A
-// record of a later epoch shows that it was, also if the controller has not heard of it.
+// Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
+// of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
 static bool is_cut_due(struct partition *p)
 {
     const struct mirrored_partition *role = &p->mirror->role;
-    log_offset old_end = role->cut_epoch >= 0 ? start_of_epoch(p, role->cut_epoch) : -1;
-    if (old_end < 0 || old_end <= role->cut_offset)
+    log_offset end = p->state.log_end;
+    if (role->cut_epoch < 0 || end <= role->cut_offset || start_of_epoch(p, role->cut_epoch) < end)
         return false;
-    return old_end > p->state.log_start || (!role->cut_done && old_end == p->state.log_end);
+    return end > p->state.log_start || !role->cut_done;
 }
 
 // The writes of a drill are the first to go when space is short.
