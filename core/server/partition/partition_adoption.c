@@ -183,7 +183,7 @@ bool partition_is_unsettled_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
     return p->adoption.copy != COPY_NONE || p->adoption.apart_id != 0 || partition_is_outdated_locked(p) ||
-           (p->mirror != NULL && partition_mirror_will_cut_locked(p));
+           (p->mirror != NULL && partition_mirror_is_unsettled_locked(p));
 }
 
 bool partition_must_empty_locked(const struct partition *p)

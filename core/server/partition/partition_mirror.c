@@ -263,11 +263,18 @@ bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
     return cuts;
 }
 
-bool partition_mirror_will_cut_locked(struct partition *p)
+// Until then only the start of the fork's epoch tells where it is, and that rises with the log start.
+static bool fork_is_unstored(const struct partition *p)
+{
+    return p->mirror->role.mode == MIRROR_MODE_PROMOTED && p->mirror->role.fork_offset < 0;
+}
+
+bool partition_mirror_is_unsettled_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return p->mirror->role.drill || (p->mirror->role.mode == MIRROR_MODE_COPY && p->log != NULL &&
-                                     plog_is_loaded(p->log) && is_cut_due(p));
+    return p->mirror->role.drill || fork_is_unstored(p) ||
+           (p->mirror->role.mode == MIRROR_MODE_COPY && p->log != NULL && plog_is_loaded(p->log) &&
+            is_cut_due(p));
 }
 
 bool partition_mirror_holds_readers_locked(struct partition *p)
@@ -507,7 +514,8 @@ int16_t partition_mirror_check_trim_locked(struct partition *p)
     MUST_HOLD(&p->lock);
     if (p->mirror->role.drill)
         return KE_POLICY_VIOLATION;
-    return partition_mirror_refusal(partition_mirror_admit_locked(p, false));
+    return partition_mirror_refusal(fork_is_unstored(p) ? MIRROR_LATER
+                                                        : partition_mirror_admit_locked(p, false));
 }
 
 // ---- status

@@ -83,8 +83,9 @@ static inline int16_t partition_mirror_refusal(enum mirror_verdict verdict)
 // What becomes of a client's batch or a coordinator's marker. The replica leads.
 enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_marker);
 int16_t partition_mirror_check_trim_locked(struct partition *p);
-// Whether the end of the log is to be cut off, so that nothing may be compacted, uploaded or deleted for it.
-bool partition_mirror_will_cut_locked(struct partition *p);
+// Whether the end of the log is to be cut off, or its fork is not stored yet. Nothing may be compacted,
+// uploaded or deleted meanwhile.
+bool partition_mirror_is_unsettled_locked(struct partition *p);
 // Whether the cut is about to be made. A consumer that checked its position in the new epoch before that
 // would never learn of it. A partition that has stopped stays readable, so that its records can be
 // saved.
