@@ -303,8 +303,11 @@ static bool passes_for_own(struct run *r, const struct run_damage *d, struct sli
                            const uint8_t block[BLOCK_BYTES])
 {
     const uint8_t *own = NULL;
-    for (struct batch_iter it = batch_iter_of(file); own != file.data + pos && batch_iter_next(&it);)
+    log_offset expected = layout_parse(strrchr(d->path, '/') + 1).offset;
+    for (struct batch_iter it = batch_iter_of(file); own != file.data + pos && batch_iter_next(&it);) {
+        expected = own ? batch_next_offset(own) : expected;
         own = it.batch;
+    }
     if (own != file.data + pos)
         return false;
     size_t rest = file.len - pos, replaced = rest < BLOCK_BYTES ? rest : BLOCK_BYTES, intact = 0;
@@ -314,7 +317,7 @@ static bool passes_for_own(struct run *r, const struct run_damage *d, struct sli
     while (intact < replaced && batch_iter_next(&it) && batch_check_crc(it.batch, NULL) == 0)
         intact += it.size;
     mem_free(bytes);
-    log_offset gap = intact > 0 ? batch_base_offset(block) - batch_base_offset(own) : -1;
+    log_offset gap = intact > 0 ? batch_base_offset(block) - expected : -1;
     if (gap < 0 || (gap > 0 && !sim_topic_is_compacted(&r->sim, d->partition->topic)))
         return false;
     char list[PATH_BYTES]; // without it, a load does not know that the file was synced
