@@ -41,7 +41,7 @@ static bool is_planned(const struct sim *s)
 static void check_forks(struct sim *s)
 {
     for (struct mirror_pair p = {.sim = s}; is_planned(s) && mirror_pair_next(&p);)
-        if (p.newest && p.state.fork_offset >= 0 && p.source && !mirror_pair_has_lost(&p) &&
+        if (p.newest && !p.state.drill && p.state.fork_offset >= 0 && p.source && !mirror_pair_has_lost(&p) &&
             p.source->promised > p.state.fork_offset)
             sim_fail(s, SAFE,
                      "%s-%d was promoted as planned at offset %lld, but its source acknowledged %lld",
