@@ -258,6 +258,7 @@ class GroupMember:
     def __init__(self, bootstrap, protocol):
         self.consumer = confluent_kafka.Consumer({'bootstrap.servers': bootstrap, 'group.id': protocol, 'group.protocol': protocol,
                                                   'auto.offset.reset': 'earliest', 'auto.commit.interval.ms': 100, 'log_level': 0})
+        self.bootstrap, self.group = bootstrap, protocol
         self.records, self.assignments = [], []
         self.consumer.subscribe(['events'], on_assign=lambda _, partitions: self.assignments.extend(p.partition for p in partitions))
         self.stop = threading.Event()
@@ -269,6 +270,11 @@ class GroupMember:
 
     def wait_for(self, count):
         kraft.wait_for(f'{count} records in the group', lambda: len(self.records) >= count, 60)
+
+    def wait_for_commits(self):
+        """The commit at the close is not repeated if its coordinator has just moved."""
+        ends = [['events', index, offset + 1] for index, offset in sorted({index: offset for index, offset, _ in self.records}.items())]
+        kraft.wait_for(f'the commits {ends}', lambda: committed_offsets(self.bootstrap, self.group) == ends, 60, 0.1)
 
     def __enter__(self):
         self.thread.start()
@@ -334,6 +340,7 @@ def restart_under_load(brokers, steps, after_restart=lambda step: None):
         assert load.producer.flush(60) == 0 and not load.errors
         for member in members:
             member.wait_for(len(load.acked))
+            member.wait_for_commits()
 
     found = read(brokers.bootstrap, {(topic, index): 0 for topic in ('events', 'ledger') for index in range(3)})
     assert sorted((index, record[0], record[2]) for index in range(3) for record in found['events', index]) == sorted(load.acked)
