@@ -10,6 +10,7 @@
 #include "core/protocol/gen/errors.h"
 #include "core/server/partition/partition_mirror.h"
 #include "core/server/replicas/replica_manager.h"
+#include "tests/sim/world/world_priv.h"
 #include "tests/unit/core/server/broker_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -38,6 +39,7 @@ static log_offset fork_after_promotion(bool compacted)
     const struct image_topic *t = image_topic_named(f.image, SLICE_LIT("t"));
     struct uuid id = topic_id(t);
     leader_epoch epoch = topic_partition(t, 0)->epoch;
+    world_leave(f.world, world_host_node(f.host)); // what these calls allocate is the broker's
     struct partition *p = replica_manager_find(f.broker.replicas, &id, 0);
     partition_set_mirror(p, &(struct mirrored_partition){.mode = MIRROR_MODE_PROMOTED,
                                                          .cut_epoch = epoch,
@@ -46,6 +48,7 @@ static log_offset fork_after_promotion(bool compacted)
                                                          .fork_offset = -1});
     assert_int_equal(partition_mirror_fork(p, epoch, &fork, 1, &(struct errmsg){""}), 0);
     partition_unref(p);
+    (void)world_enter_none(f.world);
     fixture_stop(&f);
     return fork;
 }
