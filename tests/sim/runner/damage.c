@@ -461,7 +461,6 @@ void run_damage_journal(struct run *r, const struct plan_event *e, struct sim_no
 }
 
 // ---- afterwards -------------------------------------------------------------------------------------------
-// The first damaged offset that the replica still lacks; -1 if there is none.
 // After a power failure nothing may contradict a flipped epoch in the last batch. The controller then goes on
 // above it, and the other replicas copy the batch, whose records are intact.
 static bool has_become_the_epoch(const struct run_damage *d, const struct image_partition *ip)
@@ -469,6 +468,7 @@ static bool has_become_the_epoch(const struct run_damage *d, const struct image_
     return d->raises_epoch && d->partition->machine_ms != 0 && ip->epoch > batch_leader_epoch(d->header);
 }
 
+// The first damaged offset that the replica still lacks; -1 if there is none.
 static log_offset first_unhealed(struct run *r, const struct run_damage *d)
 {
     const struct image_partition *ip = d->first < 0 ? NULL : partition_of(r, d->partition);
