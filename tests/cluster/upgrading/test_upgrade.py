@@ -253,13 +253,15 @@ def test_old_topics_get_more_replicas_and_old_brokers_read_the_plan(cluster, old
 
 
 class GroupMember:
-    """The only member of a group, which reads 'events' and commits while the block runs."""
+    """The only member of a group, which reads 'events' and commits while the block runs.
+
+    It waits for each commit: librdkafka repeats an automatic one after a change of coordinator, even if a later one has overtaken it.
+    """
 
     def __init__(self, bootstrap, protocol):
         self.consumer = confluent_kafka.Consumer({'bootstrap.servers': bootstrap, 'group.id': protocol, 'group.protocol': protocol,
-                                                  'auto.offset.reset': 'earliest', 'auto.commit.interval.ms': 100, 'log_level': 0})
-        self.bootstrap, self.group = bootstrap, protocol
-        self.records, self.assignments = [], []
+                                                  'auto.offset.reset': 'earliest', 'enable.auto.commit': False, 'log_level': 0})
+        self.records, self.assignments, self.committed = [], [], 0
         self.consumer.subscribe(['events'], on_assign=lambda _, partitions: self.assignments.extend(p.partition for p in partitions))
         self.stop = threading.Event()
         self.thread = threading.Thread(target=self.consume)
@@ -267,14 +269,18 @@ class GroupMember:
     def consume(self):
         while not self.stop.is_set():
             self.records += [(m.partition(), m.offset(), m.value()) for m in self.consumer.consume(1000, 0.05) if not m.error()]
+            if self.committed < len(self.records):
+                self.commit()
+
+    def commit(self):
+        ends = {index: offset + 1 for index, offset, _ in self.records}
+        with contextlib.suppress(confluent_kafka.KafkaException):  # the next turn tries again
+            answers = self.consumer.commit(offsets=[confluent_kafka.TopicPartition('events', *end) for end in ends.items()], asynchronous=False)
+            if not any(answer.error for answer in answers):
+                self.committed = len(self.records)
 
     def wait_for(self, count):
-        kraft.wait_for(f'{count} records in the group', lambda: len(self.records) >= count, 60)
-
-    def wait_for_commits(self):
-        """The commit at the close is not repeated if its coordinator has just moved."""
-        ends = [['events', index, offset + 1] for index, offset in sorted({index: offset for index, offset, _ in self.records}.items())]
-        kraft.wait_for(f'the commits {ends}', lambda: committed_offsets(self.bootstrap, self.group) == ends, 60, 0.1)
+        kraft.wait_for(f'{count} committed records in the group', lambda: self.committed >= count, 60)
 
     def __enter__(self):
         self.thread.start()
@@ -340,7 +346,6 @@ def restart_under_load(brokers, steps, after_restart=lambda step: None):
         assert load.producer.flush(60) == 0 and not load.errors
         for member in members:
             member.wait_for(len(load.acked))
-            member.wait_for_commits()
 
     found = read(brokers.bootstrap, {(topic, index): 0 for topic in ('events', 'ledger') for index in range(3)})
     assert sorted((index, record[0], record[2]) for index in range(3) for record in found['events', index]) == sorted(load.acked)
