@@ -64,14 +64,31 @@ bool checkpoint_is_valid(struct slice text)
     return walk(text, NULL, NULL, NULL) == 0;
 }
 
-enum checkpoint_author checkpoint_author_of(struct slice text)
+static bool parse_first_entry(struct slice text, struct checkpoint_entry *e)
 {
     struct slice version, count, first;
+    return text_line(&text, &version) && text_line(&text, &count) && text_line(&text, &first) &&
+           parse_entry(first, e);
+}
+
+static partition_id partition_of_checksum(uint32_t crc)
+{
+    return (partition_id)((crc / 2) ^ 1);
+}
+
+enum checkpoint_author checkpoint_author_of(struct slice text)
+{
     struct checkpoint_entry e;
-    if (!text_line(&text, &version) || !text_line(&text, &count) || !text_line(&text, &first) ||
-        !parse_entry(first, &e))
+    if (!parse_first_entry(text, &e))
         return CHECKPOINT_BY_UNKNOWN;
     return slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC)) ? CHECKPOINT_BY_KRAFT : CHECKPOINT_BY_OTHER;
+}
+
+bool checkpoint_author_reads_journal(struct slice text)
+{
+    struct checkpoint_entry e;
+    return parse_first_entry(text, &e) && slice_equal(e.topic, SLICE_LIT(CHECKSUM_TOPIC)) &&
+           e.partition == partition_of_checksum((uint32_t)e.offset);
 }
 
 void checkpoint_begin(struct checkpoint_writer *w)
@@ -94,7 +111,7 @@ void checkpoint_end(struct checkpoint_writer *w, struct strbuf *out)
     strbuf_printf(out, "0\n%u\n", w->count + has_sum);
     uint32_t crc = crc32c(w->lines.data, w->lines.len);
     if (has_sum)
-        strbuf_printf(out, CHECKSUM_TOPIC " %u %u\n", crc / 2, crc);
+        strbuf_printf(out, CHECKSUM_TOPIC " %d %u\n", (int)partition_of_checksum(crc), crc);
     strbuf_add_slice(out, strbuf_slice(&w->lines));
     strbuf_fini(&w->lines);
 }

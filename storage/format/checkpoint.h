@@ -6,8 +6,9 @@
 // log-start-offset-checkpoint and cleaner-offset-checkpoint of a log directory. Pure.
 //
 // Kraft's first entry is "#crc32c N CRC", the checksum of the lines behind it. Kafka and older releases take
-// it for a partition that they do not have, and leave it out when they write the file. N is half of CRC, and
-// is not checked: Kafka's cleaner merges the files of all directories, and dies if two name one partition.
+// it for a partition that they do not have, and leave it out when they write the file. N comes from CRC,
+// because Kafka's cleaner merges the files of all directories, and dies if two name one partition. It is half
+// of CRC up to 0.3.0. Later releases invert its lowest bit.
 #ifndef KRAFT_STORAGE_CHECKPOINT_H
 #define KRAFT_STORAGE_CHECKPOINT_H
 
@@ -35,6 +36,7 @@ bool checkpoint_is_valid(struct slice text); // checkpoint_parse would accept it
 // Who wrote a valid text: Kraft adds a checksum, and one without entries shows nothing.
 enum checkpoint_author { CHECKPOINT_BY_UNKNOWN, CHECKPOINT_BY_KRAFT, CHECKPOINT_BY_OTHER };
 enum checkpoint_author checkpoint_author_of(struct slice text);
+bool checkpoint_author_reads_journal(struct slice text); // it is a Kraft later than 0.3.0
 
 struct checkpoint_writer {
     struct strbuf lines; // entries so far

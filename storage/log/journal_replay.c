@@ -6,6 +6,7 @@
 
 #include "core/base/mem.h"
 #include "core/record/batch.h"
+#include "storage/dir_file.h"
 #include "storage/format/partition_metadata.h"
 #include "storage/log/journal_scan.h"
 #include "storage/log/log_damage.h"
@@ -80,9 +81,14 @@ int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     struct journal_found found = {.outdated = !armed || d->was_clean || d->used_by_others};
+    // This process's checkpoints will hide that other software has run.
+    bool disarms = found.outdated && (armed || dir_file_exists(d->fs, d->path, JOURNAL_README_NAME));
+    int rc = disarms ? log_journal__disarm(d, msg) : 0;
+    if (rc)
+        return rc;
     size_t len = 0;
     log_dir__path(d, JOURNAL_NAME, path);
-    int rc = read_file(d, path, &found, &len);
+    rc = read_file(d, path, &found, &len);
     if (rc == ERR_NOTFOUND && !armed)
         return 0;
     if (rc && rc != ERR_NOTFOUND) {

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include "core/base/assert.h"
 #include "core/base/mem.h"
+#include "storage/dir_file.h"
 #include "storage/format/clean_mark.h"
 #include "storage/log/journal_replay.h"
 #include "storage/log/log_tiered.h"
@@ -368,7 +369,7 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     return 0;
 }
 
-// *armed: the tripwire of a journal is in its place, and stays.
+// *armed: a journal is to be replayed, and its tripwire stays.
 static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bool *armed, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES], *text;
@@ -376,8 +377,10 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bo
     struct errmsg why;
     log_dir__path(d, MANIFEST_NAME, path);
     int rc = small_file_read(d->fs, path, &text, &len, &why);
-    if (rc == ERR_NOTFOUND)
+    if (rc == ERR_NOTFOUND) {
+        *armed = d->last_user_reads_journal && dir_file_exists(d->fs, d->path, JOURNAL_README_NAME);
         return 0;
+    }
     *armed =
         !d->was_clean && has_journal_file(d); // whatever is in it: an older release would have removed it
     if (rc == ERR_IO) {                       // the logs tell the same, only more slowly

@@ -50,12 +50,12 @@ bool log_journal_exists(const struct log_dir *d)
     return journal_of(d) != NULL;
 }
 
-// Until the checkpoints are Kraft's, a start would think that other software has run since.
+// Until the checkpoints are this release's, a start could think that other software has run since.
 static int announce(struct log_dir *d, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     struct manifest_sums sums;
-    int rc = d->used_by_others ? log_dir__write_all(d, true, &sums, msg) : 0;
+    int rc = d->used_by_others || !d->last_user_reads_journal ? log_dir__write_all(d, true, &sums, msg) : 0;
     log_dir__path(d, JOURNAL_README_NAME, path);
     if (rc == 0)
         rc = small_file_replace(d->fs, path, slice_str(readme), true, msg);
@@ -134,19 +134,26 @@ bool log_journal_was_damaged(const struct log_dir *d)
     return atomic_load(&d->journal_was_damaged);
 }
 
-// A tripwire without its journal would be damage, so it goes first.
+static int remove_file(struct log_dir *d, const char *name, struct errmsg *msg)
+{
+    char path[LAYOUT_PATH_BYTES];
+    log_dir__path(d, name, path);
+    int rc = small_file_remove(d->fs, path, msg);
+    if (rc == 0 && (rc = d->fs->ops->sync_dir(d->fs, d->path)) != 0)
+        (void)err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
+    return rc;
+}
+
+int log_journal__disarm(struct log_dir *d, struct errmsg *msg)
+{
+    int rc = remove_file(d, MANIFEST_NAME, msg);
+    return rc ? rc : remove_file(d, JOURNAL_README_NAME, msg);
+}
+
 int log_journal__remove(struct log_dir *d, struct errmsg *msg)
 {
-    static const char *const names[] = {MANIFEST_NAME, JOURNAL_README_NAME, JOURNAL_NAME};
-    char path[LAYOUT_PATH_BYTES];
-    int rc = 0;
-    for (size_t i = 0; i < sizeof names / sizeof *names && rc == 0; i++) {
-        log_dir__path(d, names[i], path);
-        rc = small_file_remove(d->fs, path, msg);
-        if (rc == 0 && (rc = d->fs->ops->sync_dir(d->fs, d->path)) != 0)
-            (void)err_set(msg, rc, "cannot sync the directory %s: %s", d->path, err_text(rc));
-    }
-    return rc;
+    int rc = log_journal__disarm(d, msg); // first, or the missing journal would be damage
+    return rc ? rc : remove_file(d, JOURNAL_NAME, msg);
 }
 
 void log_journal__close(struct log_dir *d)

@@ -77,7 +77,8 @@ def other_software_has_run_without_the_journal(cluster, operator):
     brokers.produce('t', wire.batch())
     node.kill()
     os.truncate(next(Path(node.data, 't-0').glob('*.log')), 0)
-    Path(node.data, '.kraft-manifest').unlink()  # as older releases do when they start
+    Path(node.data, '.kraft-manifest').unlink()  # the traces of 0.3.0
+    Path(node.data, 'replication-offset-checkpoint').write_text('0\n1\n#crc32c 0 0\n')
     node.start()
     assert operator.sees(node).endswith(node.data)
     operator.follows()

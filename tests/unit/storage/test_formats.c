@@ -93,7 +93,7 @@ static void an_offset_checkpoint_is_kafkas_text(void **state)
     checkpoint_end(&w, &text);
     assert_string_equal(
         strbuf_text(&text),
-        "0\n3\n#crc32c 1734276338 3468552676\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
+        "0\n3\n#crc32c 1734276339 3468552676\nt 0 5\nidle.with_odd-chars 7 9223372036854775807\n");
     int n = 0;
     assert_int_equal(checkpoint_parse(strbuf_slice(&text), count_entry, &n, NULL), 0);
     assert_int_equal(n, 2);

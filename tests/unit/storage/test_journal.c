@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "core/base/mem.h"
+#include "storage/format/checkpoint.h"
 #include "storage/format/journal_record.h"
 #include "storage/log/journal_replay.h"
 #include "storage/log/log_damage.h"
@@ -621,14 +622,52 @@ static void a_copy_that_is_put_in_place_after_the_crash_is_not_continued(void **
     assert_set_aside(2, "/data/t-0/00000000000000000002.cutoff");
 }
 
+static void leave_traces_of_0_3(void)
+{
+    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    vfs_faulty_replace(s.disk, "/data/" CHECKPOINT_HIGH_WATERMARK, SLICE_LIT("0\n1\n#crc32c 0 0\n"));
+}
+
 static void a_journal_that_other_software_has_outdated_is_not_replayed(void **unused)
+{
+    (void)unused;
+    cut_power();
+    leave_traces_of_0_3();
+    start();
+    assert_true(replayed.outdated);
+    assert_set_aside(2, "/data/t-0/00000000000000000002.cutoff");
+}
+
+static void a_journal_stays_outdated_if_the_next_start_dies_after_a_checkpoint(void **unused)
+{
+    (void)unused;
+    cut_power();
+    leave_traces_of_0_3();
+    assert_int_equal(store_try_open_dir(&s, NULL), 0);
+    t = store_reopen(&s, "t", false, NULL);
+    assert_int_equal(log_dir_checkpoint_now(s.dir, NULL), 0);
+    cut_power();
+    start();
+    assert_true(replayed.outdated);
+}
+
+static void a_deleted_tripwire_does_not_outdate_the_journal(void **unused)
 {
     (void)unused;
     cut_power();
     vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
     start();
-    assert_true(replayed.outdated);
-    assert_set_aside(2, "/data/t-0/00000000000000000002.cutoff");
+    assert_t_has(BATCHES);
+}
+
+static void a_copy_without_the_hidden_files_is_reported(void **unused)
+{
+    (void)unused;
+    cut_power();
+    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    vfs_faulty_replace(s.disk, JOURNAL, SLICE_NULL);
+    start();
+    assert_string_equal(replayed.damage.text, "it was deleted");
 }
 
 static void the_batches_of_a_directory_that_was_taken_away_become_a_stray(void **unused)
@@ -784,7 +823,7 @@ static void an_outdated_journal_keeps_a_log_whose_directory_never_reached_the_di
     assert_int_equal(commit_to(u, 1, 10), 0);
     plog_drop(u);
     cut_power();
-    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    leave_traces_of_0_3();
     start();
     assert_false(vfs_faulty_exists(s.disk, "/data/u-0"));
     assert_int_equal(replayed.aside_logs, 1);
@@ -887,6 +926,9 @@ TEST_GROUP("journal")
         TEST(retention_keeps_the_segment_that_a_replay_would_continue),
         TEST(a_copy_that_is_put_in_place_after_the_crash_is_not_continued),
         TEST(a_journal_that_other_software_has_outdated_is_not_replayed),
+        TEST(a_journal_stays_outdated_if_the_next_start_dies_after_a_checkpoint),
+        TEST(a_deleted_tripwire_does_not_outdate_the_journal),
+        TEST(a_copy_without_the_hidden_files_is_reported),
         TEST(the_batches_of_a_directory_that_was_taken_away_become_a_stray),
         TEST(damage_is_reported_and_the_batches_behind_it_are_kept),
         TEST(an_unreadable_last_block_is_damage),

@@ -38,7 +38,7 @@ static void expect_entry(struct store *s, const char *path, const char *line)
 {
     char want[100];
     uint32_t crc = crc32c(line, strlen(line));
-    (void)snprintf(want, sizeof want, "0\n2\n#crc32c %u %u\n%s", crc / 2, crc, line);
+    (void)snprintf(want, sizeof want, "0\n2\n#crc32c %u %u\n%s", (crc / 2) ^ 1, crc, line);
     expect_text(s, path, want);
 }
 
