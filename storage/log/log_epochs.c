@@ -201,6 +201,8 @@ int plog__check_epochs(struct partition_log *log, log_offset upto, struct errmsg
     }
     int rc = wrong ? plog__rebuild_epochs(log, INT64_MAX, msg) : 0;
     log->changed |= wrong;
+    if (l->epochs.dirty) // also if recovery has corrected it: the next load must not believe the file
+        l->checksums.epochs = 0;
     return rc;
 }
 
