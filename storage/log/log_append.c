@@ -301,6 +301,7 @@ static int append_runs(struct partition_log *log, const struct slice *batches, u
             s = plog__active(log);
         }
         unsigned n = may_roll ? run_length(log, s, batches, at, count, now) : count;
+        log_witness__before_write(log);
         int rc = write_run(log, s, batches + at, n, now, msg);
         if (rc)
             return rc;

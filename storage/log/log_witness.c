@@ -97,8 +97,10 @@ static bool reaches(const struct partition_log *log, const struct witness_slot *
     log_offset end = plog__load(&log->end);
     if (end < noted->end || atomic_load(&log->damaged))
         return false;
-    if (noted->epoch < 0 || !log->loaded || noted->end <= plog__load(&log->start))
-        return end == noted->end || noted->end <= plog__load(&log->start);
+    if (noted->end <= plog__load(&log->start) || noted->end <= plog_epoch_limit(log))
+        return true;
+    if (noted->epoch < 0 || !log->loaded)
+        return end == noted->end;
     return epoch_cache_at(&log->loaded->epochs, noted->end - 1) == noted->epoch;
 }
 
@@ -344,6 +346,13 @@ void log_witness__note(struct partition_log *log, leader_epoch last)
     atomic_store_explicit(&s->topic, topic_of(log), memory_order_release);
     atomic_store_explicit(&s->epoch, last, memory_order_release);
     atomic_store_explicit(&s->end, plog__load(&log->end), memory_order_release);
+}
+
+// Without an epoch, the note would not fit a log that has grown when the process dies.
+void log_witness__before_write(struct partition_log *log)
+{
+    if (log->witness && atomic_load_explicit(&log->witness->epoch, memory_order_relaxed) < 0)
+        log_witness__note(log, last_batch_epoch(log));
 }
 
 void log_witness__suspend(struct partition_log *log)

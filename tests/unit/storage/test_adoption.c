@@ -726,6 +726,30 @@ static void the_loss_of_checksums_alone_undoes_no_trim(void **state)
     }
 }
 
+// A log is not loaded at a clean start, so its note has no epoch at first.
+static void a_kill_between_the_first_write_and_its_note_is_no_loss(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 5, 1);
+    stop(&b, STOPPED);
+    start(&b);
+    vfs_faulty_fail(b.store.disk, VFS_CALL_WRITE, 1, ERR_NOSPACE, false, false);
+    struct batch_spec next = {.base = 5, .epoch = 1};
+    assert_int_equal(store_append(&b.store, b.log, &next, NULL), ERR_NOSPACE);
+    uint64_t before_the_write[sizeof b.words / sizeof *b.words];
+    memcpy(before_the_write, b.words, sizeof b.words);
+    write_up_to(&b, 6, 1);
+    stop(&b, KILLED);
+    memcpy(b.words, before_the_write, sizeof b.words);
+    store_open_dir(&b.store);
+    log_witness_recall(b.store.dir);
+    b.log = store_reopen(&b.store, "t", false, NULL);
+    assert_int_equal(plog_end_offset(b.log), 6);
+    assert_null(log_witness_start(b.store.dir));
+    end(&b);
+}
+
 TEST_GROUP("adoption")
 {
     const struct CMUnitTest tests[] = {
@@ -750,6 +774,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(deleted_records_stay_deleted_after_a_power_failure_but_are_not_unlinked),
         cmocka_unit_test(a_copy_that_overwrites_a_longer_segment_leaves_a_hole),
         cmocka_unit_test(a_removed_segment_is_noticed_whatever_else_is_gone),
-        cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim)};
+        cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim),
+        cmocka_unit_test(a_kill_between_the_first_write_and_its_note_is_no_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
