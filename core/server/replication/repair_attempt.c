@@ -412,11 +412,13 @@ static leader_epoch epoch_to_ask(const struct repair_attempt *a)
 
 // A damaged range is wider than the bad batches in it, so ranges can overlap although every batch has a copy.
 // Likewise, a source that ends inside the range may have all that is bad in it. If it lacks the last epoch,
-// it has sent nothing yet.
+// it has sent nothing yet. And a source that is compacted differently may still have the bad batches, which
+// matters to a leader, as it cannot copy the log whole.
 static bool begin_mending(struct repair_attempt *a)
 {
     bool partial = a->bytes > 0 ? plog_patch_may_restore(a->patch) : a->first_epoch < a->range.last_epoch;
-    if (a->mending || !(a->source_damaged || partial) || a->damage.missing)
+    bool is_last_resort = a->unsafe && a->range.leads;
+    if (a->mending || !(a->source_damaged || partial || is_last_resort) || a->damage.missing)
         return false;
     a->mending = true;
     a->diverged = a->by_next_epoch = false;
