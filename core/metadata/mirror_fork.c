@@ -9,8 +9,11 @@ static bool follows(struct mirror_fork later, struct mirror_fork first)
 
 log_offset mirror_fork_meet(struct mirror_fork own, struct mirror_fork other)
 {
+    // The forks need not be equal then: a log that its cut has emptied can be promoted below that cut.
+    if (follows(own, other) && follows(other, own))
+        return own.shared < other.shared ? own.shared : other.shared;
     if (!other.waited)
-        return follows(own, other) && !follows(other, own) ? own.shared : other.shared;
+        return follows(own, other) ? own.shared : other.shared;
     if (own.shared < 0)
         return other.shared < 0 ? 0 : other.shared;
     return own.waited && other.shared >= 0 && other.shared < own.shared ? other.shared : own.shared;

@@ -322,6 +322,10 @@ static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
     assert_int_equal(mirror_fork_meet((struct mirror_fork){20, -1, true}, (struct mirror_fork){10, -1, true}),
                      10);
     assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, (struct mirror_fork){-1, -1, true}), 0);
+    const struct mirror_fork emptied = {0, 48, false}, full = {48, 0, false}, after_a_drill = {70, 50, false};
+    assert_int_equal(mirror_fork_meet(emptied, full), 0);
+    assert_int_equal(mirror_fork_meet(full, emptied), 0);
+    assert_int_equal(mirror_fork_meet(full, after_a_drill), 70);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
