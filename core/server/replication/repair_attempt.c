@@ -410,13 +410,20 @@ static leader_epoch epoch_to_ask(const struct repair_attempt *a)
     return epoch;
 }
 
+static bool starts_inside_range(const struct repair_attempt *a, const struct other_replica *source)
+{
+    return source->first_stored > a->range.next && source->first_stored < a->range.to;
+}
+
 // A damaged range is wider than the bad batches in it, so ranges can overlap although every batch has a copy.
-// Likewise, a source that ends inside the range may have all that is bad in it. If it lacks the last epoch,
-// it has sent nothing yet. And a source that is compacted differently may still have the bad batches, which
-// matters to a leader, as it cannot copy the log whole.
+// Likewise, a source that starts or ends inside the range may have all that is bad in it. If it lacks the
+// last epoch, it has sent nothing yet. And a source that is compacted differently may still have the bad
+// batches, which matters to a leader, as it cannot copy the log whole.
 static bool begin_mending(struct repair_attempt *a)
 {
     bool partial = a->bytes > 0 ? plog_patch_may_restore(a->patch) : a->first_epoch < a->range.last_epoch;
+    for (int32_t i = 0; i < a->sources_count; i++)
+        partial |= starts_inside_range(a, &a->sources[i]);
     bool is_last_resort = a->unsafe && a->range.leads;
     if (a->mending || !(a->source_damaged || partial || is_last_resort) || a->damage.missing)
         return false;
@@ -446,6 +453,13 @@ static void pass_given_up(struct repair_attempt *a)
     }
 }
 
+// A source's first batch can begin below its log start.
+static log_offset offset_to_ask(const struct repair_attempt *a)
+{
+    const struct other_replica *source = &a->sources[a->asked];
+    return a->mending && starts_inside_range(a, source) ? source->first_stored : a->range.next;
+}
+
 // Goes on with the current source, the next one, or the next range.
 static struct repair_command proceed(struct repair_attempt *a)
 {
@@ -458,7 +472,7 @@ static struct repair_command proceed(struct repair_attempt *a)
             return (struct repair_command){.kind = REPAIR_FETCH,
                                            .source = a->sources[a->asked].id,
                                            .epoch = -1,
-                                           .offset = a->range.next,
+                                           .offset = offset_to_ask(a),
                                            .last_epoch = a->asked_epoch,
                                            .unverified = a->mending,
                                            .max_bytes = a->mending ? REPAIR_FETCH_BYTES_MAX
