@@ -108,6 +108,8 @@ def test_health_does_not_wait_for_a_dead_former_controller(cluster):
 def test_health_and_lists_do_not_wait_for_frozen_nodes(cluster):
     brokers = replicated.start(cluster, 2, extra={'broker.session.timeout.ms': 600000})
     brokers.create_topic('far', [[12]])
+    # A broker that stops between its first word and its first connection counts as a broken link.
+    kraft.wait_for('a first probe', lambda: 'answers probes broker=12' in brokers[11].log_tail(100))
     with kraft.frozen(brokers[12], *brokers.controllers):
         listed = kraft.admin(f'{brokers[12].address},{brokers[11].address}', 'topics', 'list', '--timeout', '1h')
         assert listed.stdout.split()[-1] == '-'
