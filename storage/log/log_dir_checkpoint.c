@@ -343,6 +343,12 @@ int log_dir_checkpoint_hw(struct log_dir *d, struct errmsg *msg)
     return atomic_load(&d->touched_hw) ? write_checkpoints(d, true, false, &sums, msg) : 0;
 }
 
+int log_dir_checkpoint_emptied(struct log_dir *d, struct errmsg *msg)
+{
+    int rc = log_dir_checkpoint_hw(d, msg);
+    return rc ? rc : log_dir_checkpoint_now(d, msg);
+}
+
 int log_dir__forget_gone(struct log_dir *d, const char *topic, partition_id partition, struct errmsg *msg)
 {
     char name[LOG_DIR_NAME_BYTES];

@@ -343,8 +343,7 @@ enum follow_result partition_follow_blocking(struct partition *p, struct followe
     struct log_dir *dir = emptied ? plog_dir(p->log) : NULL;
     mutex_unlock(&p->lock);
     mutex_unlock(&p->io_lock);
-    // At startup, an empty log with an older high watermark checkpoint would be reported as lost.
     if (emptied)
-        (void)log_dir_checkpoint_hw(dir, NULL);
+        (void)log_dir_checkpoint_emptied(dir, NULL);
     return result;
 }

@@ -360,15 +360,14 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
 }
 
-// At startup, a log that ends below its checkpoint would be reported as lost, and one that was emptied would
-// go on at its former start.
+// At startup, a log that ends below its checkpoint would be reported as lost.
 static int end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl)
 {
     struct log_dir *cut_in = was_cut ? partition_log_dir(p) : NULL;
     bool is_empty = p->state.log_start == p->state.log_end;
     err = end(p, err, wl);
     if (cut_in != NULL)
-        (void)(is_empty ? log_dir_checkpoint_now(cut_in, NULL) : log_dir_checkpoint_hw(cut_in, NULL));
+        (void)(is_empty ? log_dir_checkpoint_emptied(cut_in, NULL) : log_dir_checkpoint_hw(cut_in, NULL));
     return err;
 }
 
