@@ -419,13 +419,21 @@ static bool starts_inside_range(const struct repair_attempt *a, const struct oth
 // Likewise, a source that starts or ends inside the range may have all that is bad in it. If it lacks the
 // last epoch, it has sent nothing yet. And a source that is compacted differently may still have the bad
 // batches, which matters to a leader, as it cannot copy the log whole.
+static bool may_mend(const struct repair_attempt *a)
+{
+    if (a->source_damaged)
+        return true;
+    if (a->bytes > 0) // more than the damaged bytes is worth committing as it is
+        return plog_patch_may_restore(a->patch);
+    for (int32_t i = 0; i < a->sources_count; i++)
+        if (starts_inside_range(a, &a->sources[i]))
+            return true;
+    return a->first_epoch < a->range.last_epoch || (a->unsafe && a->range.leads);
+}
+
 static bool begin_mending(struct repair_attempt *a)
 {
-    bool partial = a->bytes > 0 ? plog_patch_may_restore(a->patch) : a->first_epoch < a->range.last_epoch;
-    for (int32_t i = 0; i < a->sources_count; i++)
-        partial |= starts_inside_range(a, &a->sources[i]);
-    bool is_last_resort = a->unsafe && a->range.leads;
-    if (a->mending || !(a->source_damaged || partial || is_last_resort) || a->damage.missing)
+    if (a->mending || a->damage.missing || !may_mend(a))
         return false;
     a->mending = true;
     a->diverged = a->by_next_epoch = false;
