@@ -19,6 +19,7 @@ struct journal_found {
     time_ms written_at;
     bool unreadable; // a part of it, which may have had the last records
     bool outdated;   // other software has run since, or Kraft died while it created or removed the journal
+    bool may_be_passed_over; // outdated, or without its tripwire: a short run of 0.3.0 leaves no other trace
     struct journal_scan scan;
 };
 
@@ -81,6 +82,7 @@ int journal_replay__open(struct log_dir *d, bool armed, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     struct journal_found found = {.outdated = !armed || d->was_clean || d->used_by_others};
+    found.may_be_passed_over = found.outdated || !dir_file_exists(d->fs, d->path, MANIFEST_NAME);
     // This process's checkpoints will hide that other software has run.
     bool disarms = found.outdated && (armed || dir_file_exists(d->fs, d->path, JOURNAL_README_NAME));
     int rc = disarms ? log_journal__disarm(d, msg) : 0;
@@ -276,9 +278,9 @@ static int replay_log(struct log_dir *d, const struct journal_log *from, struct 
             log->kept_promise = false;
         else // its note may say that it never had records
             log_synced__distrust_promises(d);
-        if (log && f->outdated)
+        if (log && f->may_be_passed_over)
             log->unreplayed_end = r.missed_end;
-        d->journal_was_passed_over |= f->outdated;
+        d->journal_was_passed_over |= f->may_be_passed_over;
         out->aside_logs++;
         out->aside_bytes += r.aside.len;
     }

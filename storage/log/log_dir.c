@@ -378,12 +378,12 @@ static int take_manifest(struct log_dir *d, const struct manifest_sums *sums, bo
     log_dir__path(d, MANIFEST_NAME, path);
     int rc = small_file_read(d->fs, path, &text, &len, &why);
     if (rc == ERR_NOTFOUND) {
-        *armed = d->last_user_reads_journal && dir_file_exists(d->fs, d->path, JOURNAL_README_NAME);
+        *armed = log_dir__last_user_reads_journal(d) && dir_file_exists(d->fs, d->path, JOURNAL_README_NAME);
         return 0;
     }
-    *armed =
-        !d->was_clean && has_journal_file(d); // whatever is in it: an older release would have removed it
-    if (rc == ERR_IO) {                       // the logs tell the same, only more slowly
+    // The tripwire may be damaged. An older release's own manifest comes with its checkpoints.
+    *armed = !d->was_clean && !d->has_older_checkpoint && has_journal_file(d);
+    if (rc == ERR_IO) { // the logs tell the same, only more slowly
         (void)err_set(&d->warning, rc, "%s", why.text);
         return *armed ? 0 : small_file_remove(d->fs, path, msg);
     }

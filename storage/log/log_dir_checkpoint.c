@@ -141,8 +141,10 @@ static int read_one(struct log_dir *d, const char *file, size_t field, uint32_t 
         *sum = crc32c(text, len);
         rc = checkpoint_parse(slice_of(text, len), note_entry, &r, &why);
         d->used_by_others |= rc == 0 && checkpoint_author_of(slice_of(text, len)) == CHECKPOINT_BY_OTHER;
-        if (rc == 0 && strcmp(file, CHECKPOINT_HIGH_WATERMARK) == 0)
-            d->last_user_reads_journal = checkpoint_author_reads_journal(slice_of(text, len));
+        if (rc == 0 && checkpoint_author_reads_journal(slice_of(text, len)))
+            d->has_own_watermarks |= strcmp(file, CHECKPOINT_HIGH_WATERMARK) == 0;
+        else if (rc == 0)
+            d->has_older_checkpoint |= checkpoint_author_of(slice_of(text, len)) != CHECKPOINT_BY_UNKNOWN;
         mem_free(text);
     } else if (rc != ERR_IO) {
         return rc == ERR_NOTFOUND ? 0 : rc;

@@ -53,33 +53,34 @@ struct log_dir {
     void (*space_changed)(void *data, struct log_dir *dir);
     void (*set_aside)(void *data, struct log_dir *dir, const char *name, const char *reason);
     void *data;
-    struct mutex mutex;           // around the lists and maps below
-    struct list logs;             // open logs
-    struct hmap saved;            // name -> struct log_dir_saved: as read at the start
-    struct hmap closed;           // the same, as logs were closed
-    struct hmap held;             // the same, of partitions that stay untouched; constant after the start
-    struct hmap gone;             // name -> struct log_dir_gone: the checkpoint files may still have it
-    struct hmap stamps;           // of the previous process, until all logs are open (log_witness.c)
-    struct hmap losses;           // name -> a log that lost records (log_dir_losses.c)
-    bool losses_changed;          // since their file was written
-    bool rewritten;               // the checkpoint files are no longer those of the start
-    bool metadata_only;           // see log_dir_options
-    bool was_clean;               // the clean-stop mark was there
-    bool was_blank;               // no server had used it before this start
-    bool has_manifest;            // `saved` has what its partitions hold: no need to look at them
-    bool in_doubt;                // the page cache may hold what the disk never got
-    bool checkpoint_bad;          // the recovery points could not be read
-    bool last_user_reads_journal; // by the checkpoint of high watermarks, which every release rewrites first
-    bool used_by_others;          // Kafka or an older release has written a checkpoint
-    bool loaded;                  // log_dir_loaded was called
-    bool close_unsynced;          // closed logs wrote files that were not synced
-    bool close_failed;            // a log was not closed cleanly
-    struct mutex writer;          // held by the thread that writes checkpoints; taken before `mutex`
-    bool has_cleaner_file;        // a cleaner checkpoint may exist; under `writer`
-    broker_epoch previous;        // of the mark; -1 none
-    broker_epoch intact;          // see log_witness_intact_epoch
-    broker_epoch last_epoch;      // this process's registration, or until then `intact`
-    struct synced_file *synced;   // log_synced.h
+    struct mutex mutex;         // around the lists and maps below
+    struct list logs;           // open logs
+    struct hmap saved;          // name -> struct log_dir_saved: as read at the start
+    struct hmap closed;         // the same, as logs were closed
+    struct hmap held;           // the same, of partitions that stay untouched; constant after the start
+    struct hmap gone;           // name -> struct log_dir_gone: the checkpoint files may still have it
+    struct hmap stamps;         // of the previous process, until all logs are open (log_witness.c)
+    struct hmap losses;         // name -> a log that lost records (log_dir_losses.c)
+    bool losses_changed;        // since their file was written
+    bool rewritten;             // the checkpoint files are no longer those of the start
+    bool metadata_only;         // see log_dir_options
+    bool was_clean;             // the clean-stop mark was there
+    bool was_blank;             // no server had used it before this start
+    bool has_manifest;          // `saved` has what its partitions hold: no need to look at them
+    bool in_doubt;              // the page cache may hold what the disk never got
+    bool checkpoint_bad;        // the recovery points could not be read
+    bool has_own_watermarks;    // their checkpoint is of a release that reads journals
+    bool has_older_checkpoint;  // some checkpoint is not
+    bool used_by_others;        // Kafka or an older release has written a checkpoint
+    bool loaded;                // log_dir_loaded was called
+    bool close_unsynced;        // closed logs wrote files that were not synced
+    bool close_failed;          // a log was not closed cleanly
+    struct mutex writer;        // held by the thread that writes checkpoints; taken before `mutex`
+    bool has_cleaner_file;      // a cleaner checkpoint may exist; under `writer`
+    broker_epoch previous;      // of the mark; -1 none
+    broker_epoch intact;        // see log_witness_intact_epoch
+    broker_epoch last_epoch;    // this process's registration, or until then `intact`
+    struct synced_file *synced; // log_synced.h
     struct log_journal *_Atomic journal;   // log_journal.h; NULL until it is used
     struct journal_found *journal_found;   // of the last process, until it is replayed; may be NULL
     bool journal_was_passed_over;          // see journal_replay.h; constant once all logs are open
@@ -141,6 +142,10 @@ void log_dir__path(const struct log_dir *d, const char *name, char buf[LAYOUT_PA
 int log_dir__read_checkpoints(struct log_dir *d,
                               struct manifest_sums *sums); // into `saved`; sets warning and checkpoint_bad
 int log_dir__read_losses(struct log_dir *d, struct errmsg *msg);
+static inline bool log_dir__last_user_reads_journal(const struct log_dir *d)
+{
+    return d->has_own_watermarks && !d->has_older_checkpoint;
+}
 int log_dir__write_losses(struct log_dir *d, struct errmsg *msg); // if they have changed; under `writer`
 void log_dir__free_losses(struct log_dir *d);
 int log_dir__write_all(struct log_dir *d, bool force, struct manifest_sums *sums, struct errmsg *msg);

@@ -55,7 +55,7 @@ static int announce(struct log_dir *d, struct errmsg *msg)
 {
     char path[LAYOUT_PATH_BYTES];
     struct manifest_sums sums;
-    int rc = d->used_by_others || !d->last_user_reads_journal ? log_dir__write_all(d, true, &sums, msg) : 0;
+    int rc = log_dir__last_user_reads_journal(d) ? 0 : log_dir__write_all(d, true, &sums, msg);
     log_dir__path(d, JOURNAL_README_NAME, path);
     if (rc == 0)
         rc = small_file_replace(d->fs, path, slice_str(readme), true, msg);
@@ -122,7 +122,8 @@ bool log_journal_check_files(struct log_dir *d)
 {
     struct log_journal *j = journal_of(d);
     if (lacks_file(d, JOURNAL_NAME, JOURNAL_BLOCK_BYTES + j->ring.header.ring_bytes, j->ring.inode) ||
-        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE), 0)) {
+        lacks_file(d, MANIFEST_NAME, strlen(JOURNAL_TRIPWIRE), 0) ||
+        lacks_file(d, JOURNAL_README_NAME, strlen(readme), 0)) {
         j->lacks_files = true;
         atomic_store(&d->journal_was_damaged, true);
     }

@@ -299,7 +299,7 @@ def test_a_journal_that_is_replaced_under_the_broker_is_made_anew(cluster, disk)
     assert values(brokers, 't') == [b'0', b'1', b'2', b'3']
 
 
-@pytest.mark.parametrize('name', [JOURNAL, '.kraft-manifest'])
+@pytest.mark.parametrize('name', [JOURNAL, '.kraft-manifest', 'kraft-journal.txt'])
 def test_a_file_of_the_journal_that_is_deleted_under_the_broker_is_made_anew(cluster, disk, name):
     node, brokers = single(cluster, f'{disk.path}/data')
     Path(node.data, name).unlink()

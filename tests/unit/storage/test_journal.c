@@ -660,6 +660,30 @@ static void a_deleted_tripwire_does_not_outdate_the_journal(void **unused)
     assert_t_has(BATCHES);
 }
 
+static void what_a_short_run_of_0_3_has_displaced_is_reported(void **unused)
+{
+    (void)unused;
+    cut_power();
+    assert_int_equal(store_try_open_dir(&s, NULL), 0);
+    t = store_reopen(&s, "t", false, NULL);
+    assert_int_equal(append(t, 2, 10) | plog_flush_all(t, NULL), 0);
+    cut_power();
+    vfs_faulty_replace(s.disk, TRIPWIRE, SLICE_NULL);
+    start();
+    assert_true(journal_replay_was_passed_over(s.dir));
+    assert_int_equal(journal_replay_missed_end(t), BATCHES);
+}
+
+static void a_manifest_of_0_3_is_no_tripwire(void **unused)
+{
+    (void)unused;
+    cut_power();
+    leave_traces_of_0_3();
+    vfs_faulty_add(s.disk, "/data", ".kraft-manifest", SLICE_LIT("of a stop whose mark is gone"));
+    start();
+    assert_true(replayed.outdated);
+}
+
 static void a_copy_without_the_hidden_files_is_reported(void **unused)
 {
     (void)unused;
@@ -928,6 +952,8 @@ TEST_GROUP("journal")
         TEST(a_journal_that_other_software_has_outdated_is_not_replayed),
         TEST(a_journal_stays_outdated_if_the_next_start_dies_after_a_checkpoint),
         TEST(a_deleted_tripwire_does_not_outdate_the_journal),
+        TEST(what_a_short_run_of_0_3_has_displaced_is_reported),
+        TEST(a_manifest_of_0_3_is_no_tripwire),
         TEST(a_copy_without_the_hidden_files_is_reported),
         TEST(the_batches_of_a_directory_that_was_taken_away_become_a_stray),
         TEST(damage_is_reported_and_the_batches_behind_it_are_kept),
