@@ -118,6 +118,29 @@ def test_a_promotion_survives_a_crash(east, west, step):
     west.wait_equal(step, ALL)
 
 
+def test_a_forced_promotion_fails_until_its_last_copies_can_be_committed(east, west):
+    east.create_topic('short', [ALL], {'min.insync.replicas': '3'})
+    west.mirror('short', east)
+    west.wait_topic('short')
+    west.wait_isr('short', ALL)
+    leader = west.wait_leader('short')
+    absent = next(node for node in west.nodes if node not in (leader, active_controller(west)))
+    absent.stop()
+    try:
+        east.wait_isr('short', ALL)
+        east.write('short', b'uncommitted')
+        until('the copy', lambda: b'uncommitted' in replicated.log_bytes(leader.data, 'short'))
+        assert west.admin('mirror', 'promote', 'short', '--force', '--wait', '2', check=False).returncode == 1
+        west.wait_partition('short', 'short', state='promoting')
+        west.admin('topics', 'alter', 'short', '-c', 'min.insync.replicas=2')
+        outcome, = west.promote('short', '--force')['partitions']
+        assert outcome['fork_offset'] == 1
+        assert west.values('short') == ['uncommitted']
+    finally:
+        absent.start()
+    west.wait_isr('short', ALL)
+
+
 def test_colliding_producer_ids_lose_nothing_after_restarts_a_repair_and_a_tiered_rejoin(east, west):
     ids, expected = iter(range(5)), []
 
