@@ -216,12 +216,23 @@ void file_cache_put(struct file_cache *c, struct file_slot *s, struct vfs_file *
 // Frees a descriptor by forgetting the least recently used file. False if there is none.
 static bool shed(struct file_cache *c)
 {
+    if (c == NULL)
+        return false;
     mutex_lock(&c->lock);
     struct vfs_file *oldest = evict_oldest(c);
     mutex_unlock(&c->lock);
     if (oldest)
         vfs_file_unref(oldest);
     return oldest != NULL;
+}
+
+int file_cache_sync_dir(struct file_cache *c, struct vfs *fs, const char *path)
+{
+    int rc;
+    do
+        rc = fs->ops->sync_dir(fs, path);
+    while (rc == ERR_BUSY && shed(c));
+    return rc;
 }
 
 int file_cache_open_other(struct file_cache *c, struct vfs *fs, const char *path, int flags,

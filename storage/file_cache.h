@@ -53,8 +53,9 @@ void file_cache_put(struct file_cache *c, struct file_slot *s,
 void file_cache_close(struct file_cache *c, struct file_slot *s); // forgets it; nothing if not open
 unsigned file_cache_open(struct file_cache *c);                   // files open now
 
-// vfs open, small_file_read and small_file_replace for files that are not cached. When the process has no
-// descriptor left, cached files are closed to make room.
+// vfs open and sync_dir, small_file_read and small_file_replace for files that are not cached. When the
+// process has no descriptor left, cached files are closed to make room. `c` may be NULL.
+int file_cache_sync_dir(struct file_cache *c, struct vfs *fs, const char *path);
 int file_cache_open_other(struct file_cache *c, struct vfs *fs, const char *path, int flags,
                           struct vfs_file **out, struct errmsg *msg);
 int file_cache_read_small(struct file_cache *c, struct vfs *fs, const char *path, char **out, size_t *len,

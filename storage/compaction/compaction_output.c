@@ -29,7 +29,8 @@ static int create_file(struct compaction *c, enum layout_kind kind, struct errms
     struct vfs_file *file = NULL;
     mutex_lock(c->options.io_lock); // the path must not lead into a new topic of the same name
     if (compaction__log(c))
-        rc = c->at.fs->ops->open(c->at.fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file, msg);
+        rc = file_cache_open_other(c->at.files, c->at.fs, path, VFS_WRITE | VFS_CREATE | VFS_TRUNCATE, &file,
+                                   msg);
     mutex_unlock(c->options.io_lock);
     c->output.files[kind] = rc ? NULL : file;
     return rc;

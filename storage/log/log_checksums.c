@@ -256,7 +256,7 @@ int plog__checksums_sync(const struct segment_place *at, struct errmsg *msg)
     char path[LAYOUT_PATH_BYTES];
     struct vfs_file *file;
     int rc = layout_join(path, at->dir, CHECKSUMS_NAME)
-                 ? at->fs->ops->open(at->fs, path, VFS_WRITE, &file, NULL)
+                 ? file_cache_open_other(at->files, at->fs, path, VFS_WRITE, &file, NULL)
                  : ERR_TOO_LARGE;
     if (rc == 0) {
         rc = plog__sync(file);

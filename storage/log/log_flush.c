@@ -36,7 +36,7 @@ static int take_side(struct plog_flush *f, const struct segment_place *at, log_o
     struct vfs_file *file;
     if (!layout_path(path, at->dir, base, kind, LAYOUT_PLAIN))
         return ERR_TOO_LARGE;
-    int rc = at->fs->ops->open(at->fs, path, VFS_WRITE, &file, NULL);
+    int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE, &file, NULL);
     if (rc == 0)
         f->files[f->count++] = file;
     return rc == ERR_NOTFOUND ? 0 : rc;
@@ -47,7 +47,7 @@ static int take_named(struct plog_flush *f, const struct segment_place *at, cons
     char path[LAYOUT_PATH_BYTES];
     if (!layout_join(path, at->dir, name))
         return ERR_TOO_LARGE;
-    int rc = at->fs->ops->open(at->fs, path, VFS_WRITE, &f->files[f->count], NULL);
+    int rc = file_cache_open_other(at->files, at->fs, path, VFS_WRITE, &f->files[f->count], NULL);
     f->count += rc == 0;
     return rc == ERR_NOTFOUND ? 0 : rc;
 }
@@ -163,9 +163,9 @@ int plog_flush_run(struct plog_flush *f, struct errmsg *msg)
         }
     }
     if (f->result == 0 && f->sync_dir) {
-        f->result = fs->ops->sync_dir(fs, f->sync_dir);
+        f->result = file_cache_sync_dir(f->log->dir->files, fs, f->sync_dir);
         if (f->result == 0) // its own name, where it is new
-            f->result = fs->ops->sync_dir(fs, log_dir_path(f->log->dir));
+            f->result = file_cache_sync_dir(f->log->dir->files, fs, log_dir_path(f->log->dir));
         if (f->result)
             (void)err_set(msg, f->result, "cannot sync the directory %s: %s", f->sync_dir,
                           err_text(f->result));

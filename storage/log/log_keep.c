@@ -149,7 +149,8 @@ static bool goes_on(const struct plog_keep *k, int rc)
 int plog_keep_run(struct plog_keep *k, struct errmsg *msg)
 {
     struct vfs *fs = log_dir_fs(k->dir);
-    int rc = fs->ops->sync_dir(fs, log_dir_path(k->dir)); // the partition's directory may be new
+    int rc =
+        file_cache_sync_dir(k->dir->files, fs, log_dir_path(k->dir)); // the partition's directory may be new
     for (unsigned i = 0; i < k->unsynced_count && rc == 0; i++)
         rc = plog__sync(k->unsynced[i]);
     uint64_t bytes = k->parts_bytes;

@@ -326,7 +326,7 @@ static int run_roll(struct roll *r, time_ms now, struct errmsg *msg)
     r->fresh = NULL;
     // Left behind, or back after a power failure, it would end the segment that goes on beyond its base.
     if (segment_remove_files(r->base, &r->at, LAYOUT_PLAIN, false) != 0 ||
-        r->at.fs->ops->sync_dir(r->at.fs, r->at.dir) != 0)
+        file_cache_sync_dir(r->at.files, r->at.fs, r->at.dir) != 0)
         rc = err_set(msg, ERR_IO, "cannot remove the unused segment %s/%020lld.log", r->at.dir,
                      (long long)r->base);
     return rc;

@@ -178,7 +178,7 @@ static int cut_back(struct partition_log *log, log_offset offset, bool exact, st
         closed = true;
     }
     if (rc == 0 && closed) { // removed names must not come back after a crash behind what is written next
-        rc = at.fs->ops->sync_dir(at.fs, dir);
+        rc = file_cache_sync_dir(at.files, at.fs, dir);
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }
@@ -301,7 +301,7 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         l->checksums.written = CHECKSUM_UNKNOWN;
     }
     if (rc == 0 && had) {
-        rc = at.fs->ops->sync_dir(at.fs, dir);
+        rc = file_cache_sync_dir(at.files, at.fs, dir);
         if (rc)
             rc = err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
     }
@@ -334,9 +334,9 @@ int plog__truncate_fully(struct partition_log *log, log_offset offset, struct pl
         plog__segment_add(log, s);
         plog__check_invariant(log);
         (void)plog__checksums_write(log, NULL);
-        rc = at.fs->ops->sync_dir(at.fs, dir); // its name is all that tells where the log goes on
-        if (rc == 0)                           // the log itself may be new
-            rc = at.fs->ops->sync_dir(at.fs, log_dir_path(log->dir));
+        rc = file_cache_sync_dir(at.files, at.fs, dir); // its name is all that tells where the log goes on
+        if (rc == 0)                                    // the log itself may be new
+            rc = file_cache_sync_dir(at.files, at.fs, log_dir_path(log->dir));
         if (rc)
             (void)err_set(msg, rc, "cannot sync the directory %s: %s", dir, err_text(rc));
         else

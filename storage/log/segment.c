@@ -319,6 +319,6 @@ int segment_rename_file(log_offset base, const struct segment_place *at, enum la
 
 int segment_sync_names(const struct segment_place *at, struct errmsg *msg)
 {
-    int rc = at->fs->ops->sync_dir(at->fs, at->dir);
+    int rc = file_cache_sync_dir(at->files, at->fs, at->dir);
     return rc ? err_set(msg, rc, "cannot sync the directory %s: %s", at->dir, err_text(rc)) : 0;
 }

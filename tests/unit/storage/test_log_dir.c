@@ -451,6 +451,23 @@ static void a_checkpoint_that_finds_no_descriptor_is_written_later(void **state)
     store_fini(&s);
 }
 
+static void a_flush_takes_its_descriptors_from_idle_logs(void **unused)
+{
+    (void)unused;
+    struct store own;
+    struct partition_log *logs[8];
+    store_init(&own, 1);
+    for (int i = 0; i < 8; i++) {
+        logs[i] = store_create(&own, (char[]){(char)('a' + i), '\0'});
+        store_fill(&own, logs[i], 1, 1);
+    }
+    vfs_faulty_set_open_max(own.disk, vfs_faulty_open_files(own.disk));
+    assert_int_equal(plog_flush_all(logs[7], NULL), 0);
+    for (int i = 0; i < 8; i++)
+        plog_drop(logs[i]);
+    store_fini(&own);
+}
+
 static void the_recovery_point_of_a_half_written_checkpoint_is_lowered_before_an_append(void **unused)
 {
     (void)unused;
@@ -492,6 +509,7 @@ TEST_GROUP("log_dir")
         cmocka_unit_test(a_failed_sync_takes_the_directory_offline),
         cmocka_unit_test(descriptors_are_bounded_whatever_the_number_of_logs),
         cmocka_unit_test(a_checkpoint_that_finds_no_descriptor_is_written_later),
+        cmocka_unit_test(a_flush_takes_its_descriptors_from_idle_logs),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
