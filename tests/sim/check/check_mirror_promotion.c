@@ -168,6 +168,7 @@ struct offsets {
     struct sim_txn written[PLAN_CLIENTS_MAX]; // by each client of the other site
     log_offset promised[PLAN_TXN_PARTITIONS]; // committed there
     log_offset last[2][PLAN_TXN_PARTITIONS];  // that the last pass has read on each site; -1 none
+    log_offset on_copy[PLAN_TXN_PARTITIONS];  // the last that a client here has sent to a copy; -1 none
 };
 
 static void *make_offsets(struct sim *s)
@@ -176,6 +177,7 @@ static void *make_offsets(struct sim *s)
     MUST(x != NULL);
     x->sim = s;
     memset(x->last, -1, sizeof x->last);
+    memset(x->on_copy, -1, sizeof x->on_copy);
     return x;
 }
 
@@ -189,6 +191,11 @@ static void note_offsets(void *state, const struct sim_note *n)
 {
     struct offsets *x = state;
     note_last(x, x->sim->site, n);
+    struct mirror_pair p;
+    if (x->sim->mirror && n->kind == NOTE_TXN && n->txn->kind == TXN_OFFSET_WRITTEN &&
+        mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, n->txn->partition, &p) &&
+        p.state.mode == MIRROR_MODE_COPY && p.state.discards)
+        x->on_copy[n->txn->partition] = n->txn->number;
 }
 
 static void note_peer_offsets(void *state, const struct sim_note *n)
@@ -222,7 +229,8 @@ static void check_offset(const struct offsets *x, const struct mirror_pair *p)
     // What was committed here stays, if the source has only a copy of an older offset.
     bool agrees =
         own == lower(source, end) || (!only_copied && own > source && source <= p->state.cut_offset);
-    if (follows && ((own > end && only_copied) || (source > 0 && !agrees)))
+    // A drill's client that commits after the discard cannot be told from a reader of the copy.
+    if (follows && own != x->on_copy[i] && ((own > end && only_copied) || (source > 0 && !agrees)))
         sim_fail(s, FOLLOW, "%s-%d ends at %lld; the group is at %lld here and at %lld at the source",
                  p->copy->topic, i, (long long)end, (long long)own, (long long)source);
     if (!follows && is_planned(s) && own < lower(x->promised[i], p->state.fork_offset))
