@@ -39,6 +39,8 @@ static enum replica_damage damage_at_start(const struct replica_set *r, const st
 void replica_set_damage(struct replica_set *r, const struct image *img, broker_id id, enum replica_damage how)
 {
     r->of[id].earlier = damage_at_start(r, img, id);
+    if (how > r->of[id].latest || r->of[id].damage == DAMAGE_NONE || is_back_damaged(r, img, id))
+        r->of[id].latest = how;
     if (how > r->of[id].damage)
         r->of[id].damage = how;
     r->of[id].epoch = epoch_of(img, id);
@@ -47,7 +49,7 @@ void replica_set_damage(struct replica_set *r, const struct image *img, broker_i
 void replica_set_restore(struct replica_set *r, broker_id id)
 {
     if (r->of[id].damage == DAMAGE_WIPED)
-        r->of[id].damage = DAMAGE_OLD_DISK;
+        r->of[id].damage = r->of[id].latest = DAMAGE_OLD_DISK;
 }
 
 void replica_set_report_missing(struct replica_set *r, broker_id id)
@@ -135,6 +137,8 @@ struct election_verdict replica_set_update(struct replica_set *r, const struct i
             r->of[id].earlier = DAMAGE_NONE;
         if (removed || (in_sync && is_back_damaged(r, img, id)))
             r->of[id].damage = DAMAGE_NONE;
+        else if (in_sync && r->of[id].damage != DAMAGE_NONE) // the process had caught up before it died
+            r->of[id].damage = r->of[id].latest;
     }
     r->isr = isr;
     r->filled &= replicas;

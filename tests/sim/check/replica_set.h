@@ -31,6 +31,7 @@ struct replica_set {
         enum replica_damage damage;  // the worst since it was last in sync
         broker_epoch epoch;          // of the last process that ran before that
         enum replica_damage earlier; // what that registration had suffered before it started
+        enum replica_damage latest;  // of `damage`, what came after that process had started
     } of[REPLICA_SET_IDS];           // by broker id
 };
 
