@@ -6,6 +6,7 @@
 #include "core/base/assert.h"
 #include "tests/sim/check/checkers.h"
 #include "tests/sim/check/mirror_pair.h"
+#include "tests/sim/cluster/replica.h"
 
 #define EXACT "committed-reads-are-exact"
 #define ATOMIC "transactions-are-atomic"
@@ -29,6 +30,7 @@ struct transaction {
     bool foreign;             // its producer uses the other cluster of a mirror plan
     bool promised;            // it ended before a planned promotion was asked for
     unsigned cuts;            // that this cluster had seen when it began
+    bool before_discard;      // a leader had yet to learn of one then
 };
 
 struct history {
@@ -51,6 +53,22 @@ static void drop_history(void *state)
     free(state);
 }
 
+static bool has_leader_in_discarded_drill(struct sim *s)
+{
+    struct mirror_pair pair;
+    for (partition_id i = 0; s->mirror && i < PLAN_TXN_PARTITIONS; i++) {
+        if (!mirror_pair_named(s, PLAN_TXN_TOPIC_NAME, i, &pair) || !pair.state.discards)
+            continue;
+        for (unsigned k = 0; k < sim_cluster_count(s->cluster); k++) {
+            const struct partition *p =
+                sim_node_replica(sim_cluster_node(s->cluster, k), pair.copy->topic_id, i);
+            if (p && p->state.role == REPLICA_LEADER && p->state.epoch < pair.state.cut_epoch)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void begin(struct history *h)
 {
     if (h->count == h->cap) {
@@ -58,15 +76,17 @@ static void begin(struct history *h)
         h->list = realloc(h->list, h->cap * sizeof *h->list);
         MUST(h->list != NULL);
     }
-    h->list[h->count++] = (struct transaction){
-        .offset_partition = -1, .cuts = h->sim->mirror ? h->sim->mirror->cuts[h->sim->site] : 0};
+    h->list[h->count++] =
+        (struct transaction){.offset_partition = -1,
+                             .cuts = h->sim->mirror ? h->sim->mirror->cuts[h->sim->site] : 0,
+                             .before_discard = has_leader_in_discarded_drill(h->sim)};
 }
 
 // Whether a promotion may have left some of its records or markers behind.
 static bool may_be_torn(const struct history *h, const struct transaction *t)
 {
     const struct sim_mirror *m = h->sim->mirror;
-    if (!m || (!t->foreign && t->cuts == m->cuts[h->sim->site]))
+    if (!m || (!t->foreign && !t->before_discard && t->cuts == m->cuts[h->sim->site]))
         return false;
     return m->was_forced || (m->was_unfenced && !t->promised);
 }
