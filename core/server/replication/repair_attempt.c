@@ -571,8 +571,9 @@ static void add_to_patch(struct repair_attempt *a, const struct repair_decision 
 
 static void mend(struct repair_attempt *a, const struct repair_response *r)
 {
-    log_offset committed =
-        r->high_watermark < a->range.high_watermark ? r->high_watermark : a->range.high_watermark;
+    log_offset committed = r->high_watermark;
+    if (!a->range.leads && a->range.high_watermark < committed) // a leader's cannot pass its damage
+        committed = a->range.high_watermark;
     a->diverged |= r->diverged;
     // Above the high watermark, only the range's last epoch shows that the source has not diverged.
     if (a->range.leads && a->range.to > a->range.high_watermark && a->asked_epoch >= a->range.last_epoch)
