@@ -97,6 +97,7 @@ struct partition_assignment {
     int32_t partition_epoch;   // partition epoch
     bool recovering;           // LeaderRecoveryState is RECOVERING
     bool others_in_elr;        // another broker is an eligible leader replica
+    uint64_t eligible;         // bit N: replicas[N] is one
     bool copying;              // a move adds this replica, and it is not in the ISR yet
     const broker_id *replicas; // preferred first
     int32_t replicas_count;    // number of them

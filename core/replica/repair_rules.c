@@ -5,7 +5,7 @@
 // - its checksum is right, and it is below the high watermark of both replicas. A leader's range cannot be
 //   committed while followers fail to read it, so for a leader it is enough that the epochs agree;
 // - the source has the leader epoch in which the range ends, or else that of the batch behind it. Without the
-//   latter, an epoch that the damaged log does not know is accepted only between members of the ISR;
+//   latter, an epoch that the damaged log does not know is accepted only from the ISR or the ELR;
 // - it leaves no gap, unless the log is compacted.
 //
 // Batches that differ from the damaged ones must not bring back a deleted or aborted record. So the damaged
@@ -31,7 +31,7 @@ static struct repair_decision refuse(enum repair_verdict verdict, struct errmsg 
 
 // The fetch has shown that both logs have `last_epoch`, so they agree up to its end in the source. An epoch
 // history that was rebuilt around the damage lets the following epoch begin too late, and lacks one that
-// lies wholly inside it. Only members of the ISR can take each other's word for that one.
+// lies wholly inside it. Only a member of the ISR or the ELR is believed about that one.
 static bool is_of_our_history(const struct repair_range *range, const uint8_t *batch, bool committed)
 {
     leader_epoch epoch = batch_leader_epoch(batch);

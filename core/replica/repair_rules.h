@@ -20,7 +20,7 @@ struct repair_range {
     log_offset high_watermark; // of the damaged replica
     leader_epoch last_epoch;   // of offset `to` - 1 by the log's epoch history; -1 unknown
     leader_epoch next_epoch;   // of offset `to`; -1 unknown
-    bool in_sync;              // the source and the damaged replica are both in the ISR
+    bool in_sync;              // the damaged replica is in the ISR, and the source there or in the ELR
     bool leads;                // the damaged replica leads and could not hand over
     bool compacted;            // offsets may be absent from the range
     log_offset purged_below;   // compaction may have removed tombstones or markers below this offset

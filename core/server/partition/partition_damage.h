@@ -48,6 +48,8 @@ bool partition_expects_repair_locked(const struct partition *p);
 int16_t partition_damage_error_locked(const struct partition *p);
 // The first damaged range that ends above both `offset` and the log start. False: there is none.
 bool partition_next_damage_locked(const struct partition *p, log_offset offset, struct plog_damage *out);
+// Whether the replica is in the ISR or the ELR, so that what it has committed is the partition's.
+bool partition_trusts_locked(const struct partition *p, broker_id replica);
 // The number of offsets in damaged ranges, from the local start on.
 int64_t partition_damaged_offsets_locked(const struct partition *p);
 // Whether a damaged range without a good copy ends at `offset`. DeleteRecords up to there is allowed on any

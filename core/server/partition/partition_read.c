@@ -41,6 +41,15 @@ bool partition_end_of_epoch_locked(struct partition *p, leader_epoch epoch, lead
     return *end >= 0;
 }
 
+// An epoch history that was rebuilt around damage lacks an epoch that lies wholly inside it. A follower that
+// ends in such an epoch may have the only good copy, so it must not truncate before the repair.
+static bool may_end_in_lost_epoch(struct partition *p, const struct partition_read_args *args)
+{
+    struct plog_damage range;
+    return args->reader == READER_FOLLOWER && partition_trusts_locked(p, args->replica) &&
+           partition_next_damage_locked(p, args->offset - 1, &range) && range.from < args->offset;
+}
+
 // KIP-595: the asker's last epoch ends earlier here than where it stands. True: told so (or refused).
 static bool diverges(struct partition *p, const struct partition_read_args *args, struct partition_read *out)
 {
@@ -51,6 +60,10 @@ static bool diverges(struct partition *p, const struct partition_read_args *args
     log_offset end = -1;
     if (!partition_end_of_epoch_locked(p, args->last_epoch, &found, &end)) {
         refuse(out, KE_OFFSET_OUT_OF_RANGE);
+        return true;
+    }
+    if (found < args->last_epoch && end >= args->offset && may_end_in_lost_epoch(p, args)) {
+        refuse(out, KE_KAFKA_STORAGE_ERROR);
         return true;
     }
     if (found < args->last_epoch || end < args->offset) {

@@ -611,7 +611,8 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     }
     const struct partition_state *s = &a->partition->state;
     mutex_lock(&a->partition->lock);
-    a->range.in_sync = partition_state_in_isr(s, source->id) && partition_state_in_isr(s, s->self);
+    a->range.in_sync =
+        partition_trusts_locked(a->partition, source->id) && partition_state_in_isr(s, s->self);
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
     struct repair_range asked = a->range;
