@@ -358,9 +358,11 @@ static int begin_patch(struct repair_attempt *a)
     a->postponed |= err == ERR_BUSY;
     // The range may have grown since it was found, and the patch would take the part that is not fetched for
     // a compaction gap. From here on, a change of the range cancels the patch.
-    if (err == 0)
-        (void)find_range(a, a->range.from);
-    return err;
+    if (err != 0)
+        return err;
+    (void)find_range(a, a->range.from);
+    plog_patch_limit_epochs(a->patch, a->epoch);
+    return 0;
 }
 
 // False: there is no point in asking for this range now.
@@ -578,7 +580,6 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
     // Above the high watermark, only the range's last epoch shows that the source has not diverged.
     if (a->range.leads && a->range.to > a->range.high_watermark && a->asked_epoch >= a->range.last_epoch)
         committed = a->range.to;
-    plog_patch_limit_epochs(a->patch, a->epoch);
     plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
     log_offset next = plog_patch_next(a->patch);
     if (next > a->range.next)
