@@ -5,6 +5,7 @@
 #include "core/controller/controller_copies.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/controller_producer_ids.h"
+#include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/commit_mirror_response.h"
@@ -103,6 +104,7 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
                 const source_topic *in, struct record_list *records)
 {
     bool *seen = arena_zalloc(c->arena, (size_t)origin->adopted + 1);
+    bool stores_order = in->cuts_count > 0 && release_cluster_can(c->image, CAPABILITY_MIRROR_SWITCHES, NULL);
     for (int32_t i = 0; i < in->cuts_count && records->count < RECORDS_MAX; i++) {
         partition_id index = in->cuts[i].partition_index;
         if (index < 0 || index >= origin->adopted || seen[index] || in->cuts[i].offset < 0)
@@ -114,6 +116,10 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
         p.cut_epoch = mirrors__next_epoch(c, t, index, records);
         p.cut_offset = in->cuts[i].offset;
         mirrored_partition_write(records, topic_id(t), origin, index, &p);
+        if (stores_order)
+            mirrored_partition_write_order(
+                records, topic_id(t), origin, index,
+                (struct mirror_fork){.epoch = -1, .followed = in->cuts[i].followed_epoch});
     }
 }
 

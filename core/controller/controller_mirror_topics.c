@@ -118,6 +118,8 @@ static void promote_partition(struct controller *c, const struct mirror_switch *
     if (waits) {
         p.cut_offset = p.earlier.shared;
         p.cut_done = true;
+        if (s->id >= 0)
+            mirrored_partition_write_order(records, w->id, &w->origin, index, p.earlier);
     }
     p.stop.len = 0;
     mirrored_partition_write(records, w->id, &w->origin, index, &p);

@@ -2,18 +2,31 @@
 // Picks the later of two sites' forks.
 #include "core/metadata/mirror_fork.h"
 
-static bool follows(struct mirror_fork later, struct mirror_fork first)
+#include "core/protocol/gen/describe_mirrors_response.h"
+
+struct mirror_fork mirror_fork_reported(const struct kp_describe_mirrors_response_partition *p)
 {
-    return !later.waited && later.shared >= 0 && later.cut >= 0 && later.cut == first.shared;
+    struct mirror_fork fork = {.shared = p->shared_offset,
+                               .epoch = p->shared_epoch,
+                               .followed = p->followed_epoch,
+                               .waited = p->waited};
+    if (!fork.waited && fork.shared < 0) // from 0.3.0
+        fork.shared = p->fork_offset;
+    return fork;
+}
+
+bool mirror_fork_is_later(struct mirror_fork fork, struct mirror_fork other)
+{
+    return fork.epoch > 0 && other.epoch >= 0 && (other.epoch == 0 || fork.followed == other.epoch);
 }
 
 log_offset mirror_fork_meet(struct mirror_fork own, struct mirror_fork other)
 {
-    // The forks need not be equal then: a log that its cut has emptied can be promoted below that cut.
-    if (follows(own, other) && follows(other, own))
-        return own.shared < other.shared ? own.shared : other.shared;
-    if (!other.waited)
-        return follows(own, other) ? own.shared : other.shared;
+    if (mirror_fork_is_later(own, other))
+        return own.shared;
+    if (!other.waited || mirror_fork_is_later(other, own))
+        return other.shared;
+    // At most one site has ever copied, or 0.3.0 took part in the last cut and stored no order.
     if (own.shared < 0)
         return other.shared < 0 ? 0 : other.shared;
     return own.waited && other.shared >= 0 && other.shared < own.shared ? other.shared : own.shared;

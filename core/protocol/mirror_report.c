@@ -63,6 +63,8 @@ static void merge_mirror(mirror_report *into, int32_t broker, const mirror_repor
         into->writable_twice_count = from->writable_twice_count;
         into->writable_nowhere = from->writable_nowhere;
         into->writable_nowhere_count = from->writable_nowhere_count;
+        into->promoted_later = from->promoted_later;
+        into->promoted_later_count = from->promoted_later_count;
     }
     for (int32_t t = 0, next = 0; t < into->topics_count; t++) {
         const mirror_topic_report *own = &into->topics[t], *other = find_topic(from, own->topic_id, &next);

@@ -50,9 +50,8 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
         (is_giving(r) && mirror_switch_covers(&r->sw, topic->name)) ||
         !mirrored_topic_of(r->image, topic->local.id, &origin))
         return;
-    struct mirror_fork other = {in->shared_offset, in->cut_offset, in->waited};
-    if (!in->waited && in->shared_offset < 0) // from 0.3.0
-        other.shared = in->fork_offset;
+    struct mirror_fork other = mirror_fork_reported(in);
+    p->source_fork_epoch = other.epoch;
     p->source_fork = mirror_fork_meet(
         mirrored_partition_of(r->image, topic->local.id, &origin, in->partition_index).earlier, other);
 }
@@ -67,8 +66,9 @@ static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const
         return;
     struct mirrored_partition own =
         mirrored_partition_of(t->round.image, topic->local.id, &origin, in->partition_index);
-    log_offset fork = mirror_fork_meet((struct mirror_fork){in->shared_offset, in->cut_offset, in->waited},
-                                       mirrored_partition_fork(&own));
+    struct mirror_fork here = mirrored_partition_fork(&own), there = mirror_fork_reported(in);
+    topic->source.promoted_later |= mirror_fork_is_later(there, here);
+    log_offset fork = mirror_fork_meet(there, here);
     if (own.fork_offset >= 0 && fork > own.fork_offset && fork < INT64_MAX)
         p->source_fork = fork + (fork == in->fork_offset && !in->waited);
 }

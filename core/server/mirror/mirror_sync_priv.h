@@ -107,7 +107,7 @@ struct sync_task {
     bool knows_transactions;
     mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
     mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
-    struct sync_alarm twice, nowhere;
+    struct sync_alarm twice, nowhere, promoted_later;
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;

@@ -11,6 +11,7 @@ struct sync_partition {
     broker_id source_leader;
     log_offset source_end;              // -1 unknown, as are the other offsets
     log_offset source_fork;             // failback: where the source stopped copying this partition
+    leader_epoch source_fork_epoch;     // of the source's fork, if that is known
     log_offset high_watermark, log_end; // here
     log_offset log_start;               // here, if its leader has answered
     struct slice state;                 // that its leader here gave; null if it did not answer
@@ -30,12 +31,13 @@ struct sync_topic {
         int16_t error;
         int16_t replicas; // the fewest that a partition has
         bool matches;
-        bool mirrors;    // the topic is a copy there, and not promoted
-        bool from_here;  // it is or was a copy of the local topic
-        bool copies_us;  // it has been filled from a topic of this cluster, and is not promoted
-        bool drill;      // it is promoted there for a drill, and counts as a copy
-        bool taken_back; // it was promoted there while it waited for this cluster's promotion
-        bool offered;    // the switch that makes this cluster follow covers it
+        bool mirrors;        // the topic is a copy there, and not promoted
+        bool from_here;      // it is or was a copy of the local topic
+        bool copies_us;      // it has been filled from a topic of this cluster, and is not promoted
+        bool drill;          // it is promoted there for a drill, and counts as a copy
+        bool taken_back;     // it was promoted there while it waited for this cluster's promotion
+        bool promoted_later; // it has followed the local promotion, and was then promoted itself
+        bool offered;        // the switch that makes this cluster follow covers it
     } source;
     struct {
         int32_t partitions; // 0: there is none

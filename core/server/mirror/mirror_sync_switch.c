@@ -116,8 +116,8 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
         if (!p->waiting || p->source_fork < 0 || awaits_transaction(t, topic, i) ||
             (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
-        out->cuts[out->cuts_count++] =
-            (struct kp_commit_mirror_request_cut){.partition_index = i, .offset = p->source_fork};
+        out->cuts[out->cuts_count++] = (struct kp_commit_mirror_request_cut){
+            .partition_index = i, .offset = p->source_fork, .followed_epoch = p->source_fork_epoch};
         --*room;
     }
 }

@@ -127,6 +127,16 @@ static void find_twice(struct sync_task *t)
         clear(&found);
 }
 
+// The logs of these topics do not part at the local fork, where a discard would cut.
+static void find_promoted_later(struct sync_task *t)
+{
+    struct sync_alarm found = {0};
+    for (size_t i = 0; i < t->round.topics_count; i++)
+        if (t->round.topics[i]->source.promoted_later)
+            add(&found, t->round.topics[i]->name);
+    replace(t, &t->promoted_later, found, 0);
+}
+
 // ---- nowhere
 
 static bool waits(const struct image *image, const struct image_topic *topic,
@@ -172,6 +182,8 @@ void sync__judge_writers(struct sync_task *t)
 {
     if (!t->round.aborted)
         find_twice(t);
+    if (t->round.peer.answered)
+        find_promoted_later(t);
     find_nowhere(t);
 }
 
@@ -189,6 +201,7 @@ void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirror
 {
     out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
     out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
+    out->promoted_later = list(&t->promoted_later, &out->promoted_later_count, arena);
 }
 
 void sync__forget_nowhere(struct sync_task *t)
@@ -199,5 +212,6 @@ void sync__forget_nowhere(struct sync_task *t)
 void sync__forget_writers(struct sync_task *t)
 {
     clear(&t->twice);
+    clear(&t->promoted_later);
     clear(&t->nowhere);
 }

@@ -95,3 +95,27 @@ def test_a_switch_shows_what_it_takes_along_and_rewinds_no_group(east, west):
     assert west.committed('along', 'along') == 4 and plan['new_topics'] == ['along-local']
     assert [(row['change'], row['principal']) for row in plan['acls']] == [('removed', 'User:old'), ('added', 'User:new')]
     until('the ACLs', lambda: principals(east, 'along') == {'User:new'})
+
+
+def test_the_later_promotion_names_the_cut_also_after_a_drill(east, west):
+    for topic in 'order-stays', 'order-moves':
+        east.create_topic(topic, [[1]])
+    east.write('order-moves', b'first')
+    west.mirror('order', east)
+    wait_equal(east, west, 'order-moves')
+    west.admin('mirror', 'reverse', 'order', '--topics', 'order-moves')
+    last, = west.write('order-moves', b'second')
+    wait_equal(west, east, 'order-moves')
+    for command in 'drill', 'discard':
+        east.admin('mirror', command, 'order')
+    east.promote('order', '--force')
+    east.write('order-moves', b'tail')
+    until('the problem', lambda: 'mirror_writable_twice' in str(west.status('order')['problems']))
+
+    refused = west.admin('mirror', 'discard', 'order', '--force', check=False)
+    assert refused.returncode == 1 and 'the source has followed topic order-moves' in refused.stderr
+    plan = json.loads(west.admin('mirror', 'reverse', 'order', '--topics', 'order-moves', '--yes', '-o', 'json').stdout)['plan']
+    assert [cut['fork_offset'] for cut in plan['cuts']] == [last + 1]
+    east.wait_partition('order', 'order-moves', cut_offset=last + 1)
+    wait_equal(west, east, 'order-moves')
+    assert east.values('order-moves') == ['first', 'second']

@@ -71,10 +71,10 @@ static int drill(struct admin *a)
 
 // ---- its end
 
-static bool is_writable_twice(const mirror_report *m, struct slice topic)
+static bool is_among(struct slice topic, const struct slice *names, int32_t count)
 {
-    for (int32_t i = 0; i < m->writable_twice_count; i++)
-        if (slice_equal(m->writable_twice[i], topic))
+    for (int32_t i = 0; i < count; i++)
+        if (slice_equal(names[i], topic))
             return true;
     return false;
 }
@@ -87,7 +87,13 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
                                      0};
     const mirror_topic_report *real = NULL;
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        if (is_in_drill(t) || (forced && is_writable_twice(m, t->name)))
+        if (forced && !is_in_drill(t) && is_among(t->name, m->promoted_later, m->promoted_later_count))
+            return admin_refused(a,
+                                 "nothing was changed: the source has followed topic " SLICE_FMT
+                                 " since its promotion here. To follow the source again, run 'kraft-admin "
+                                 "mirror reverse' there",
+                                 SLICE_ARG(t->name));
+        if (is_in_drill(t) || (forced && is_among(t->name, m->writable_twice, m->writable_twice_count)))
             out->names[out->count++] = t->name;
         else if (mirror_report_is_promoted(m, t))
             real = t;

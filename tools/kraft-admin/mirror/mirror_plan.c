@@ -182,8 +182,7 @@ static struct mirror_fork fork_of(const mirror_topic_report *t, partition_id ind
 {
     if (!t || index >= t->partitions_count)
         return MIRROR_FORK_NONE;
-    const mirror_partition_report *p = &t->partitions[index];
-    return (struct mirror_fork){p->shared_offset, p->cut_offset, p->waited};
+    return mirror_fork_reported(&t->partitions[index]);
 }
 
 // Returns where the source's log will end.

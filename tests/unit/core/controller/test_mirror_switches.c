@@ -101,6 +101,16 @@ static void report_fork(const char *name, partition_id index, log_offset offset)
     assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
 }
 
+static void report_cut(const char *name)
+{
+    struct kp_commit_mirror_request_report r = {.topic_id =
+                                                    topic_id(image_topic_named(k->img, slice_str(name))),
+                                                .leader_epoch = cluster_part(k, name, 0)->epoch,
+                                                .fork_offset = -1,
+                                                .cut_done = true};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+}
+
 // Returns how many batches the controller has written by itself.
 static int pass(int64_t ms)
 {
@@ -234,12 +244,7 @@ static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
     promoted_copy("t", 5);
     assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_POLICY_VIOLATION);
-    struct kp_commit_mirror_request_report r = {.topic_id =
-                                                    topic_id(image_topic_named(k->img, SLICE_LIT("t"))),
-                                                .leader_epoch = cluster_part(k, "t", 0)->epoch,
-                                                .fork_offset = -1,
-                                                .cut_done = true};
-    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+    report_cut("t");
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
 }
 
@@ -311,21 +316,68 @@ static void a_discard_takes_back_long_notes_in_batches_that_the_log_accepts(void
     assert_int_equal(part("t", 0).mode, MIRROR_MODE_COPY);
 }
 
+static struct mirror_fork waited(struct mirror_fork fork)
+{
+    fork.waited = true;
+    return fork;
+}
+
+static void expect_meeting(struct mirror_fork a, struct mirror_fork b, log_offset offset)
+{
+    for (int waits = 0; waits < 4; waits++) {
+        a.waited = waits & 1;
+        b.waited = waits & 2;
+        assert_int_equal(mirror_fork_meet(a, b), offset);
+        assert_int_equal(mirror_fork_meet(b, a), offset);
+    }
+}
+
 static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
 {
-    const struct mirror_fork first = {10, -1, false}, second = {20, 10, false};
+    const struct mirror_fork first = {.shared = 10, .epoch = 3, .followed = -1};
     assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, first), 10);
+    assert_int_equal(mirror_fork_meet(first, waited(MIRROR_FORK_NONE)), 10);
+    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, waited(MIRROR_FORK_NONE)), 0);
+    expect_meeting(first, (struct mirror_fork){.shared = 0, .epoch = 0, .followed = -1}, 10);
+    for (log_offset offset = 0; offset <= 20; offset += 5) {
+        const struct mirror_fork second = {.shared = offset, .epoch = 3, .followed = 3};
+        expect_meeting(first, second, offset);
+        expect_meeting(second, (struct mirror_fork){.shared = 10, .epoch = 5, .followed = 3}, 10);
+    }
+}
+
+static void forks_without_a_stored_order_meet_at_that_of_the_site_that_copied(void **state)
+{
+    const struct mirror_fork first = {.shared = 10, .epoch = 3, .followed = -1};
+    const struct mirror_fork second = {.shared = 20, .epoch = -1, .followed = -1};
     assert_int_equal(mirror_fork_meet(first, second), 20);
-    assert_int_equal(mirror_fork_meet(second, first), 20);
-    assert_int_equal(mirror_fork_meet(second, (struct mirror_fork){10, -1, true}), 20);
-    assert_int_equal(mirror_fork_meet(first, (struct mirror_fork){-1, -1, true}), 10);
-    assert_int_equal(mirror_fork_meet((struct mirror_fork){20, -1, true}, (struct mirror_fork){10, -1, true}),
-                     10);
-    assert_int_equal(mirror_fork_meet(MIRROR_FORK_NONE, (struct mirror_fork){-1, -1, true}), 0);
-    const struct mirror_fork emptied = {0, 48, false}, full = {48, 0, false}, after_a_drill = {70, 50, false};
-    assert_int_equal(mirror_fork_meet(emptied, full), 0);
-    assert_int_equal(mirror_fork_meet(full, emptied), 0);
-    assert_int_equal(mirror_fork_meet(full, after_a_drill), 70);
+    assert_int_equal(mirror_fork_meet(second, waited(first)), 20);
+    assert_int_equal(mirror_fork_meet(waited(second), waited(first)), 10);
+}
+
+static void the_order_of_forks_outlasts_a_drill_and_promotions_without_a_copy(void **state)
+{
+    const struct mirror_fork source = {.shared = 43, .epoch = 17, .followed = -1};
+    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
+    fence("t");
+    assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
+    struct kp_commit_mirror_request_cut cut = {.offset = source.shared, .followed_epoch = source.epoch};
+    struct kp_commit_mirror_request_topic topic = {
+        .name = SLICE_LIT("t"), .source_topic_id = uuid_number(9), .cuts = &cut, .cuts_count = 1};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.topics = &topic, .topics_count = 1}), KE_NONE);
+    report_cut("t");
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
+    report_fork("t", 0, 2);
+    assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_NONE);
+    assert_int_equal(go_to(SWITCH_DONE), KE_NONE);
+    for (int round = 0; round < 3; round++) {
+        assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+        report_fork("t", 0, 2 + 50 * round);
+        assert_int_equal(alter(MIRROR_DELETE, NULL), KE_NONE);
+        fence("t");
+        expect_meeting(part("t", 0).earlier, source, 2);
+        assert_int_equal(go_to(SWITCH_RELEASED), KE_NONE);
+    }
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
@@ -342,6 +394,8 @@ TEST_GROUP("mirror_switches")
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
+        TEST(the_order_of_forks_outlasts_a_drill_and_promotions_without_a_copy),
+        cmocka_unit_test(forks_without_a_stored_order_meet_at_that_of_the_site_that_copied),
         cmocka_unit_test(two_logs_meet_at_the_last_fork_that_ended_a_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
