@@ -14,6 +14,8 @@
 
 #define ISAL_BYTES_MIN 256 // below this the call and its set-up cost more than they save
 
+#define POLYNOMIAL 0x82f63b78U
+
 // Table of the reflected polynomial 0x82f63b78, one nibble a step: 64 bytes that need no start-up code.
 static const uint32_t nibble[16] = {
     0x00000000, 0x105ec76f, 0x20bd8ede, 0x30e349b1, 0x417b1dbc, 0x5125dad3, 0x61c69362, 0x7198540d,
@@ -89,4 +91,15 @@ uint32_t crc32c_extend(uint32_t crc, const void *data, size_t len)
 uint32_t crc32c(const void *data, size_t len)
 {
     return crc32c_extend(0, data, len);
+}
+
+int64_t crc32c_find_flipped_bit(uint32_t computed, uint32_t stored, size_t len)
+{
+    uint32_t of_bit = 1;
+    for (int64_t bit = 8 * (int64_t)len - 1; bit >= 0; bit--) {
+        of_bit = (of_bit >> 1) ^ (of_bit & 1 ? POLYNOMIAL : 0);
+        if (of_bit == (computed ^ stored))
+            return bit;
+    }
+    return -1;
 }

@@ -39,6 +39,8 @@ bool plog__is_copied_in(const struct partition_log *log, const struct log_files 
 bool plog__is_declared_a_copy(const struct partition_log *log, const struct log_files *files);
 // The same for a log that has turned out to end below its start.
 bool plog__is_copied_in_below_start(const struct partition_log *log);
+// After a clean stop, once the epochs are loaded: whether they go beyond that of the manifest.
+bool plog__is_copied_in_with_later_epoch(struct partition_log *log);
 // Sets the log's offsets and prepares the directory. The caller then loads it again, as after a crash. A
 // directory of another topic is set aside instead, which leaves an empty log without files. Slow.
 int plog__adopt(struct partition_log *log, struct errmsg *msg);

@@ -104,6 +104,11 @@ static leader_epoch epoch_beside(struct partition_log *log, log_offset offset, b
     return epoch;
 }
 
+leader_epoch plog__epoch_before(struct partition_log *log, log_offset offset)
+{
+    return epoch_beside(log, offset, true);
+}
+
 // An outdated file can have such an entry too, but then the batches behind it disagree.
 static bool falls_at(struct partition_log *log, const struct epoch_entry *entry)
 {
@@ -218,6 +223,18 @@ void plog__read_verified_epochs(const struct partition_log *log, struct epoch_ca
     mem_free(text);
 }
 
+// Batches correct a history only where they can be read, and a false epoch in a damaged range would make the
+// replicas with a good copy truncate it.
+static bool mend_flipped_bit(char *text, size_t len, int64_t computed, int64_t recorded)
+{
+    if (recorded == CHECKSUM_UNKNOWN || recorded == computed)
+        return false;
+    int64_t bit = crc32c_find_flipped_bit((uint32_t)computed, (uint32_t)recorded, len);
+    if (bit >= 0)
+        text[bit / 8] = (char)(text[bit / 8] ^ (1 << (bit % 8)));
+    return bit >= 0;
+}
+
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
 {
     struct log_loaded *l = log->loaded;
@@ -226,9 +243,11 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
     char *text;
     size_t len;
     struct errmsg why;
+    bool mended = false;
     int rc = plog__read_file(log, EPOCH_CACHE_NAME, &text, &len, &why);
     if (rc == 0) {
         l->checksums.epochs = crc32c(text, len);
+        mended = mend_flipped_bit(text, len, l->checksums.epochs, recorded);
         rc = epoch_cache_parse(&l->epochs, slice_of(text, len), &why);
         mem_free(text);
         l->filed_epoch = rc == 0 ? epoch_cache_last(&l->epochs) : 0;
@@ -245,7 +264,8 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
     }
     if (rc != ERR_NOTFOUND && rc != ERR_CORRUPT)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;
-    l->checksums.epochs = 0; // a damaged file must not be trusted at the next load either
+    // A damaged file must not be trusted at the next load either, and a mended one is mended again.
+    l->checksums.epochs = mended ? (uint32_t)recorded : 0;
     rc = plog__rebuild_epochs(log, upto, msg);
     log->changed |= l->epochs.dirty;
     return rc;

@@ -358,6 +358,8 @@ int plog__epochs_before_append(struct partition_log *log, const struct slice *ba
 // An epoch below that of the last batch enters the history only with its own first batch.
 void plog__begin_epoch(struct partition_log *log, leader_epoch epoch, log_offset start);
 int plog__load_epochs(struct partition_log *log, struct errmsg *msg);
+// Reads the epoch of the last batch in front of `offset`; -1 if its segment has no good one.
+leader_epoch plog__epoch_before(struct partition_log *log, log_offset offset);
 int plog__rebuild_epochs(struct partition_log *log, log_offset upto, struct errmsg *msg);
 // Where no checksum guards the epoch file, compares it with the batches on both sides of each epoch's start
 // below `upto`, and rebuilds it if they differ.

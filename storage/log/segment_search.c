@@ -14,7 +14,6 @@
 #define FLIP_BYTES_MAX (16U << 20) // of a batch; locating a flipped bit takes eight steps for each byte
 #define SECTOR_BYTES 512U
 #define MISSES_MAX 4 // bad checksums in a search, after which a long batch needs more evidence
-#define CRC32C_POLYNOMIAL 0x82f63b78U
 
 static bool may_have_gaps(const struct segment_reader *r)
 {
@@ -29,13 +28,7 @@ static uint64_t block_start(uint64_t pos)
 // ---- one flipped bit --------------------------------------------------------------------------------------
 static bool differ_by_one_bit(uint32_t computed, uint32_t stored, uint64_t len)
 {
-    uint32_t syndrome = computed ^ stored, of_bit = 1;
-    bool found = __builtin_popcount(syndrome) == 1;
-    for (uint64_t bit = 0; bit < 8 * len && !found; bit++) { // counted from the end
-        of_bit = (of_bit >> 1) ^ (of_bit & 1 ? CRC32C_POLYNOMIAL : 0);
-        found = of_bit == syndrome;
-    }
-    return found;
+    return __builtin_popcount(computed ^ stored) == 1 || crc32c_find_flipped_bit(computed, stored, len) >= 0;
 }
 
 // Whether the bytes from `bad` to the run are the batch of offset `from`, except for one bit.

@@ -313,6 +313,31 @@ static void damaged_epochs_are_rebuilt_without_their_checksum(void **state)
     world_fini(&w);
 }
 
+static void a_flipped_epoch_is_corrected_where_no_batch_can_be_read(void **state)
+{
+    for (unsigned bit = 0; bit < 8 * strlen("0\n1\n4 0\n"); bit++) {
+        struct world w;
+        world_init(&w, false);
+        w.epoch = 4;
+        write_as(&w, IDEMPOTENT);
+        stop(&w, false);
+        assert_int_equal(vfs_faulty_corrupt(w.store.disk, DIR "/leader-epoch-checkpoint", bit / 8,
+                                            (uint8_t)(1U << (bit % 8))),
+                         0);
+        assert_int_equal(
+            vfs_faulty_corrupt(w.store.disk, DIR "/00000000000000000000.log", BATCH_HEADER_BYTES, 0xff), 0);
+        for (int starts = 0; starts < 2; starts++) {
+            start(&w);
+            assert_true(plog_is_damaged(w.log));
+            assert_int_equal(plog_epoch_of(w.log, 0), 4);
+            plog_drop(w.log);
+            store_drop_dir(&w.store);
+        }
+        w.log = NULL;
+        world_fini(&w);
+    }
+}
+
 static void remove_matching(struct world *w, const char *part)
 {
     struct paths paths = {0};
@@ -731,6 +756,7 @@ TEST_GROUP("side_files")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
+        cmocka_unit_test(a_flipped_epoch_is_corrected_where_no_batch_can_be_read),
         cmocka_unit_test(damaged_epochs_are_rebuilt_without_their_checksum),
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
