@@ -146,6 +146,18 @@ bool plog__is_copied_in_below_start(const struct partition_log *log)
             plog_end_offset(log) < plog__load(&log->recovery_on_disk));
 }
 
+// Damage cannot raise an epoch both in its file and in the batches.
+bool plog__is_copied_in_with_later_epoch(struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    leader_epoch last = epoch_cache_at(&l->epochs, plog_end_offset(log) - 1);
+    if (log->no_producers || log->size == 0 || !log->notes.exact || log->notes.stamp < 0 ||
+        l->checksums.found)
+        return false;
+    return last > log->last_epoch && last <= l->filed_epoch &&
+           plog__epoch_before(log, plog_end_offset(log)) == last;
+}
+
 // ---- reading the batches ----------------------------------------------------------------------------------
 struct survey {
     struct partition_log *log;

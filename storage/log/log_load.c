@@ -190,6 +190,8 @@ int plog__load_files(struct partition_log *log, bool clean, log_offset intact_be
         rc = plog__check_epochs(log, clean ? end : plog_recovery_point(log), msg);
     if (rc)
         return rc;
+    if (clean && plog__is_copied_in_with_later_epoch(log))
+        return ERR_STATE;
     epoch_cache_truncate_end(&l->epochs, end);
     epoch_cache_truncate_start(&l->epochs, start);
     l->history_below = INT64_MAX;

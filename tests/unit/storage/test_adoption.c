@@ -544,6 +544,26 @@ static void kafkas_copy_may_have_gaps_and_falling_epochs(void **state)
         }
 }
 
+static void in_a_later_epoch(struct broker *b)
+{
+    write_up_to(b, 5, 7);
+}
+
+static void a_copy_of_the_same_size_is_known_by_its_epoch(void **state)
+{
+    struct broker b;
+    begin(&b);
+    back_up_another(&b, in_a_later_epoch);
+    write_up_to(&b, 5, 2);
+    stop(&b, STOPPED);
+    put_back(&b, REPLACE);
+    remove_file(&b, "checksums");
+    start(&b);
+    assert_int_equal(plog_adoption(b.log).highest_epoch, 7);
+    assert_adopted(&b, 0, 5, 5);
+    end(&b);
+}
+
 static void so_may_a_log_directory_that_is_taken_over(void **state)
 {
     for (enum stop how = STOPPED; how < STOPS; how++) {
@@ -764,6 +784,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(an_older_release_undoes_no_trim),
         cmocka_unit_test(a_longer_copy_takes_the_place_of_a_short_log_or_of_none),
         cmocka_unit_test(records_of_a_lower_epoch_behind_a_copy_survive_a_kill),
+        cmocka_unit_test(a_copy_of_the_same_size_is_known_by_its_epoch),
         cmocka_unit_test(kafkas_copy_may_have_gaps_and_falling_epochs),
         cmocka_unit_test(so_may_a_log_directory_that_is_taken_over),
         cmocka_unit_test(segments_that_overlap_give_each_record_once),
