@@ -104,7 +104,8 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
                 const source_topic *in, struct record_list *records)
 {
     bool *seen = arena_zalloc(c->arena, (size_t)origin->adopted + 1);
-    bool stores_order = in->cuts_count > 0 && release_cluster_can(c->image, CAPABILITY_MIRROR_SWITCHES, NULL);
+    bool stores_epochs =
+        in->cuts_count > 0 && release_cluster_can(c->image, CAPABILITY_MIRROR_SWITCHES, NULL);
     for (int32_t i = 0; i < in->cuts_count && records->count < RECORDS_MAX; i++) {
         partition_id index = in->cuts[i].partition_index;
         if (index < 0 || index >= origin->adopted || seen[index] || in->cuts[i].offset < 0)
@@ -115,11 +116,10 @@ static void cut(struct controller *c, const struct image_topic *t, const struct 
             continue;
         p.cut_epoch = mirrors__next_epoch(c, t, index, records);
         p.cut_offset = in->cuts[i].offset;
+        p.followed = in->cuts[i].followed_epoch;
         mirrored_partition_write(records, topic_id(t), origin, index, &p);
-        if (stores_order)
-            mirrored_partition_write_order(
-                records, topic_id(t), origin, index,
-                (struct mirror_fork){.epoch = -1, .followed = in->cuts[i].followed_epoch});
+        if (stores_epochs)
+            mirrored_partition_write_epochs(records, topic_id(t), origin, index, &p);
     }
 }
 
@@ -259,6 +259,11 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
     p.cut_done |= has_cut;
     if (forks || stops || has_cut)
         mirrored_partition_write(records, r->topic_id, &origin, r->partition_index, &p);
+    bool has_copies = p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_PROMOTED;
+    if (has_copies && r->copied_epoch > p.copied) {
+        p.copied = r->copied_epoch;
+        mirrored_partition_write_epochs(records, r->topic_id, &origin, r->partition_index, &p);
+    }
 }
 
 void controller_commit_mirror(struct controller *c, const struct kp_commit_mirror_request *in,

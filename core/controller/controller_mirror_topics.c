@@ -118,8 +118,11 @@ static void promote_partition(struct controller *c, const struct mirror_switch *
     if (waits) {
         p.cut_offset = p.earlier.shared;
         p.cut_done = true;
+        p.shared_epoch = p.earlier.epoch;
+        p.followed = p.earlier.followed;
+        p.copied = p.earlier.copied;
         if (s->id >= 0)
-            mirrored_partition_write_order(records, w->id, &w->origin, index, p.earlier);
+            mirrored_partition_write_epochs(records, w->id, &w->origin, index, &p);
     }
     p.stop.len = 0;
     mirrored_partition_write(records, w->id, &w->origin, index, &p);

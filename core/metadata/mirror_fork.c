@@ -9,6 +9,7 @@ struct mirror_fork mirror_fork_reported(const struct kp_describe_mirrors_respons
     struct mirror_fork fork = {.shared = p->shared_offset,
                                .epoch = p->shared_epoch,
                                .followed = p->followed_epoch,
+                               .copied = p->copied_epoch,
                                .waited = p->waited};
     if (!fork.waited && fork.shared < 0) // from 0.3.0
         fork.shared = p->fork_offset;
@@ -30,4 +31,15 @@ log_offset mirror_fork_meet(struct mirror_fork own, struct mirror_fork other)
     if (own.shared < 0)
         return other.shared < 0 ? 0 : other.shared;
     return own.waited && other.shared >= 0 && other.shared < own.shared ? other.shared : own.shared;
+}
+
+leader_epoch mirror_fork_bounding_epoch(struct mirror_fork own, struct mirror_fork other)
+{
+    return own.shared < 0 || mirror_fork_is_later(other, own) ? other.copied : -1;
+}
+
+log_offset mirror_fork_bound(log_offset cut, log_offset epoch_end, log_offset log_start)
+{
+    log_offset bound = epoch_end > log_start ? epoch_end : log_start;
+    return epoch_end >= 0 && bound < cut ? bound : cut;
 }

@@ -8,7 +8,7 @@
 // 0.3.0 reads these rows too, so what came later has keys of its own beside them:
 //
 //   topic      promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
-//   partition  discard: CUT-EPOCH        recopy: CUT-EPOCH     order: ROUND FOLLOWED SHARED-EPOCH
+//   partition  discard: CUT-EPOCH        recopy: CUT-EPOCH     epochs: ROUND FOLLOWED COPIED SHARED-EPOCH
 #include "core/metadata/mirrors.h"
 
 #include <ctype.h>
@@ -27,7 +27,7 @@
 #define TOPIC_PREFIX "mirrored/"
 #define ROW SLICE_LIT("state")
 #define PROMOTION SLICE_LIT("promotion")
-#define ORDER SLICE_LIT("order")
+#define EPOCHS SLICE_LIT("epochs")
 #define BEFORE SLICE_LIT("before")
 #define DISCARD SLICE_LIT("discard")
 #define RECOPY SLICE_LIT("recopy")
@@ -265,34 +265,40 @@ const struct image_topic *mirrored_topic_next(const struct image *image, struct 
     return after;
 }
 
-static struct mirrored_partition untouched_partition(void)
+// What follows the round in a partition's row. False: it has none, or that of another round.
+static bool find_row(const struct image *image, struct slice section, struct slice key, int32_t round,
+                     struct slice *row)
 {
-    return (struct mirrored_partition){.cut_epoch = -1,
-                                       .cut_offset = -1,
-                                       .fork_epoch = -1,
-                                       .fork_offset = -1,
-                                       .followed = -1,
-                                       .shared_epoch = -1,
-                                       .stop = SLICE_LIT(""),
-                                       .earlier = MIRROR_FORK_NONE};
+    *row = image_config_value(image, MIRROR_RESOURCE, section, key);
+    return !slice_is_null(*row) && take_number(row) == round;
 }
 
-// `row` is what follows the round.
-static struct mirrored_partition parse_partition(const struct image *image, struct slice section,
-                                                 int64_t round, struct slice row)
+static struct mirrored_partition read_partition(const struct image *image, struct slice section,
+                                                int32_t round)
 {
-    struct mirrored_partition p = untouched_partition();
-    p.cut_epoch = (leader_epoch)take_number(&row);
-    p.cut_offset = take_number(&row);
-    p.cut_done = take_number(&row) > 0;
-    p.fork_epoch = (leader_epoch)take_number(&row);
-    p.fork_offset = take_number(&row);
-    p.stop = row;
-    p.waited = p.fork_epoch == 0 || (p.cut_epoch < 0 && p.cut_done);
-    struct slice order = image_config_value(image, MIRROR_RESOURCE, section, ORDER);
-    if (!slice_is_null(order) && take_number(&order) == round) {
-        p.followed = (leader_epoch)take_number(&order);
-        p.shared_epoch = (leader_epoch)take_number(&order);
+    struct mirrored_partition p = {.cut_epoch = -1,
+                                   .cut_offset = -1,
+                                   .fork_epoch = -1,
+                                   .fork_offset = -1,
+                                   .followed = -1,
+                                   .copied = -1,
+                                   .shared_epoch = -1,
+                                   .stop = SLICE_LIT(""),
+                                   .earlier = MIRROR_FORK_NONE};
+    struct slice row;
+    if (find_row(image, section, ROW, round, &row)) {
+        p.cut_epoch = (leader_epoch)take_number(&row);
+        p.cut_offset = take_number(&row);
+        p.cut_done = take_number(&row) > 0;
+        p.fork_epoch = (leader_epoch)take_number(&row);
+        p.fork_offset = take_number(&row);
+        p.stop = row;
+        p.waited = p.fork_epoch == 0 || (p.cut_epoch < 0 && p.cut_done);
+    }
+    if (find_row(image, section, EPOCHS, round, &row)) {
+        p.followed = (leader_epoch)take_number(&row);
+        p.copied = (leader_epoch)take_number(&row);
+        p.shared_epoch = (leader_epoch)take_number(&row);
     }
     return p;
 }
@@ -309,19 +315,15 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
 {
     char buffer[MIRROR_SECTION_BYTES];
     struct slice section = mirrored_section(topic, index, buffer);
-    struct mirrored_partition p = untouched_partition();
-    struct slice row = image_config_value(image, MIRROR_RESOURCE, section, ROW);
-    int64_t round = slice_is_null(row) ? -1 : take_number(&row);
-    if (round == t->round) {
-        p = parse_partition(image, section, round, row);
-    } else if (round >= 0 && round == t->round - 1) {
-        struct mirrored_partition before = parse_partition(image, section, round, row);
-        p.earlier = mirrored_partition_fork(&before);
-    }
+    struct mirrored_partition p = read_partition(image, section, t->round);
     if (p.fork_epoch > 0)
         p.mode = MIRROR_MODE_PROMOTED;
     else if (p.fork_epoch < 0 && !t->promoted)
         p.mode = index < t->adopted && p.cut_epoch < 0 ? MIRROR_MODE_WAITING : MIRROR_MODE_COPY;
+    if (p.mode == MIRROR_MODE_WAITING) {
+        struct mirrored_partition before = read_partition(image, section, t->round - 1);
+        p.earlier = mirrored_partition_fork(&before);
+    }
     p.drill = p.mode == MIRROR_MODE_PROMOTED && t->promotion == PROMOTION_DRILL;
     p.discards = names_cut(image, section, DISCARD, p.cut_epoch);
     p.recopies = names_cut(image, section, RECOPY, p.cut_epoch);
@@ -332,11 +334,16 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
 struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p)
 {
     if (p->waited)
-        return (struct mirror_fork){
-            .shared = p->cut_offset, .epoch = p->shared_epoch, .followed = p->followed, .waited = true};
+        return (struct mirror_fork){.shared = p->cut_offset,
+                                    .epoch = p->shared_epoch,
+                                    .followed = p->followed,
+                                    .copied = p->copied,
+                                    .waited = true};
     bool uncut = p->cut_epoch >= 0 && !p->cut_done && p->cut_offset < p->fork_offset;
-    return (struct mirror_fork){
-        .shared = uncut ? p->cut_offset : p->fork_offset, .epoch = p->fork_epoch, .followed = p->followed};
+    return (struct mirror_fork){.shared = uncut ? p->cut_offset : p->fork_offset,
+                                .epoch = p->fork_epoch,
+                                .followed = p->followed,
+                                .copied = p->copied};
 }
 
 bool mirror_explain_read_only(const struct image *image, const struct image_topic *t, partition_id index,
@@ -471,13 +478,14 @@ void mirrored_topic_write_promotion(struct record_list *records, struct uuid top
         kind ? slice_str(arena_printf(records->arena, "%d %s", t->round, kind)) : SLICE_NULL);
 }
 
-void mirrored_partition_write_order(struct record_list *records, struct uuid topic,
-                                    const struct mirrored_topic *t, partition_id index,
-                                    struct mirror_fork fork)
+void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
+                                     const struct mirrored_topic *t, partition_id index,
+                                     const struct mirrored_partition *p)
 {
     char section[MIRROR_SECTION_BYTES];
-    put(records, mirrored_section(topic, index, section), ORDER,
-        slice_str(arena_printf(records->arena, "%d %d %d", t->round, fork.followed, fork.epoch)));
+    put(records, mirrored_section(topic, index, section), EPOCHS,
+        slice_str(
+            arena_printf(records->arena, "%d %d %d %d", t->round, p->followed, p->copied, p->shared_epoch)));
 }
 
 void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,

@@ -143,6 +143,7 @@ struct mirrored_partition {
     bool discards;              // the cut takes the writes of a drill
     bool recopies;              // the cut takes an old copy
     leader_epoch followed;      // as in struct mirror_fork. A discard or a new copy keeps it
+    leader_epoch copied;        // the same
     leader_epoch shared_epoch;  // with `waited`, the epoch of the fork of the round before; else -1
     struct mirror_fork earlier; // while it waits: its fork in the round before
 };
@@ -178,10 +179,10 @@ void mirrored_partition_write(struct record_list *records, struct uuid topic, co
                               partition_id index, const struct mirrored_partition *p);
 void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
                                     const struct mirrored_topic *t);
-// Stores the epochs of a fork: at a cut the one that it follows, and with `waited` both of the earlier fork.
-void mirrored_partition_write_order(struct record_list *records, struct uuid topic,
-                                    const struct mirrored_topic *t, partition_id index,
-                                    struct mirror_fork fork);
+// Stores `followed`, `copied` and `shared_epoch`, which 0.3.0 does not know.
+void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
+                                     const struct mirrored_topic *t, partition_id index,
+                                     const struct mirrored_partition *p);
 // Says that the cut of this epoch takes the writes of a drill.
 void mirrored_partition_write_discard(struct record_list *records, struct uuid topic, partition_id index,
                                       leader_epoch cut_epoch);

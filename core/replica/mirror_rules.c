@@ -129,6 +129,8 @@ static enum mirror_step take_batches(struct mirror_position *at, const struct mi
         if (base < 0 || base > OFFSET_MAX ||
             (seen == 0 && at->fresh ? batch_last_offset(it.batch) : base) < next)
             return retry(why, "the offsets of the source's batches are out of order");
+        if (base < at->log_end && !at->empty) // the copy ends between two batches
+            return stop(why, DIVERGED " at or before", at->log_end - 1);
         if (base < next) // the source's log starts inside this batch
             move->restart = base;
         if (base > next && base >= r->high_watermark)

@@ -113,6 +113,8 @@ static void describe_topic(struct mirror_service *s, const struct image *image, 
         out->partitions[i].leader_id = topic_partition(t, i)->leader;
         out->partitions[i].skipped_records = copied_skips_of(image, out->topic_id, i).offsets;
         describe_partition(s, out->topic_id, &state, arena, &out->partitions[i]);
+        if (origin->promotion != PROMOTION_PLANNED) // that has compared the logs itself
+            out->partitions[i].copied_epoch = state.copied;
     }
 }
 

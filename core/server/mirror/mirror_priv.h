@@ -51,6 +51,7 @@ struct copy {
     struct partition *partition;  // one reference
     char *topic;                  // its name
     leader_epoch epoch;
+    int32_t round; // of its topic
     enum copy_state state;
     uint64_t pass; // the last review that wanted it
     struct mirror_position at;
@@ -75,9 +76,10 @@ struct copy {
     struct source_bounds bounds;
     log_offset skipped_from, skipped_end; // as many offsets as the metadata may have yet to count; 0 none
 
-    char *stop;      // why it has stopped; NULL if it has not
-    log_offset fork; // found by this leader; -1 not yet
-    bool owes;       // the metadata may lack one of these two, a skip, or that the cut is done
+    char *stop;          // why it has stopped; NULL if it has not
+    log_offset fork;     // found by this leader; -1 not yet
+    leader_epoch copied; // the highest that the source has given a batch of the copy; -1 unknown
+    bool owes;           // the metadata may lack one of these three, a skip, or that the cut is done
 };
 
 // The copies of one source that one connection fetches.

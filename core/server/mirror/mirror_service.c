@@ -7,6 +7,7 @@
 
 #include "core/base/mem.h"
 #include "core/metadata/copied.h"
+#include "core/metadata/release.h"
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/server/mirror/mirror_sync.h"
@@ -47,16 +48,19 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
     struct mirrored_partition known = mirrored_partition_of(s->image, c->key.topic_id, &origin, c->key.index);
     if (copied_skips_of(s->image, c->key.topic_id, c->key.index).end >= c->skipped_end)
         c->skipped_from = c->skipped_end = 0;
+    bool has_new_epoch =
+        c->copied > known.copied && release_cluster_can(s->image, CAPABILITY_MIRROR_SWITCHES, NULL);
     *out = (struct kp_commit_mirror_request_report){.topic_id = c->key.topic_id,
                                                     .partition_index = c->key.index,
                                                     .leader_epoch = c->epoch,
                                                     .skipped_from = c->skipped_from,
                                                     .skipped_end = c->skipped_end,
+                                                    .copied_epoch = has_new_epoch ? c->copied : -1,
                                                     .fork_offset = c->fork,
                                                     .cut_done = c->source && c->opened,
                                                     .stop_reason = slice_str(c->stop),
                                                     .version = c->source ? c->source->version : -1};
-    return c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
+    return has_new_epoch || c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
            (out->cut_done && known.cut_epoch >= 0 && !known.cut_done) ||
            (c->fork >= 0 && (known.fork_offset < 0 || c->fork < known.fork_offset));
 }
@@ -210,8 +214,10 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .partition = partition_ref(p),
                        .topic = slice_dup_str(topic_name(t)),
                        .epoch = topic_partition(t, index)->epoch,
+                       .round = origin->round,
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
-                       .fork = -1};
+                       .fork = -1,
+                       .copied = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);
     if (source && !uuid_is_zero(origin->source_id))
         (void)hmap_put(&source->copies, partition_key_bytes(&c->source_key), c);
@@ -230,6 +236,8 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
     if (!p)
         return;
     struct copy *c = mirror__find(s, id, index);
+    // What was copied just before a promotion is reported with the fork.
+    leader_epoch copied = c && c->round == origin->round ? c->copied : -1;
     if (c && (c->partition != p || c->epoch != topic_partition(t, index)->epoch || c->source != source)) {
         free_copy(c);
         c = NULL;
@@ -237,6 +245,7 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
     c = c ? c : new_copy(s, source, t, origin, p);
     partition_unref(p);
     c->pass = s->pass;
+    c->copied = copied;
     if (source && state.stop.len > 0 && !c->stop) {
         c->stop = slice_dup_str(state.stop);
         copy__idle(c, MIRROR_PHASE_STOPPED);

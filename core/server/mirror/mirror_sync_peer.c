@@ -50,10 +50,12 @@ static void take_fork(struct sync_task *t, struct sync_topic *topic, const mirro
         (is_giving(r) && mirror_switch_covers(&r->sw, topic->name)) ||
         !mirrored_topic_of(r->image, topic->local.id, &origin))
         return;
+    struct mirror_fork own =
+        mirrored_partition_of(r->image, topic->local.id, &origin, in->partition_index).earlier;
     struct mirror_fork other = mirror_fork_reported(in);
     p->source_fork_epoch = other.epoch;
-    p->source_fork = mirror_fork_meet(
-        mirrored_partition_of(r->image, topic->local.id, &origin, in->partition_index).earlier, other);
+    p->source_fork = mirror_fork_meet(own, other);
+    p->bounding_epoch = mirror_fork_bounding_epoch(own, other);
 }
 
 // A source that has followed this cluster before its own promotion shares all that it copied. Its marker

@@ -12,7 +12,7 @@
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 14
+#define SYNC_STAGES 15
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -155,8 +155,8 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
-sync_step sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls, sync__list_users,
-    sync__compare_ends;
+sync_step sync__bound_cuts, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
+    sync__list_users, sync__compare_ends;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
 // ---- switches

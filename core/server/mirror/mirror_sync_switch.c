@@ -4,6 +4,8 @@
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/gen/list_offsets_request.h"
 #include "core/protocol/gen/list_offsets_response.h"
+#include "core/protocol/gen/offset_for_leader_epoch_request.h"
+#include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "core/server/mirror/mirror_sync_priv.h"
 
 #define CUTS_MAX 4000       // of one commit
@@ -61,6 +63,14 @@ static bool has_cut_due(const struct sync_round *r)
     return false;
 }
 
+static void ask_leaders(struct sync_task *t, const struct sync_api *api)
+{
+    struct sync_round *r = &t->round;
+    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
+        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
+            sync__send(t, t->local, b->id, api, arena_dup(&r->arena, &b->id, sizeof b->id));
+}
+
 void sync__read_status(struct sync_task *t)
 {
     static const struct sync_api api = {.what = "ask a broker here for its partitions",
@@ -73,14 +83,72 @@ void sync__read_status(struct sync_task *t)
         return;
     }
     bool needed = r->sw.phase <= SWITCH_READY || (r->thorough && t->groups) || has_cut_due(r);
-    if (!needed || t->state == MIRROR_PROMOTED)
-        return;
-    for (const struct image_broker *b = NULL; (b = image_broker_next(r->image, b));)
-        if (image_set_count(r->image, IMAGE_SET_LEADER, b->id) > 0)
-            sync__send(t, t->local, b->id, &api, arena_dup(&r->arena, &b->id, sizeof b->id));
+    if (needed && t->state != MIRROR_PROMOTED)
+        ask_leaders(t, &api);
 }
 
 // ---- a failback's cuts
+
+static void build_bounds(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    const struct sync_round *r = &t->round;
+    struct kp_offset_for_leader_epoch_request *out = request;
+    out->replica_id = -1;
+    out->topics = SYNC_ARRAY(arena, out->topics, r->topics_count);
+    out->topics_count = 0;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        struct kp_offset_for_leader_epoch_request_offset_for_leader_topic *to =
+            &out->topics[out->topics_count];
+        for (int32_t j = 0; topic->local.waiting > 0 && j < topic->local.partitions; j++) {
+            const struct image_partition *led = image_partition(r->image, topic->local.id, j);
+            if (topic->partitions[j].bounding_epoch < 0 || led->leader != *(const broker_id *)data)
+                continue;
+            if (to->partitions_count == 0) {
+                to->topic = topic->name;
+                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->local.partitions - j);
+                out->topics_count++;
+            }
+            to->partitions[to->partitions_count++] =
+                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
+                    .partition = j,
+                    .current_leader_epoch = led->epoch,
+                    .leader_epoch = topic->partitions[j].bounding_epoch};
+        }
+    }
+}
+
+static void take_bounds(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    const struct kp_offset_for_leader_epoch_response *in = response;
+    for (int32_t i = 0; i < in->topics_count; i++) {
+        const struct sync_topic *topic = hmap_get(&t->round.by_name, in->topics[i].topic);
+        for (int32_t j = 0; j < in->topics[i].partitions_count; j++) {
+            const struct kp_offset_for_leader_epoch_response_epoch_end_offset *from =
+                &in->topics[i].partitions[j];
+            struct sync_partition *p = sync__partition(topic, from->partition);
+            if (p && from->error_code == KE_NONE) {
+                p->source_fork = mirror_fork_bound(p->source_fork, from->end_offset, p->log_start);
+                p->bounding_epoch = -1;
+            } else if (p) {
+                sync__note(t, "partition " SLICE_FMT "-%d cannot be cut yet: its leader here says %s",
+                           SLICE_ARG(topic->name), from->partition, kafka_error_name(from->error_code));
+            }
+        }
+    }
+}
+
+void sync__bound_cuts(struct sync_task *t)
+{
+    static const struct sync_api api = {.what = "ask a broker here for its leader epochs",
+                                        .key = KP_API_OFFSET_FOR_LEADER_EPOCH,
+                                        .version_min = 4,
+                                        .version_max = 4,
+                                        .build = build_bounds,
+                                        .take = take_bounds};
+    if (t->round.sw.phase != SWITCH_REWINDING && has_cut_due(&t->round))
+        ask_leaders(t, &api);
+}
 
 // A partition that waits begins no transaction, so one that has outlived every timeout has no coordinator.
 static bool has_outlived_transactions(const struct sync_task *t)
@@ -113,7 +181,7 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
     out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);
     for (int32_t i = 0; i<topic->local.partitions && * room> 0; i++) {
         const struct sync_partition *p = &topic->partitions[i];
-        if (!p->waiting || p->source_fork < 0 || awaits_transaction(t, topic, i) ||
+        if (!p->waiting || p->source_fork < 0 || p->bounding_epoch >= 0 || awaits_transaction(t, topic, i) ||
             (t->round.lowering_failed && sync_partition_has_tail(p)))
             continue;
         out->cuts[out->cuts_count++] = (struct kp_commit_mirror_request_cut){

@@ -72,6 +72,7 @@ static void add_own_topics(struct sync_task *t)
             topic->partitions[i] = (struct sync_partition){.source_leader = -1,
                                                            .source_end = -1,
                                                            .source_fork = -1,
+                                                           .bounding_epoch = -1,
                                                            .high_watermark = -1,
                                                            .log_end = -1,
                                                            .waiting = waiting};

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a failback must not leave behind, and the advice that goes with it."""
 import json
+import os
+from pathlib import Path
 
 import pytest
 import txn_wire
@@ -147,3 +149,27 @@ def test_the_plan_warns_of_tombstones_that_may_be_gone(east, west):
     west.promote('brief')
     west.produce('brief', keyed(b'key', None))
     until('the note', lambda: 'mirror recopy' in str(json.loads(west.admin('mirror', 'reverse', 'brief', '--dry-run', '-o', 'json').stdout)['plan']['notes']))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize('policy', ['delete', 'compact'])
+def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records(east, west, policy):
+    name = f'reused-{policy}'
+    mirrored(east, west, name, {'cleanup.policy': policy})
+    segment, = Path(east[1].data, f'{name}-0').glob('*.log')
+    flushed = segment.stat().st_size
+    for key in b'a', b'b':
+        east.produce(name, keyed(key, b'unflushed'))
+    wait_equal(east, west, name)
+    east[1].kill()
+    os.truncate(segment, flushed)
+    west.promote(name, '--force')
+    east[1].start()
+    assert east.produce(name, keyed(b'c', b'stray')) == 1
+
+    plan = json.loads(west.admin('mirror', 'reverse', name, '-o', 'json').stdout)['plan']
+    assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(1, 1)]
+    assert 'copied up to offset 3' in plan['notes'][0]
+    west.admin('replay', '--topic', name, '--partition', '0', *segment.parent.glob('*-fork-1.cutoff'))
+    wait_equal(west, east, name)
+    assert east.values(name) == ['both', 'unflushed', 'unflushed', 'stray']

@@ -12,6 +12,8 @@
 #include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
+#include "core/protocol/gen/offset_for_leader_epoch_request.h"
+#include "core/protocol/gen/offset_for_leader_epoch_response.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -31,6 +33,7 @@ struct planner {
     json_t *plan;
     struct inventory sizes; // of the source
     bool measured;
+    const struct kp_metadata_response *all;  // the source's brokers and topics
     struct kp_metadata_response own;         // this cluster's topics
     struct kp_describe_copied_response seen; // what this cluster's mirror has last seen of the source
 };
@@ -40,6 +43,7 @@ struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
+    log_offset *bounds; // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
     topic_configs configs;
 };
 
@@ -180,9 +184,54 @@ static int64_t estimate_bytes(struct planner *p, const struct original *o, int32
 
 static struct mirror_fork fork_of(const mirror_topic_report *t, partition_id index)
 {
-    if (!t || index >= t->partitions_count)
+    if (!t || index < 0 || index >= t->partitions_count)
         return MIRROR_FORK_NONE;
     return mirror_fork_reported(&t->partitions[index]);
+}
+
+static int read_bounds_from(struct planner *p, const struct original *o, broker_id leader)
+{
+    const mirror_topic_report *back = mirror_find_topic(p->theirs, o->copy->name);
+    struct kp_offset_for_leader_epoch_request_offset_for_leader_topic topic = {
+        .topic = o->copy->name,
+        .partitions = arena_alloc(&p->source->arena,
+                                  (size_t)o->listed->partitions_count * sizeof *topic.partitions + 1)};
+    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
+        partition_id index = o->listed->partitions[at].partition_index;
+        leader_epoch epoch = mirror_fork_bounding_epoch(fork_of(back, index), fork_of(o->copy, index));
+        if (epoch >= 0 && o->listed->partitions[at].leader_id == leader)
+            topic.partitions[topic.partitions_count++] =
+                (struct kp_offset_for_leader_epoch_request_offset_for_leader_partition){
+                    .partition = index, .current_leader_epoch = -1, .leader_epoch = epoch};
+    }
+    if (topic.partitions_count == 0)
+        return ADMIN_OK;
+    const struct kp_offset_for_leader_epoch_request q = {
+        .replica_id = -1, .topics = &topic, .topics_count = 1};
+    struct kp_offset_for_leader_epoch_response r;
+    int rc = admin_call_node(p->source, leader, KP_API_OFFSET_FOR_LEADER_EPOCH, -1, &q, &r);
+    if (rc != 0)
+        return admin_failed(p->source, rc);
+    for (int32_t i = 0; r.topics_count == 1 && i < r.topics->partitions_count; i++) {
+        const struct kp_offset_for_leader_epoch_response_epoch_end_offset *end = &r.topics->partitions[i];
+        if (end->error_code != KE_NONE)
+            say(p, "obstacles", SLICE_FMT "-%d cannot be compared: the source says %s",
+                SLICE_ARG(topic.topic), end->partition, kafka_error_name(end->error_code));
+        else if (end->partition >= 0 && end->partition < o->copy->partitions_count)
+            o->bounds[end->partition] = end->end_offset;
+    }
+    return ADMIN_OK;
+}
+
+static int read_bounds(struct planner *p, struct original *o)
+{
+    o->bounds = arena_alloc(&p->source->arena, (size_t)o->copy->partitions_count * sizeof *o->bounds + 1);
+    for (int32_t i = 0; i < o->copy->partitions_count; i++)
+        o->bounds[i] = -1;
+    int status = ADMIN_OK;
+    for (int32_t i = 0; status == ADMIN_OK && i < p->all->brokers_count; i++)
+        status = read_bounds_from(p, o, p->all->brokers[i].node_id);
+    return status;
 }
 
 // Returns where the source's log will end.
@@ -191,14 +240,20 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
     struct slice name = o->copy->name;
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
-    log_offset cut =
+    log_offset fork =
         mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, name), index), fork_of(o->copy, index));
+    log_offset cut = mirror_fork_bound(fork, o->bounds[index], start);
     if (cut < 0)
         say(p, "obstacles",
             SLICE_FMT "-%d has not stored its fork yet; it needs a leader and enough in-sync replicas",
             SLICE_ARG(name), index);
     if (cut < 0 || cut >= end)
         return end;
+    if (cut < fork)
+        say(p, "notes",
+            SLICE_FMT "-%d was copied up to offset %lld, but the source may have lost records and reused "
+                      "their offsets. So its tail begins at %lld.",
+            SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
     bool anew = has_config(o, "cleanup.policy", "compact") || cut < start;
     bool uploaded =
@@ -305,6 +360,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
     if (status != ADMIN_OK ||
         (status = offsets_of(p->source, listed, OFFSET_LATEST, false, &o.ends)) != ADMIN_OK ||
         (promoted && (status = offsets_of(p->source, listed, OFFSET_LATEST, true, &o.stable)) != ADMIN_OK) ||
+        (promoted && (status = read_bounds(p, &o)) != ADMIN_OK) ||
         (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
         return status;
     for (int32_t at = 0; at < listed->partitions_count; at++) {
@@ -380,6 +436,7 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     if (admin_call(here, KP_API_DESCRIBE_COPIED, &q, &p.seen) != 0)
         p.seen.rows_count = 0;
     struct kp_metadata_response all;
+    p.all = &all;
     int status = admin_metadata(source, NULL, &all);
     if (status == ADMIN_OK)
         status = admin_metadata(here, NULL, &p.own);

@@ -134,6 +134,15 @@ static void a_skip_to_the_end_of_an_empty_source_has_caught_up(void **state)
     assert_true(mirror_is_caught_up(&at));
 }
 
+static void a_skip_to_a_batch_that_spans_the_end_of_the_copy_is_a_divergence(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(false);
+    (void)mirror_on_offset(&at, MIRROR_STEP_ASK_START, KE_NONE, 11, NOW, &s.why);
+    assert_int_equal(mirror_on_fetch(&at, ANSWER(&s, 9), NOW, &s.why).step, MIRROR_STEP_STOP);
+    assert_true(mirror_has_diverged(s.why.text));
+}
+
 static void a_skip_ends_with_the_leader_that_gave_its_start(void **state)
 {
     struct errmsg why;
@@ -197,6 +206,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(a_lone_batch_behind_a_gap_must_come_twice_and_below_the_high_watermark),
         cmocka_unit_test(a_deleted_range_is_skipped_unless_the_mirror_keeps),
         cmocka_unit_test(a_skip_to_the_end_of_an_empty_source_has_caught_up),
+        cmocka_unit_test(a_skip_to_a_batch_that_spans_the_end_of_the_copy_is_a_divergence),
         cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
