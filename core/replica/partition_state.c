@@ -94,6 +94,7 @@ void partition_state_fini(struct partition_state *s)
 {
     mem_free(s->replicas);
     mem_free(s->isr);
+    mem_free(s->elr);
     mem_free(s->pending_isr);
     mem_free(s->others);
     *s = (struct partition_state){0};
@@ -102,6 +103,16 @@ void partition_state_fini(struct partition_state *s)
 bool partition_state_in_isr(const struct partition_state *s, broker_id id)
 {
     return contains(s->isr, s->isr_count, id);
+}
+
+bool partition_state_in_elr(const struct partition_state *s, broker_id id)
+{
+    return contains(s->elr, s->elr_count, id);
+}
+
+bool partition_state_others_in_elr(const struct partition_state *s)
+{
+    return s->elr_count > (partition_state_in_elr(s, s->self) ? 1 : 0);
 }
 
 bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id id)
@@ -231,6 +242,7 @@ static void start_lag_clocks(struct partition_state *s, time_ms now)
 // The metadata comes from another node: an ISR member that is no replica is left out.
 static void set_isr(struct partition_state *s, const struct partition_assignment *a)
 {
+    replace_ids(&s->elr, &s->elr_count, a->elr, a->elr_count);
     replace_ids(&s->isr, &s->isr_count, a->isr, a->isr_count);
     s->isr_count = 0;
     for (int32_t i = 0; i < a->isr_count; i++) {

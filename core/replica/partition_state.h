@@ -57,6 +57,8 @@ struct partition_state {
     bool recovering;                 // elected uncleanly and not yet reported as recovered (KIP-704)
     broker_id *replicas;             // assignment, preferred first
     int32_t replicas_count;          // number of them
+    int32_t elr_count;               // number of eligible leader replicas
+    broker_id *elr;                  // those
     broker_id *isr;                  // committed ISR
     int32_t isr_count;               // number of them
     enum isr_change isr_change;      // whether a proposal is under way
@@ -96,14 +98,14 @@ struct partition_assignment {
     leader_epoch epoch;        // leader epoch
     int32_t partition_epoch;   // partition epoch
     bool recovering;           // LeaderRecoveryState is RECOVERING
-    bool others_in_elr;        // another broker is an eligible leader replica
-    uint64_t eligible;         // bit N: replicas[N] is one
     bool copying;              // a move adds this replica, and it is not in the ISR yet
     const broker_id *replicas; // preferred first
     int32_t replicas_count;    // number of them
     int32_t uncounted;         // those of them that do not count towards min.insync.replicas
     const broker_id *isr;      // committed ISR
     int32_t isr_count;         // number of them
+    const broker_id *elr;      // eligible leader replicas
+    int32_t elr_count;         // number of them
 };
 
 enum partition_change {
@@ -185,7 +187,9 @@ enum isr_outcome partition_state_outcome(int16_t error); // of one partition in 
 // comes.
 void partition_state_drop_proposal(struct partition_state *s);
 
-bool partition_state_in_isr(const struct partition_state *s, broker_id id);         // committed
+bool partition_state_in_isr(const struct partition_state *s, broker_id id); // committed
+bool partition_state_in_elr(const struct partition_state *s, broker_id id);
+bool partition_state_others_in_elr(const struct partition_state *s);
 bool partition_state_in_maximal_isr(const struct partition_state *s, broker_id id); // committed and proposed
 // Whether the high watermark waits for this follower: it is in the maximal ISR, or keeps up and may join.
 bool partition_state_waits_for(const struct partition_state *s, broker_id id, time_ms now);

@@ -478,8 +478,6 @@ enum partition_change partition_apply(struct partition *p, const struct partitio
     }
     p->state.unsynced_from = p->log != NULL ? partition_unsynced_from(p) : INT64_MAX;
     enum partition_change change = partition_state_apply(&p->state, a, now);
-    p->others_in_elr = a->others_in_elr;
-    p->eligible = a->eligible;
     p->copying = a->copying;
     p->sync_below = a->copying ? p->state.log_end : 0;
     if (p->state.role == REPLICA_LEADER && isr_before > 0) {

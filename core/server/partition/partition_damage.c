@@ -96,10 +96,7 @@ int64_t partition_damaged_offsets_locked(const struct partition *p)
 bool partition_trusts_locked(const struct partition *p, broker_id replica)
 {
     MUST_HOLD(&p->lock);
-    for (int32_t i = 0; i < p->state.replicas_count && i < 64; i++)
-        if (p->state.replicas[i] == replica && ((p->eligible >> i) & 1) != 0)
-            return true;
-    return partition_state_in_isr(&p->state, replica);
+    return partition_state_in_elr(&p->state, replica) || partition_state_in_isr(&p->state, replica);
 }
 
 struct repair_source_state partition_source_state_locked(const struct partition *p)

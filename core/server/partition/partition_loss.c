@@ -14,7 +14,7 @@
 bool partition_has_successor_locked(const struct partition *p)
 {
     MUST_HOLD(&p->lock);
-    return p->others_in_elr ||
+    return partition_state_others_in_elr(&p->state) ||
            p->state.isr_count > (partition_state_in_isr(&p->state, p->state.self) ? 1 : 0);
 }
 

@@ -87,9 +87,7 @@ struct partition {
     bool deleted;                // no longer ours: every call answers UNKNOWN_TOPIC_OR_PARTITION
     bool resigned;               // it leads with a damaged log and serves nobody until it is replaced
     bool realigning;             // it leads, but serves nobody until its log fits the remote tier
-    bool others_in_elr;          // as of the assignment in `state`; the published image may be older
-    uint64_t eligible;           // the same; bit N: state.replicas[N] is in the ELR
-    bool copying;                // as of that too, until it has caught up
+    bool copying;                // as of the assignment in `state`, until it has caught up
     log_offset sync_below;       // it fetches only once this is synced, since joining the ISR can end a move
     log_offset lost_end;         // where the log ended before damage cut it; 0 once it is whole again
     struct partition_loss loss;  // the report of that

@@ -283,19 +283,6 @@ static void raise_min_isr(struct applying *a, const struct delta_partition *d)
     partition_unref(p);
 }
 
-static bool has_others_in_elr(const struct image_partition *p, broker_id self)
-{
-    return p->elr_count > 1 || (p->elr_count == 1 && partition_elr(p)[0] != self);
-}
-
-static uint64_t eligible_replicas(const struct image_partition *p)
-{
-    uint64_t bits = 0;
-    for (unsigned i = 0; i < p->replicas_count && i < 64; i++)
-        bits |= (uint64_t)broker_list_has(PARTITION_LIST(p, elr), partition_replicas(p)[i]) << i;
-    return bits;
-}
-
 static bool is_copying(const struct image_partition *p, broker_id self)
 {
     return broker_list_has(PARTITION_LIST(p, adding), self) && !broker_list_has(PARTITION_LIST(p, isr), self);
@@ -321,8 +308,8 @@ static void follow(struct applying *a, const struct delta_partition *d)
                                       .epoch = d->after->epoch,
                                       .partition_epoch = d->after->partition_epoch,
                                       .recovering = d->after->recovery == RECOVERY_RECOVERING,
-                                      .others_in_elr = has_others_in_elr(d->after, m->env->settings->id),
-                                      .eligible = eligible_replicas(d->after),
+                                      .elr = partition_elr(d->after),
+                                      .elr_count = d->after->elr_count,
                                       .copying = is_copying(d->after, m->env->settings->id),
                                       .replicas = partition_replicas(d->after),
                                       .replicas_count = d->after->replicas_count,

@@ -140,7 +140,7 @@ static void resign_locked(struct repair_attempt *a)
     struct partition *p = a->partition;
     struct plog_damage d;
     bool stuck = a->history->failures > UNCOMMITTED_FAILURES && !a->patched && !a->postponed &&
-                 !a->source_damaged && p->others_in_elr && p->state.isr_count == 1 &&
+                 !a->source_damaged && partition_state_others_in_elr(&p->state) && p->state.isr_count == 1 &&
                  partition_check_locked(p, a->epoch, true) == KE_NONE &&
                  partition_next_damage_locked(p, 0, &d) && d.from >= p->state.high_watermark;
     for (int32_t i = 0; i < a->sources_count; i++)
