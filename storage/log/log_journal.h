@@ -95,6 +95,7 @@ void log_journal__detach(struct partition_log *log);
 // Older releases delete the manifest when they start. So a journal puts this in its place, and is armed
 // for a replay while that is still there, or its README is and no other software has written the checkpoints.
 #define JOURNAL_TRIPWIRE "This directory has a journal: see " JOURNAL_README_NAME "\n"
+// Removes the tripwire and the README, so that no start replays the journal.
 int log_journal__disarm(struct log_dir *d, struct errmsg *msg);
 // Removes the files, once the segments have everything.
 int log_journal__remove(struct log_dir *d, struct errmsg *msg);

@@ -38,6 +38,7 @@ void log_witness__add(struct partition_log *log);    // under the directory's mu
 void log_witness__remove(struct partition_log *log); // its files are about to go
 // The log's end has changed. `last` is the leader epoch of its last batch; -1 not known.
 void log_witness__note(struct partition_log *log, leader_epoch last);
+// Completes the note, so that it still fits if the process dies in the append that follows.
 void log_witness__before_write(struct partition_log *log);
 void log_witness__suspend(struct partition_log *log); // it is about to be truncated
 void log_witness__void(struct log_dir *d);            // any thread

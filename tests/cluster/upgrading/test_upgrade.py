@@ -255,7 +255,7 @@ def test_old_topics_get_more_replicas_and_old_brokers_read_the_plan(cluster, old
 class GroupMember:
     """The only member of a group, which reads 'events' and commits while the block runs.
 
-    It waits for each commit: librdkafka repeats an automatic one after a change of coordinator, even if a later one has overtaken it.
+    It waits for each commit, so that none that is repeated after a change of coordinator can arrive behind a later one.
     """
 
     def __init__(self, bootstrap, protocol):
