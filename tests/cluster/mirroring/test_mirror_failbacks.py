@@ -173,3 +173,23 @@ def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records
     west.admin('replay', '--topic', name, '--partition', '0', *segment.parent.glob('*-fork-1.cutoff'))
     wait_equal(west, east, name)
     assert east.values(name) == ['both', 'unflushed', 'unflushed', 'stray']
+
+
+@pytest.mark.slow
+def test_the_replay_of_an_earlier_tail_does_not_hide_a_later_one(east, west):
+    mirrored(east, west, 'tails', {'cleanup.policy': 'compact'})
+    for value in b'old', b'new':
+        west.promote('tails', '--force')
+        for key in b'key', b'other':
+            east.produce('tails', keyed(key, value))
+        west.admin('mirror', 'reverse', 'tails')
+        east.admin('mirror', 'reverse', 'tails')
+        wait_equal(east, west, 'tails')
+    east.produce('tails', keyed(b'other', b'newest'))
+    earlier, later = sorted(Path(east[1].data, 'tails-0').glob('*-fork-*.cutoff'))
+    replay = ('replay', '--topic', 'tails', '--partition', '0')
+    east.admin(*replay, earlier)
+    refused = east.admin(*replay, later, check=False)
+    assert refused.returncode == 1 and '--overwrite-older' in refused.stderr
+    east.admin(*replay, later, '--overwrite-older')
+    assert east.values('tails') == ['both', 'newest', 'old', 'new']

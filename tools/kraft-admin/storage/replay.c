@@ -161,6 +161,8 @@ static const struct args_option options[] = {
     {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
+    {"overwrite-older", NULL,
+     "the same only where that value's timestamp is before the fork and the tail's own"},
     {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},

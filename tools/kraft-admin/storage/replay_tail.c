@@ -121,6 +121,7 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 struct tail_key {
     bool rewritten;      // the topic has it beyond the fork
     uint64_t newest;     // the sum of its last record there
+    time_ms backdated;   // the timestamp of that record if it is from before the promotion; else INT64_MAX
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
 };
 
@@ -170,11 +171,33 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
         key->replaced = r->offset;
 }
 
+// The replay of an earlier tail leaves records beyond the fork that are older than this one's.
+static bool supersedes(const struct replay_tail *t, const struct record *r)
+{
+    const struct tail_key *key = key_of(t, r);
+    return key && key->replaced == INT64_MAX && r->timestamp > key->backdated;
+}
+
+static void find_older(struct replay_tail *t, const struct record *r)
+{
+    t->meets_older |= supersedes(t, r);
+}
+
+static void overwrite_older(struct replay_tail *t, const struct record *r)
+{
+    if (supersedes(t, r))
+        key_of(t, r)->replaced = r->offset - 1;
+}
+
 static void note_key(struct consumer *c, const struct source_partition *s, const struct record *r)
 {
-    struct tail_key *key = key_of(((struct search *)c->data)->tail, r);
+    const struct search *search = c->data;
+    struct tail_key *key = key_of(search->tail, r);
     if (key)
-        *key = (struct tail_key){.rewritten = true, .newest = sum_of(r), .replaced = INT64_MAX};
+        *key = (struct tail_key){.rewritten = true,
+                                 .newest = sum_of(r),
+                                 .backdated = r->timestamp < search->forked_at ? r->timestamp : INT64_MAX,
+                                 .replaced = INT64_MAX};
 }
 
 static void note_batch(struct consumer *c, const uint8_t *batch)
@@ -262,12 +285,19 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
     visit_records(t, files, c.cache, add_key);
     status = read_topic(&search, &c, partition);
     visit_records(t, files, c.cache, find_replayed);
+    visit_records(t, files, c.cache, args_flag(&a->args, "overwrite-older") ? overwrite_older : find_older);
     const char *doubt = status == ADMIN_OK && !args_flag(&a->args, "force") ? find_doubt(&search, &c) : NULL;
     if (doubt)
         status = admin_refused(a,
                                "nothing was sent, because old values could come back to %s-%d: %s. --force "
                                "leaves out only the keys that are seen to be newer",
                                topic, partition, doubt);
+    if (status == ADMIN_OK && t->meets_older && !args_flag(&a->args, "force"))
+        status = admin_refused(
+            a,
+            "nothing was sent: since the fork, %s-%d has got values with older timestamps than the tail's, "
+            "as from the replay of an earlier tail. --overwrite-older replaces them, and --force keeps them",
+            topic, partition);
     consumer_drop_sources(&c);
     codec_cache_destroy(c.cache);
     return status;

@@ -12,6 +12,7 @@
 struct replay_tail {
     log_offset fork;   // -1: the files are no tail
     bool lacks_head;   // they begin later than the tail does
+    bool meets_older;  // the topic has one of its keys beyond the fork, but with an older timestamp
     struct hmap begun; // by producer id: the gaps before the last beginning of a transaction that was seen
     struct hmap keys;  // of the tail, each with a struct tail_key
     struct arena arena;
