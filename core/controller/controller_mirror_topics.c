@@ -50,7 +50,7 @@ static const char *obstacle(struct controller *c, enum switch_kind kind, const s
 {
     if (kind == SWITCH_DISCARD) {
         if (p->mode == MIRROR_MODE_NONE || p->waited)
-            return "is no copy of the source. Reverse the mirror of the other cluster instead";
+            return p->waited ? DISCARD_OF_ORIGINAL : DISCARD_OF_ADDED;
         return p->mode == MIRROR_MODE_PROMOTED && p->fork_offset < 0
                    ? "has not stored its fork yet. Try again once it has a leader and enough in-sync replicas"
                    : NULL;

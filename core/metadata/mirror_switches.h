@@ -22,6 +22,12 @@
 #define SWITCH_MS_MAX (7 * 86400000)
 #define SWITCH_NO_MIRROR (-1) // as `before`
 
+// Why a partition's promotion cannot be discarded: the end of a sentence about it.
+#define DISCARD_OF_ORIGINAL "is no copy of the source. Reverse the mirror of the other cluster instead"
+#define DISCARD_OF_ADDED                                                                                     \
+    "was added after the promotion. Make the source follow with 'kraft-admin mirror reverse', or save the "  \
+    "topic's records and delete it here"
+
 enum switch_kind {
     SWITCH_PROMOTE, // once the source is silent
     SWITCH_FORCE,

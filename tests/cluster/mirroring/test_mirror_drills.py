@@ -119,3 +119,16 @@ def test_the_later_promotion_names_the_cut_also_after_a_drill(east, west):
     east.wait_partition('order', 'order-moves', cut_offset=last + 1)
     wait_equal(west, east, 'order-moves')
     assert east.values('order-moves') == ['first', 'second']
+
+
+def test_the_dry_run_of_a_discard_refuses_what_the_discard_does(east, west):
+    east.create_topic('grown', [[1]])
+    west.mirror('grown', east)
+    wait_equal(east, west, 'grown')
+    west.promote('grown', '--force')
+    west.admin('topics', 'alter', 'grown', '-p', '2')
+    west.wait_partition('grown', 'grown', 1)
+    until('the problem', lambda: 'mirror_writable_twice' in str(west.status('grown')['problems']))
+    for options in ['--dry-run'], []:
+        refused = west.admin('mirror', 'discard', 'grown', '--force', *options, check=False)
+        assert refused.returncode == 1 and 'grown-1 was added after the promotion' in refused.stderr

@@ -87,12 +87,6 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
                                      0};
     const mirror_topic_report *real = NULL;
     for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++) {
-        if (forced && !is_in_drill(t) && is_among(t->name, m->promoted_later, m->promoted_later_count))
-            return admin_refused(a,
-                                 "nothing was changed: the source has followed topic " SLICE_FMT
-                                 " since its promotion here. To follow the source again, run 'kraft-admin "
-                                 "mirror reverse' there",
-                                 SLICE_ARG(t->name));
         if (is_in_drill(t) || (forced && is_among(t->name, m->writable_twice, m->writable_twice_count)))
             out->names[out->count++] = t->name;
         else if (mirror_report_is_promoted(m, t))
@@ -106,6 +100,22 @@ static int choose(struct admin *a, const mirror_report *m, bool is_named, struct
         forced ? ", and its source is not seen to take writes"
                : ". To make the source follow, run 'kraft-admin mirror reverse'. To follow the "
                  "source again, and set aside what was written here, add --force");
+}
+
+// Whether a cut at its forks makes the topic a copy again.
+static int check_forks(struct admin *a, const mirror_report *m, const mirror_topic_report *t)
+{
+    if (!is_in_drill(t) && is_among(t->name, m->promoted_later, m->promoted_later_count))
+        return admin_refused(
+            a,
+            "nothing was changed: the source has followed topic " SLICE_FMT
+            " since its promotion here. To follow the source again, run 'kraft-admin mirror reverse' there",
+            SLICE_ARG(t->name));
+    for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
+        if (p->waited || p->shared_epoch == 0)
+            return admin_refused(a, "nothing was changed: partition " SLICE_FMT "-%d %s", SLICE_ARG(t->name),
+                                 p->partition_index, p->waited ? DISCARD_OF_ORIGINAL : DISCARD_OF_ADDED);
+    return ADMIN_OK;
 }
 
 // Resets the arena. `found` gets the listed groups that have members, by name.
@@ -236,6 +246,8 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
                              SLICE_ARG(m->name), selection.count > 0 ? "such " : "");
     m = mirror_narrow(a, m, &chosen);
     bool dry_run = args_flag(&a->args, "dry-run");
+    for (int32_t i = 0; status == ADMIN_OK && i < m->topics_count; i++)
+        status = check_forks(a, m, &m->topics[i]);
     for (void *it = json_object_iter(active_groups); it; it = json_object_iter_next(active_groups, it))
         if (check_group(a, m, json_object_iter_value(it)) != ADMIN_OK)
             status = ADMIN_REFUSED;
