@@ -255,6 +255,8 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
         at->log_end = batch_next_offset(last);
         at->empty = false;
     }
+    if (at->last_epoch > at->copied)
+        at->copied = at->last_epoch;
     if (at->source_end < at->log_end && last) // Kafka reads its high watermark before the records
         at->source_end = at->log_end;
     at->fresh = at->fresh && !last && at->log_end != at->source_end;
@@ -306,5 +308,10 @@ enum mirror_step mirror_on_offset(struct mirror_position *at, enum mirror_step a
     at->shorter_since = at->shorter_since ? at->shorter_since : now;
     if (now - at->shorter_since < MIRROR_SHORTER_MS)
         return retry(why, "the source's leader ends below the copy");
+    if (at->source_epoch >= 0 && at->source_epoch < at->copied)
+        return retry(
+            why,
+            "the source's leader has an older epoch than the copy, and ends below it. It is cut off from its "
+            "cluster, or the source was restored; in that case run 'kraft-admin mirror recopy --force'");
     return stop(why, SHORTER ": it ends at", offset);
 }

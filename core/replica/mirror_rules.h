@@ -23,7 +23,8 @@ struct mirror_position {
     bool has_last;
     uint8_t last[BATCH_HEADER_BYTES]; // of the copy's last batch
     leader_epoch last_epoch;          // that the source gave that batch; -1 unknown
-    log_offset doubted;               // base offset of a batch behind a gap that was not taken; 0 none
+    leader_epoch copied; // the highest that it is known to have given any batch of the copy; -1 none
+    log_offset doubted;  // base offset of a batch behind a gap that was not taken; 0 none
 
     leader_epoch source_epoch; // of the leader that is asked
     log_offset source_end;     // its high watermark; -1 unknown

@@ -357,8 +357,8 @@ static void append(struct copy *c, const struct mirror_move *move, time_ms now)
     why.text[0] = '\0';
     struct mirror_position after = c->at;
     mirror_appended(&after, move, now);
-    if (after.last_epoch > c->copied) { // the next tick reports it, with those of other partitions
-        c->copied = after.last_epoch;
+    if (after.copied > c->at.copied) { // the next tick reports it, with those of other partitions
+        c->at.copied = after.copied;
         c->owes = true;
     }
     if (c->at.skips && !after.skips)

@@ -76,10 +76,9 @@ struct copy {
     struct source_bounds bounds;
     log_offset skipped_from, skipped_end; // as many offsets as the metadata may have yet to count; 0 none
 
-    char *stop;          // why it has stopped; NULL if it has not
-    log_offset fork;     // found by this leader; -1 not yet
-    leader_epoch copied; // the highest that the source has given a batch of the copy; -1 unknown
-    bool owes;           // the metadata may lack one of these three, a skip, or that the cut is done
+    char *stop;      // why it has stopped; NULL if it has not
+    log_offset fork; // found by this leader; -1 not yet
+    bool owes;       // the metadata may lack one of these two, `at.copied`, a skip, or that the cut is done
 };
 
 // The copies of one source that one connection fetches.
@@ -114,6 +113,8 @@ struct mirror_source {
     struct cluster_client *client;
     struct broker_request metadata;
     mono_us metadata_sent;
+    broker_id informant; // that the next Metadata request goes to, or CLUSTER_ANY_BROKER
+    uint32_t informants_tried;
     struct list locating, located; // copies that wait for Metadata, and that the request in flight is for
     bool refreshes;                // the next Metadata is for all copies
     struct list fetchers;

@@ -49,13 +49,13 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
     if (copied_skips_of(s->image, c->key.topic_id, c->key.index).end >= c->skipped_end)
         c->skipped_from = c->skipped_end = 0;
     bool has_new_epoch =
-        c->copied > known.copied && release_cluster_can(s->image, CAPABILITY_MIRROR_SWITCHES, NULL);
+        c->at.copied > known.copied && release_cluster_can(s->image, CAPABILITY_MIRROR_SWITCHES, NULL);
     *out = (struct kp_commit_mirror_request_report){.topic_id = c->key.topic_id,
                                                     .partition_index = c->key.index,
                                                     .leader_epoch = c->epoch,
                                                     .skipped_from = c->skipped_from,
                                                     .skipped_end = c->skipped_end,
-                                                    .copied_epoch = has_new_epoch ? c->copied : -1,
+                                                    .copied_epoch = has_new_epoch ? c->at.copied : -1,
                                                     .fork_offset = c->fork,
                                                     .cut_done = c->source && c->opened,
                                                     .stop_reason = slice_str(c->stop),
@@ -173,6 +173,7 @@ static void review_source(struct mirror_service *s, const struct mirror *m)
     source->pinned = m->source_cluster.len > 0;
     source->keep = m->keep;
     source->round_trip = 0;
+    source->informant = CLUSTER_ANY_BROKER;
     source->client = cluster_client_open(s->home, m);
     throttle_set_rate(&source->throttle, m->throttle > 0 ? m->throttle : INT64_MAX);
 }
@@ -216,8 +217,7 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .epoch = topic_partition(t, index)->epoch,
                        .round = origin->round,
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
-                       .fork = -1,
-                       .copied = -1};
+                       .fork = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);
     if (source && !uuid_is_zero(origin->source_id))
         (void)hmap_put(&source->copies, partition_key_bytes(&c->source_key), c);
@@ -237,7 +237,7 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
         return;
     struct copy *c = mirror__find(s, id, index);
     // What was copied just before a promotion is reported with the fork.
-    leader_epoch copied = c && c->round == origin->round ? c->copied : -1;
+    leader_epoch copied = c && c->round == origin->round ? c->at.copied : -1;
     if (c && (c->partition != p || c->epoch != topic_partition(t, index)->epoch || c->source != source)) {
         free_copy(c);
         c = NULL;
@@ -245,7 +245,7 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
     c = c ? c : new_copy(s, source, t, origin, p);
     partition_unref(p);
     c->pass = s->pass;
-    c->copied = copied;
+    c->at.copied = copied > state.copied ? copied : state.copied;
     if (source && state.stop.len > 0 && !c->stop) {
         c->stop = slice_dup_str(state.stop);
         copy__idle(c, MIRROR_PHASE_STOPPED);

@@ -102,11 +102,28 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
     }
 }
 
+// A deposed leader that is cut off from its cluster goes on naming itself. So while a leader ends below its
+// copy, the brokers are asked in turn.
+static broker_id choose_informant(struct mirror_source *s, const struct kp_metadata_response *r)
+{
+    if (!r || r->brokers_count == 0)
+        return CLUSTER_ANY_BROKER;
+    LIST_FOR_EACH(node, &s->located)
+    {
+        if (waiting(node)->at.shorter_since != 0) {
+            broker_id id = r->brokers[s->informants_tried++ % (uint32_t)r->brokers_count].node_id;
+            return id >= 0 ? id : CLUSTER_ANY_BROKER;
+        }
+    }
+    return CLUSTER_ANY_BROKER;
+}
+
 static void metadata_done(struct broker_request *call, const struct broker_response *response)
 {
     struct mirror_source *s = LIST_ENTRY(call, struct mirror_source, metadata);
     const struct kp_metadata_response *r = response->message;
     struct errmsg buffer;
+    s->informant = choose_informant(s, r);
     if (!r) {
         list_splice_tail(&s->located, &s->locating);
         retry_all(&s->located, cluster_client_explain(call, response, &buffer));
@@ -118,8 +135,10 @@ static void metadata_done(struct broker_request *call, const struct broker_respo
     for (int32_t i = 0; i < r->topics_count; i++)
         read_topic(s, &r->topics[i]);
     retry_all(&s->located, "the source has no such partition");
-    if (!list_is_empty(&s->locating) && !broker_request_is_active(call))
+    if (!list_is_empty(&s->locating) && !broker_request_is_active(call)) {
+        call->broker = s->informant;
         cluster_client_send(s->client, call);
+    }
 }
 
 void source__locate(struct mirror_source *s, struct copy *c)
@@ -133,7 +152,7 @@ void source__locate(struct mirror_source *s, struct copy *c)
     s->metadata = (struct broker_request){.api = KP_API_METADATA,
                                           .version_min = SOURCE_METADATA_MIN,
                                           .version_max = KP_METADATA_REQUEST_MAX_VERSION,
-                                          .broker = CLUSTER_ANY_BROKER,
+                                          .broker = s->informant,
                                           .build = build_metadata,
                                           .done = metadata_done};
     cluster_client_send(s->client, &s->metadata);

@@ -184,6 +184,20 @@ static void a_shorter_source_stops_the_copy_only_if_it_stays_so(void **state)
                      MIRROR_STEP_STOP);
 }
 
+static void a_deposed_leader_that_stays_shorter_does_not_stop_the_copy(void **state)
+{
+    struct answer s;
+    struct mirror_position at = copy(true);
+    (void)ANSWER(&s, 10);
+    batch_set_leader_epoch(s.batches[0], 5);
+    struct mirror_move move = mirror_on_fetch(&at, &s.response, NOW, &s.why);
+    mirror_appended(&at, &move, NOW);
+    mirror_on_leader(&at, 4);
+    for (time_ms now = NOW; now <= NOW + MIRROR_SHORTER_MS; now += MIRROR_SHORTER_MS)
+        assert_int_equal(mirror_on_offset(&at, MIRROR_STEP_ASK_END, KE_NONE, 10, now, &s.why),
+                         MIRROR_STEP_RETRY);
+}
+
 static void old_message_formats_stop_the_copy(void **state)
 {
     struct strbuf old;
@@ -210,6 +224,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
+        cmocka_unit_test(a_deposed_leader_that_stays_shorter_does_not_stop_the_copy),
         cmocka_unit_test(old_message_formats_stop_the_copy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
