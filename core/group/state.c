@@ -6,6 +6,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/drill_offsets.h"
+#include "core/group/promoted_offsets.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
@@ -183,6 +184,7 @@ static void activate_group(struct group *g)
     }
     offsets_delete_orphans(g); // topics may have been deleted while the shard had no coordinator
     drill_offsets_take_back(g);
+    promoted_offsets_limit(g);
 }
 
 static void activate(struct shard *s)
@@ -213,8 +215,10 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         gs->topics_version = image_offset(delta->to);
     if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
         each_group(s, forget_deleted_topics);
-    if (mirror_delta_matters(delta))
+    if (mirror_delta_matters(delta)) {
         each_group(s, drill_offsets_take_back);
+        each_group(s, promoted_offsets_limit);
+    }
 }
 
 const struct shard_type group_shard_type = {
