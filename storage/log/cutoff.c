@@ -47,11 +47,11 @@ static bool take_fork(const char **at, struct cutoff_name *out)
     if (out->reason != ASIDE_COMMITTED || **at != '-')
         return true;
     out->reason = ASIDE_TAIL;
-    bool begins_early = take_text(at, "-from-");
-    if ((begins_early && !take_number(at, &out->begin)) || !take_text(at, "-fork-") ||
+    bool has_begin = take_text(at, "-from-");
+    if ((has_begin && !take_number(at, &out->begin)) || !take_text(at, "-fork-") ||
         !take_number(at, &out->fork))
         return false;
-    out->begin = begins_early ? out->begin : out->fork;
+    out->begin = has_begin ? out->begin : out->fork;
     return true;
 }
 
@@ -79,7 +79,7 @@ bool cutoff_name_parse(const char *text, struct cutoff_name *out)
 
 void cutoff_name_format(const struct cutoff_name *name, char out[CUTOFF_NAME_BYTES])
 {
-    if (name->reason == ASIDE_TAIL && name->begin < name->fork)
+    if (name->reason == ASIDE_TAIL && name->begin != name->fork)
         (void)snprintf(out, CUTOFF_NAME_BYTES, "%020lld.committed-%lld-from-%lld-fork-%lld.cutoff",
                        (long long)name->offset, (long long)name->time, (long long)name->begin,
                        (long long)name->fork);

@@ -6,7 +6,7 @@
 //   BASE.found.cutoff[.N]                    found in the place of an open segment (log_presence.h); the same
 //   OFFSET.REASON-TIME.cutoff                cut off by a follower at TIME (ms); removed when space is short
 //   OFFSET.committed-TIME-fork-N.cutoff      the tail that a failback has cut at N; removed only on request
-//   OFFSET.committed-TIME-from-B-fork-N.cutoff   the same, if it belongs from B on, which is below N
+//   OFFSET.committed-TIME-from-B-fork-N.cutoff   the same, if it belongs from B on
 //   OFFSET.recopied-TIME.cutoff              a copy that a mirror has made anew; removed only on request
 //
 // Neither Apache Kafka nor an earlier release opens or removes a file with such a name.
@@ -42,7 +42,8 @@ struct cutoff_name {
     enum aside_reason reason; // not ASIDE_STRAY
     time_ms time;             // when it was cut off; -1 unless it is evictable, a tail or recopied
     log_offset fork;          // of a tail: below it, only the transactions that were open there belong to it
-    log_offset begin;         // of a tail: where the first of those began, else the fork; 0 if unknown
+    log_offset begin; // of a tail: where the first of those began, else the fork; 0 if unknown. Or a log
+                      // start above the fork
 };
 // False: `text` is not exactly the name of a cutoff file.
 bool cutoff_name_parse(const char *text, struct cutoff_name *out);

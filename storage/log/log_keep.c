@@ -58,6 +58,8 @@ static int find_tail_start(struct partition_log *log, struct plog_keep *k, log_o
 {
     log_offset fork = *from = k->fork;
     k->begin = log->no_producers ? fork : 0;
+    if (fork < plog__load(&log->start)) // its segments may still have deleted records
+        k->begin = plog__load(&log->start);
     if (log->no_producers || fork <= plog__load(&log->start))
         return 0;
     struct producer_states *states = producer_states_new();

@@ -145,7 +145,7 @@ static int replay(struct admin *a)
     if (a->args.words_count == 0)
         return admin_usage(a, "no file was given");
     c.producer.only = (int32_t)partition;
-    int status = replay_tail_open(&c.tail, a);
+    int status = replay_tail_open(&c.tail, a, c.producer.only);
     if (status == ADMIN_OK)
         status = open_and_replay(&c);
     replay_tail_close(&c.tail);

@@ -15,7 +15,7 @@
 #define OPEN_TRANSACTION_MS 3000 // that the search for newer keys waits for one
 
 // The directory of a partition is named after its topic and index.
-static void warn_of_other_topic(struct admin *a, const char *path)
+static int check_directory(struct admin *a, const char *path, int32_t partition)
 {
     const char *end = strrchr(path, '/'), *start = end;
     while (start && start > path && start[-1] != '/')
@@ -23,12 +23,18 @@ static void warn_of_other_topic(struct admin *a, const char *path)
     char topic[250];
     partition_id index;
     enum log_dir_kind kind;
-    if (end &&
-        log_dir_parse_name(arena_printf(&a->arena, "%.*s", (int)(end - start), start), topic, &index,
-                           &kind) &&
-        strcmp(topic, args_value(&a->args, "topic")) != 0)
+    if (!end ||
+        !log_dir_parse_name(arena_printf(&a->arena, "%.*s", (int)(end - start), start), topic, &index, &kind))
+        return ADMIN_OK;
+    if (strcmp(topic, args_value(&a->args, "topic")) != 0)
         (void)admin_refused(a, "warning: this is a tail of %s, not of %s", topic,
                             args_value(&a->args, "topic"));
+    else if (partition >= 0 && partition != index)
+        return admin_refused(a,
+                             "nothing was sent: this is a tail of partition %d. To send it to partition %d, "
+                             "copy it to another directory first",
+                             index, partition);
+    return ADMIN_OK;
 }
 
 static bool has_reason(const char *path, enum aside_reason reason, struct cutoff_name *name)
@@ -54,7 +60,7 @@ static void leave_out_replaced(struct admin *a)
     a->args.words_count = kept;
 }
 
-int replay_tail_open(struct replay_tail *t, struct admin *a)
+int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
 {
     *t = (struct replay_tail){.fork = -1};
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
@@ -68,15 +74,16 @@ int replay_tail_open(struct replay_tail *t, struct admin *a)
         if (has_reason(path, ASIDE_RECOPIED, &name) && !args_flag(&a->args, "from"))
             return admin_usage(
                 a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
-        if (i == 0 && is_tail)
-            warn_of_other_topic(a, path);
+        if (i == 0 && is_tail && check_directory(a, path, partition) != ADMIN_OK)
+            return ADMIN_REFUSED;
         if (i > 0 && t->fork != (is_tail ? name.fork : -1))
             return admin_usage(
                 a, "%s and %s are not of the same failback; replay one at a time, as in '*-fork-N.cutoff'",
                 a->args.words[0], path);
         if (i == 0 && is_tail) {
             t->fork = name.fork;
-            t->lacks_head = name.offset > name.begin;
+            t->start = name.begin > name.fork ? name.begin : 0;
+            t->lacks_head = name.offset > name.begin || t->start > 0;
         }
     }
     return ADMIN_OK;
@@ -92,6 +99,8 @@ void replay_tail_close(struct replay_tail *t)
 log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_files *files,
                                      const struct batch_cursor *at)
 {
+    if (t->start > 0)
+        return t->start;
     log_offset decided = batch_files_decided_at(files, at);
     bool was_open = batch_is_transactional(at->batch) && (decided < 0 || decided >= t->fork);
     return was_open ? 0 : t->fork;
@@ -111,7 +120,9 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
         begun = arena_zalloc(&t->arena, sizeof *begun);
         (void)hmap_put_u64(&t->begun, producer, begun);
     }
-    if (batch_is_control(at->batch) || batch_base_sequence(at->batch) == 0)
+    if (!batch_is_control(at->batch) && batch_base_offset(at->batch) < t->start)
+        *begun = 0;
+    else if (batch_is_control(at->batch) || batch_base_sequence(at->batch) == 0)
         *begun = gaps;
     return outcome == BATCH_VISIBLE && *begun != gaps ? BATCH_UNDECIDED : outcome;
 }

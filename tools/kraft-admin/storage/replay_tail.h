@@ -11,6 +11,7 @@
 
 struct replay_tail {
     log_offset fork;   // -1: the files are no tail
+    log_offset start;  // of their log, if it had passed the fork; else 0
     bool lacks_head;   // they begin later than the tail does
     bool meets_older;  // the topic has one of its keys beyond the fork, but with an older timestamp
     struct hmap begun; // by producer id: the gaps before the last beginning of a transaction that was seen
@@ -20,7 +21,7 @@ struct replay_tail {
 
 // Reads the fork from the names of the files, which are the command's operands. These return ADMIN_OK, or an
 // exit code after printing the error. Close it in any case.
-int replay_tail_open(struct replay_tail *t, struct admin *a);
+int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition);
 // If the topic is compacted, reads what the partition has beyond the fork. Without --force, it refuses
 // unless that shows all keys that have been written or deleted since.
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
