@@ -106,8 +106,9 @@ def test_the_later_promotion_names_the_cut_also_after_a_drill(east, west):
     west.admin('mirror', 'reverse', 'order', '--topics', 'order-moves')
     last, = west.write('order-moves', b'second')
     wait_equal(west, east, 'order-moves')
-    for command in 'drill', 'discard':
-        east.admin('mirror', command, 'order')
+    east.admin('mirror', 'drill', 'order')
+    assert 'order-moves is in a drill at the source' in west.admin('mirror', 'reverse', 'order', check=False).stderr
+    east.admin('mirror', 'discard', 'order')
     east.promote('order', '--force')
     east.write('order-moves', b'tail')
     until('the problem', lambda: 'mirror_writable_twice' in str(west.status('order')['problems']))

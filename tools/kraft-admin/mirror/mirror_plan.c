@@ -446,6 +446,14 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
         const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
         if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
             continue;
+        const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
+        if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
+            say(&p, "obstacles",
+                SLICE_FMT " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
+                          "out with --topics",
+                SLICE_ARG(copy->name));
+            continue;
+        }
         json_array_append_new(json_object_get(p.plan, "topics"), admin_text(copy->name));
         status = plan_topic(&p, copy, &all.topics[i]);
     }
