@@ -149,6 +149,11 @@ struct mirrored_partition {
 };
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index);
+// It was added after the promotion, so nothing in it is a copy.
+static inline bool mirrored_partition_is_added(const struct mirrored_partition *p)
+{
+    return p->mode == MIRROR_MODE_NONE && p->fork_epoch < 0;
+}
 struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p);
 
 // Whether a mirror keeps clients from changing the partition. If so, `why` names the mirror and the step that

@@ -45,7 +45,7 @@ static void name_full_follower(struct partition *p, struct arena *arena, partiti
 // A failback of 0.3.0 would cut the source's records at the fork of a drill.
 static void add_fork(const struct mirrored_partition *state, partition_answer *out)
 {
-    bool added_later = state->mode == MIRROR_MODE_NONE && state->fork_epoch < 0; // so nothing in it is a copy
+    bool added_later = mirrored_partition_is_added(state);
     struct mirror_fork fork = mirrored_partition_fork(state);
     out->fork_offset = state->drill ? -1 : state->fork_offset;
     out->shared_offset = fork.shared;

@@ -70,8 +70,9 @@ static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const
         mirrored_partition_of(t->round.image, topic->local.id, &origin, in->partition_index);
     struct mirror_fork here = mirrored_partition_fork(&own), there = mirror_fork_reported(in);
     topic->source.promoted_later |= mirror_fork_is_later(there, here);
-    log_offset fork = mirror_fork_meet(there, here);
-    if (own.fork_offset >= 0 && fork > own.fork_offset && fork < INT64_MAX)
+    bool is_added = mirrored_partition_is_added(&own);
+    log_offset fork = is_added ? there.shared : mirror_fork_meet(there, here);
+    if ((own.fork_offset >= 0 || is_added) && fork > 0 && fork > own.fork_offset && fork < INT64_MAX)
         p->source_fork = fork + (fork == in->fork_offset && !in->waited);
 }
 

@@ -49,8 +49,9 @@ struct sync_topic {
         struct uuid source_id; // if it is either
         int32_t waiting;       // partitions
     } local;
-    struct sync_partition *partitions; // local.partitions of them if it is ours or promoted
-    struct slice seen;                 // its configs, to remember once they are copied; null: as before
+    struct sync_partition *partitions; // if it is ours or promoted
+    int32_t watched;   // of them: local.partitions, and for a promoted topic those that only the source has
+    struct slice seen; // its configs, to remember once they are copied; null: as before
 };
 
 enum sync_action {

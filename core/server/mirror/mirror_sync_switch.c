@@ -247,12 +247,12 @@ static void build_ends(struct sync_task *t, void *data, void *request, int16_t v
         struct kp_list_offsets_request_list_offsets_topic *to = &out->topics[out->topics_count];
         if (!is_compared(t, topic))
             continue;
-        for (int32_t j = 0; j < topic->local.partitions; j++) {
+        for (int32_t j = 0; j < topic->watched; j++) {
             if (topic->partitions[j].source_leader != broker)
                 continue;
             if (to->partitions_count == 0) {
                 to->name = topic->name;
-                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->local.partitions - j);
+                to->partitions = SYNC_ARRAY(arena, to->partitions, topic->watched - j);
                 out->topics_count++;
             }
             to->partitions[to->partitions_count++] = (struct kp_list_offsets_request_list_offsets_partition){

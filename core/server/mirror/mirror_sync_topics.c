@@ -25,7 +25,7 @@ struct sync_partition *sync__partition(const struct sync_topic *topic, int32_t i
 
 struct sync_partition *sync__watched_partition(const struct sync_topic *topic, int32_t index)
 {
-    bool known = topic && topic->partitions && index >= 0 && index < topic->local.partitions;
+    bool known = topic && index >= 0 && index < topic->watched;
     return known ? &topic->partitions[index] : NULL;
 }
 
@@ -54,6 +54,19 @@ static struct sync_topic *add_topic(struct sync_task *t, struct slice name)
     return topic;
 }
 
+static void watch_partitions(struct sync_round *r, struct sync_topic *topic, int32_t count)
+{
+    topic->watched = count;
+    topic->partitions = SYNC_ARRAY(&r->arena, topic->partitions, count);
+    for (int32_t i = 0; i < count; i++)
+        topic->partitions[i] = (struct sync_partition){.source_leader = -1,
+                                                       .source_end = -1,
+                                                       .source_fork = -1,
+                                                       .bounding_epoch = -1,
+                                                       .high_watermark = -1,
+                                                       .log_end = -1};
+}
+
 static void add_own_topics(struct sync_task *t)
 {
     struct sync_round *r = &t->round;
@@ -64,18 +77,12 @@ static void add_own_topics(struct sync_task *t)
         topic->local.ours = !copy.promoted;
         topic->local.promoted = copy.promoted;
         topic->local.source_id = copy.source_id;
-        topic->partitions = SYNC_ARRAY(&r->arena, topic->partitions, topic->local.partitions);
+        watch_partitions(r, topic, topic->local.partitions);
         for (int32_t i = 0; i < topic->local.partitions; i++) {
             bool waiting =
                 i < copy.adopted &&
                 mirrored_partition_of(r->image, topic->local.id, &copy, i).mode == MIRROR_MODE_WAITING;
-            topic->partitions[i] = (struct sync_partition){.source_leader = -1,
-                                                           .source_end = -1,
-                                                           .source_fork = -1,
-                                                           .bounding_epoch = -1,
-                                                           .high_watermark = -1,
-                                                           .log_end = -1,
-                                                           .waiting = waiting};
+            topic->partitions[i].waiting = waiting;
             topic->local.waiting += waiting;
         }
         r->waiting |= topic->local.waiting > 0;
@@ -99,6 +106,8 @@ static void add_source_topic(struct sync_task *t, const listed_topic *in)
     topic->source.error = in->error_code;
     topic->source.id = in->topic_id;
     topic->source.partitions = in->error_code == KE_NONE ? in->partitions_count : 0;
+    if (topic->local.promoted && topic->source.partitions > topic->watched)
+        watch_partitions(&t->round, topic, topic->source.partitions);
     for (int32_t i = 0; i < topic->source.partitions; i++) {
         struct sync_partition *p = sync__watched_partition(topic, in->partitions[i].partition_index);
         if (p)

@@ -81,15 +81,25 @@ static bool is_original_writable(const struct sync_topic *topic)
            (uuid_is_zero(topic->local.source_id) || !sync_topic_is_recreated(topic));
 }
 
+// Where the source's own records begin; -1 unknown.
+static log_offset fork_at_source(const struct sync_round *r, const struct sync_topic *topic,
+                                 const struct mirrored_topic *origin, int32_t index)
+{
+    if (!is_original_writable(topic)) // a namesake
+        return 0;
+    if (topic->partitions[index].source_fork >= 0)
+        return topic->partitions[index].source_fork;
+    struct mirrored_partition own = mirrored_partition_of(r->image, topic->local.id, origin, index);
+    return mirrored_partition_is_added(&own) ? 0 : own.fork_offset;
+}
+
 // Clears *complete if an end is unknown.
 static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *topic,
                            const struct mirrored_topic *origin, bool *complete)
 {
     int64_t ahead = 0;
-    for (int32_t i = 0; i < topic->local.partitions && i < topic->source.partitions; i++) {
-        log_offset fork = topic->partitions[i].source_fork;
-        if (fork < 0)
-            fork = mirrored_partition_of(r->image, topic->local.id, origin, i).fork_offset;
+    for (int32_t i = 0; i < topic->watched && i < topic->source.partitions; i++) {
+        log_offset fork = fork_at_source(r, topic, origin, i);
         log_offset end = topic->partitions[i].source_end;
         *complete &= end >= 0;
         if (fork >= 0 && end > fork)
@@ -107,13 +117,16 @@ static void find_twice(struct sync_task *t)
     for (size_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = r->topics[i];
         struct mirrored_topic origin;
-        if (has_namesake(t, topic))
+        bool namesake = has_namesake(t, topic);
+        if (namesake)
             add(&found, topic->name);
-        if (!is_original_writable(topic) || !mirrored_topic_of(r->image, topic->local.id, &origin) ||
-            origin.promotion == PROMOTION_DRILL)
+        if (!(namesake || is_original_writable(topic)) ||
+            !mirrored_topic_of(r->image, topic->local.id, &origin) || origin.promotion == PROMOTION_DRILL)
             continue;
         int64_t ahead = count_ahead(r, topic, &origin, &complete);
         all = ahead < AHEAD_MAX - all ? all + ahead : AHEAD_MAX;
+        if (namesake)
+            continue;
         // A source whose own mirror has promoted the topic has been made writable on purpose.
         if (ahead > 0 || topic->source.from_here ||
             ((origin.promotion == PROMOTION_FORCED || origin.adopted > 0) && r->peer.answered))

@@ -4,6 +4,7 @@ import json
 import os
 from pathlib import Path
 
+import monitoring
 import pytest
 import txn_wire
 import wire
@@ -193,3 +194,44 @@ def test_the_replay_of_an_earlier_tail_does_not_hide_a_later_one(east, west):
     assert refused.returncode == 1 and '--overwrite-older' in refused.stderr
     east.admin(*replay, later, '--overwrite-older')
     assert east.values('tails') == ['both', 'newest', 'old', 'new']
+
+
+@pytest.mark.slow
+def test_a_tail_is_replayed_to_its_own_partition_and_without_deleted_records(east, west):
+    mirrored(east, west, 'erased')
+    west.promote('erased', '--force')
+    _, kept = east.write('erased', b'deleted', b'kept')
+    with wire.Client(east[1].port) as client:
+        assert client.delete_records('erased', kept) == (kept, wire.NONE)
+    west.admin('mirror', 'reverse', 'erased')
+    replay = ('replay', *cutoff_files(east, 'erased'), '--topic', 'erased', '--partition')
+    assert 'a tail of partition 0' in west.admin(*replay, '1', check=False).stderr
+    west.admin(*replay, '0')
+    assert west.values('erased') == ['both', 'kept']
+
+
+@pytest.mark.slow
+def test_records_count_as_ahead_in_partitions_and_topics_that_were_never_copied(east, west):
+    east.create_topic('ahead-again', [[1]])
+    mirrored(east, west, 'ahead')
+    west.promote('ahead')
+    east.admin('topics', 'alter', 'ahead', '-p', '2')
+    east.write('ahead', b'a', b'b', partition=1)
+    until('the new partition', lambda: west.status('ahead')['source_ahead'] == 2 and 'mirror_writable_twice' in problems(west, 'ahead'))
+    east.admin('topics', 'delete', 'ahead-again', '--yes')
+    east.create_topic('ahead-again', [[1]])
+    east.write('ahead-again', b'c')
+    until('the new topic', lambda: west.status('ahead')['source_ahead'] == 3)
+    assert 'nothing was deleted' in west.admin('mirror', 'delete', 'ahead', check=False).stderr
+
+
+@pytest.mark.slow
+def test_a_promotion_in_the_middle_of_a_new_copy_sets_the_groups_back(east, west):
+    mirrored(east, west, 'refill')
+    monitoring.commit(east.nodes, 'refill', 'refill', 1)
+    until('the offset', lambda: west.committed('refill', 'refill') == 1)
+    with east.cut_off():
+        west.admin('mirror', 'recopy', 'refill', 'refill', '-p', '0', '--force', '--wait', '0', check=False)
+        until('the empty log', lambda: west.offset('refill') == 0)
+        west.promote('refill', '--force')
+        until('the fork', lambda: west.committed('refill', 'refill') == 0)
