@@ -21,7 +21,7 @@ group_sources = files(
   'migration.c',
   'names.c',
   'drill_offsets.c',
-  'promoted_offsets.c',
+  'switched_offsets.c',
   'offset_requests.c',
   'offsets.c',
   'outside_commit.c',

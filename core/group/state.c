@@ -6,7 +6,7 @@
 #include "core/group/classic.h"
 #include "core/group/consumer.h"
 #include "core/group/drill_offsets.h"
-#include "core/group/promoted_offsets.h"
+#include "core/group/switched_offsets.h"
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/share_group.h"
@@ -184,7 +184,7 @@ static void activate_group(struct group *g)
     }
     offsets_delete_orphans(g); // topics may have been deleted while the shard had no coordinator
     drill_offsets_take_back(g);
-    promoted_offsets_limit(g);
+    switched_offsets_limit(g);
 }
 
 static void activate(struct shard *s)
@@ -204,6 +204,17 @@ static void forget_deleted_topics(struct group *g)
         offsets_delete_orphans(g);
 }
 
+static void follow_mirrors(struct shard *s, const struct image *before)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&group_shard_of(s)->groups, &at));) {
+        drill_offsets_take_back(slot->value);
+        switched_offsets_cut(slot->value, before);
+        switched_offsets_limit(slot->value);
+        shard_end_step(s);
+    }
+}
+
 static void image_changed(struct shard *s, const struct image_delta *delta)
 {
     struct group_shard *gs = group_shard_of(s);
@@ -215,10 +226,8 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         gs->topics_version = image_offset(delta->to);
     if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
         each_group(s, forget_deleted_topics);
-    if (mirror_delta_matters(delta)) {
-        each_group(s, drill_offsets_take_back);
-        each_group(s, promoted_offsets_limit);
-    }
+    if (mirror_delta_matters(delta))
+        follow_mirrors(s, delta->from);
 }
 
 const struct shard_type group_shard_type = {

@@ -265,6 +265,19 @@ const struct image_topic *mirrored_topic_next(const struct image *image, struct 
     return after;
 }
 
+static struct mirrored_partition untouched_partition(void)
+{
+    return (struct mirrored_partition){.cut_epoch = -1,
+                                       .cut_offset = -1,
+                                       .fork_epoch = -1,
+                                       .fork_offset = -1,
+                                       .followed = -1,
+                                       .copied = -1,
+                                       .shared_epoch = -1,
+                                       .stop = SLICE_LIT(""),
+                                       .earlier = MIRROR_FORK_NONE};
+}
+
 // What follows the round in a partition's row. False: it has none, or that of another round.
 static bool find_row(const struct image *image, struct slice section, struct slice key, int32_t round,
                      struct slice *row)
@@ -276,15 +289,7 @@ static bool find_row(const struct image *image, struct slice section, struct sli
 static struct mirrored_partition read_partition(const struct image *image, struct slice section,
                                                 int32_t round)
 {
-    struct mirrored_partition p = {.cut_epoch = -1,
-                                   .cut_offset = -1,
-                                   .fork_epoch = -1,
-                                   .fork_offset = -1,
-                                   .followed = -1,
-                                   .copied = -1,
-                                   .shared_epoch = -1,
-                                   .stop = SLICE_LIT(""),
-                                   .earlier = MIRROR_FORK_NONE};
+    struct mirrored_partition p = untouched_partition();
     struct slice row;
     if (find_row(image, section, ROW, round, &row)) {
         p.cut_epoch = (leader_epoch)take_number(&row);
@@ -328,6 +333,14 @@ struct mirrored_partition mirrored_partition_of(const struct image *image, struc
     p.discards = names_cut(image, section, DISCARD, p.cut_epoch);
     p.recopies = names_cut(image, section, RECOPY, p.cut_epoch);
     return p;
+}
+
+struct mirrored_partition mirrored_partition_in(const struct image *image, struct uuid topic,
+                                                partition_id index)
+{
+    struct mirrored_topic t;
+    return mirrored_topic_of(image, topic, &t) ? mirrored_partition_of(image, topic, &t, index)
+                                               : untouched_partition();
 }
 
 // If no leader has confirmed the cut, the log may still have older records beyond it.

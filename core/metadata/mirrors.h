@@ -149,6 +149,9 @@ struct mirrored_partition {
 };
 struct mirrored_partition mirrored_partition_of(const struct image *image, struct uuid topic,
                                                 const struct mirrored_topic *t, partition_id index);
+// The same for any topic. One that has never been mirrored has MIRROR_MODE_NONE.
+struct mirrored_partition mirrored_partition_in(const struct image *image, struct uuid topic,
+                                                partition_id index);
 // It was added after the promotion, so nothing in it is a copy.
 static inline bool mirrored_partition_is_added(const struct mirrored_partition *p)
 {

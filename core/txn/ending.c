@@ -51,6 +51,16 @@ void txn_time_out(struct shard *s, struct shard_timer *timer)
         shard_timer_start(s, timer, ID_WAIT_MS, txn_time_out);
 }
 
+void txn_abort_discarded(struct shard *s, struct shard_timer *timer)
+{
+    struct txn *t = LIST_ENTRY(timer, struct txn, timer);
+    if (txn_fence(s, NULL, t))
+        log_warn(s->log, "txn", "transaction is aborted, because a mirror has discarded its records",
+                 "transactional_id=" SLICE_FMT " producer=%" PRId64, SLICE_ARG(txn_id(t)), t->producer_id);
+    else
+        shard_timer_start(s, timer, ID_WAIT_MS, txn_abort_discarded);
+}
+
 static void complete(struct shard *s, struct txn *t)
 {
     int64_t producer_id = t->producer_id;

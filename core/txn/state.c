@@ -5,6 +5,8 @@
 #include "core/base/assert.h"
 #include "core/base/mem.h"
 #include "core/config/resolve.h"
+#include "core/metadata/delta.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/image.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/transaction_log_key.h"
@@ -288,6 +290,37 @@ static void activate(struct shard *s)
     each_txn(s, schedule);
 }
 
+static bool has_discarded_partition(const struct txn *t, const struct image_delta *delta)
+{
+    for (int32_t i = 0; i < t->partitions.count; i++) {
+        const txn_topic *written = &t->partitions.topics[i];
+        const struct image_topic *topic = image_topic_named(delta->to, written->topic);
+        for (int32_t k = 0; topic && k < written->partition_ids_count; k++) {
+            partition_id index = written->partition_ids[k];
+            struct mirrored_partition before = mirrored_partition_in(delta->from, topic_id(topic), index);
+            if (before.mode == MIRROR_MODE_PROMOTED &&
+                mirrored_partition_in(delta->to, topic_id(topic), index).cut_epoch > before.cut_epoch)
+                return true;
+        }
+    }
+    return false;
+}
+
+// A mirror's discard cuts records off without waiting for their transactions, so those must not commit.
+static void image_changed(struct shard *s, const struct image_delta *delta)
+{
+    if (!mirror_delta_matters(delta))
+        return;
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));) {
+        struct txn *t = slot->value;
+        if (t->state == TXN_ONGOING && has_discarded_partition(t, delta)) {
+            txn_abort_discarded(s, &t->timer);
+            shard_end_step(s);
+        }
+    }
+}
+
 static struct shard *create(void)
 {
     struct txn_shard *ts = mem_zalloc(sizeof *ts);
@@ -314,4 +347,5 @@ const struct shard_type txn_shard_type = {
     .destroy = destroy,
     .replay = replay,
     .activate = activate,
+    .image_changed = image_changed,
 };

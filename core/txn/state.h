@@ -82,6 +82,7 @@ int64_t txn_take_id(struct shard *s, struct shard_call *call);
 bool txn_decide(struct shard *s, struct shard_call *call, struct txn *t, bool commit, bool bumps_epoch);
 bool txn_fence(struct shard *s, struct shard_call *call, struct txn *t); // aborts under a higher epoch
 void txn_time_out(struct shard *s, struct shard_timer *timer);
+void txn_abort_discarded(struct shard *s, struct shard_timer *timer); // a mirror has cut its records off
 void txn_start_markers(struct shard *s, struct txn *t);
 
 #endif

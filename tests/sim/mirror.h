@@ -29,6 +29,7 @@ struct sim_mirror {
     int32_t deadline_ms;         // the same
     bool by_topic;               // the same: it covers only SIM_FIRST_WAVE
     unsigned cuts[2];            // partitions that failbacks have cut on each site
+    uint64_t aborted_ms[2];      // when a discard last aborted a transaction there; 0 never
     bool finished;               // the writers have
     bool caught_up;              // and the copies have their records
     uint32_t transactions;       // begun so far on both sites

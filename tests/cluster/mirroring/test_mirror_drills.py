@@ -4,6 +4,7 @@ import json
 
 import monitoring
 import pytest
+import txn_wire
 from confluent_kafka import Consumer
 from sites import until, wait_equal
 from test_mirror_owners import config, principals, wait_listed, wait_whole_round
@@ -133,3 +134,16 @@ def test_the_dry_run_of_a_discard_refuses_what_the_discard_does(east, west):
     for options in ['--dry-run'], []:
         refused = west.admin('mirror', 'discard', 'grown', '--force', *options, check=False)
         assert refused.returncode == 1 and 'grown-1 was added after the promotion' in refused.stderr
+
+
+def test_a_discard_aborts_the_transactions_that_it_cuts(east, west):
+    east.create_topic('torn', [[1]])
+    west.create_topic('not-torn', [[1]])
+    west.mirror('torn', east)
+    wait_equal(east, west, 'torn')
+    west.admin('mirror', 'drill', 'torn')
+    both, local = (txn_wire.Producer(west.nodes, name) for name in ('both', 'local'))
+    assert both.send('torn', 'half') == both.send('not-torn', 'half') == local.send('not-torn', 'whole') == 0
+    west.admin('mirror', 'discard', 'torn')
+    assert both.end() != 0 and local.end() == 0
+    until('the markers', lambda: west.values('not-torn') == ['whole'])

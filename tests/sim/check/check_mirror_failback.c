@@ -117,6 +117,9 @@ static void note(void *state, const struct sim_note *n)
 {
     struct failbacks *f = state;
     f->disks_lost |= n->kind == NOTE_DISK_CHANGED;
+    if (f->sim->mirror && n->kind == NOTE_LOG &&
+        strstr(n->text, "because a mirror has discarded its records"))
+        f->sim->mirror->aborted_ms[f->sim->site] = world_now(f->sim->world) / 1000;
 }
 
 static void search_file(void *data, const char *name)

@@ -143,6 +143,12 @@ static bool may_be_replaced(struct txn_producer *p)
     return p->replaced;
 }
 
+static bool may_be_discarded(const struct txn_producer *p)
+{
+    const struct sim *s = p->link.client->load->sim;
+    return s->mirror && s->mirror->cuts[s->site] > 0 && s->mirror->aborted_ms[s->site] >= p->begun_ms;
+}
+
 static bool may_be_fenced(struct txn_producer *p)
 {
     if (p->step == INIT)
@@ -151,7 +157,7 @@ static bool may_be_fenced(struct txn_producer *p)
     if (p->step == BUMP && p->bumps_sent > 1 && p->link.client->load->sim->plan->transaction_version == 0)
         return true;
     bool outlives_timeout = p->step == BUMP || (p->v2 && p->step == END && !p->commit);
-    return (!outlives_timeout && may_have_timed_out(p)) || may_be_replaced(p);
+    return (!outlives_timeout && (may_have_timed_out(p) || may_be_discarded(p))) || may_be_replaced(p);
 }
 
 static void note_refusal(struct txn_producer *p, int error)

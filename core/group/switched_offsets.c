@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// Compares a group's offsets with the forks and cuts of their partitions.
+#include "core/group/switched_offsets.h"
+
+#include "core/metadata/mirrors.h"
+
+// A client's commit after a promotion has no origin.
+static bool is_copy(const struct committed_offset *o)
+{
+    return !o->origin.on_copy && o->offset == o->origin.copied;
+}
+
+// Writes the stored offset again, at most as `limit`. That also outweighs the offsets of open transactions.
+static void set_back(struct group *g, struct slice topic, partition_id index, log_offset limit)
+{
+    struct arena *arena = &g->shard->scratch;
+    const struct committed_offset *o = offsets_find(hmap_get(&g->offsets, topic), index);
+    struct kp_offset_commit_value value = {
+        .leader_epoch = -1, .commit_timestamp = g->shard->wall, .expire_timestamp = -1};
+    if (o) {
+        value.offset = o->offset < limit ? o->offset : limit;
+        value.metadata = o->metadata.len > 0 ? arena_dup_slice(arena, o->metadata) : SLICE_LIT("");
+        value.topic_id = o->topic_id;
+        struct offset_origin origin = is_copy(o) ? (struct offset_origin){.copied = value.offset} : o->origin;
+        kp_tag_add_offset_origin(&value.unknown_tags, origin, arena);
+    }
+    offsets_write(g, arena_dup_slice(arena, topic), index, o ? &value : NULL);
+    journal_boundary(&g->shard->journal);
+}
+
+// ---- forks
+
+// -1 unless the partition was promoted without waiting for the source's records.
+static log_offset forced_fork(const struct image *image, const struct committed_offset *o)
+{
+    struct mirrored_topic topic;
+    if (!mirrored_topic_of(image, o->topic_id, &topic) ||
+        (topic.promotion != PROMOTION_FORCED && topic.promotion != PROMOTION_DRILL))
+        return -1;
+    return mirrored_partition_of(image, o->topic_id, &topic, o->partition).fork_offset;
+}
+
+void switched_offsets_limit(struct group *g)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&g->offsets, &at));) {
+        const struct topic_offsets *t = slot->value;
+        for (int32_t i = 0; i < t->count; i++) {
+            const struct committed_offset *o = &t->items[i];
+            log_offset fork = is_copy(o) ? forced_fork(g->shard->image, o) : -1;
+            if (fork >= 0 && o->offset > fork && !offsets_are_pending(g, t->name, o->partition))
+                set_back(g, t->name, o->partition, fork);
+        }
+    }
+}
+
+// ---- cuts
+
+// -1 unless the partition has become a copy, and keeps what lies beyond as a tail.
+static log_offset new_cut(const struct image *before, const struct image *image,
+                          const struct committed_offset *o)
+{
+    struct mirrored_partition p = mirrored_partition_in(image, o->topic_id, o->partition);
+    if (p.mode != MIRROR_MODE_COPY || p.discards || p.recopies ||
+        mirrored_partition_in(before, o->topic_id, o->partition).mode == MIRROR_MODE_COPY)
+        return -1;
+    return p.cut_offset;
+}
+
+static void cut_in(struct group *g, const struct hmap *topics, const struct image *before)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(topics, &at));) {
+        const struct topic_offsets *t = slot->value;
+        for (int32_t i = t->count - 1; i >= 0; i--) { // backwards: `t` is freed with its last offset
+            const struct committed_offset *o = &t->items[i];
+            log_offset cut = is_copy(o) ? -1 : new_cut(before, g->shard->image, o);
+            if (cut >= 0 && o->offset > cut)
+                set_back(g, t->name, o->partition, cut);
+        }
+    }
+}
+
+void switched_offsets_cut(struct group *g, const struct image *before)
+{
+    cut_in(g, &g->offsets, before);
+    LIST_FOR_EACH(it, &g->pending)
+    {
+        cut_in(g, &LIST_ENTRY(it, struct pending_offsets, of_group)->topics, before);
+    }
+}

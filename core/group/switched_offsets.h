@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// Sets back the offsets that a switch of sites leaves beyond the records that they stood for. Their groups
+// would skip the records that take those offsets. Private to core/group.
+#ifndef KRAFT_GROUP_SWITCHED_OFFSETS_H
+#define KRAFT_GROUP_SWITCHED_OFFSETS_H
+
+#include "core/group/offsets.h"
+
+// To the fork of a forced promotion. A copy that is being made anew, or has lost records, can end below the
+// offsets that a mirror has written for it.
+void switched_offsets_limit(struct group *g);
+// To the cuts that have been stored since the image `before`. The mirror has lowered what it could, which
+// leaves groups with members and the offsets of open transactions.
+void switched_offsets_cut(struct group *g, const struct image *before);
+
+#endif
