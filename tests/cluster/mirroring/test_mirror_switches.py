@@ -355,6 +355,8 @@ def test_replay_finishes_a_tail_but_refuses_while_newer_keys_may_be_hidden(east,
     until('the purge', lambda: west.produce('purged', keyed(b'other', b'v')) and b'deleted' not in b''.join(west.batches('purged') or [b'deleted']))
     refused = replay()
     assert refused.returncode == 1 and 'delete.retention.ms' in refused.stderr and 'stale' not in west.values('purged')
+    west.admin('topics', 'alter', 'purged', '-c', 'delete.retention.ms=86400000')
+    assert replay().returncode == 1
     assert replay('--force').returncode == 0 and 'stale' in west.values('purged')
 
 

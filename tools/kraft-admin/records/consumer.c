@@ -9,6 +9,7 @@
 #include "core/base/mem.h"
 #include "core/protocol/gen/fetch_request.h"
 #include "core/protocol/gen/fetch_response.h"
+#include "core/protocol/kraft_tags.h"
 #include "core/record/builder.h"
 #include "tools/kraft-admin/topics/topics.h"
 
@@ -205,6 +206,8 @@ static int take_answer(struct consumer *c, const struct kp_fetch_response *r, in
             topic++;
         for (int32_t i = 0; i < r->responses[t].partitions_count; i++) {
             const struct kp_fetch_response_partition_data *p = &r->responses[t].partitions[i];
+            log_offset purged = c->asks_purges ? kp_tag_get_purged(&p->unknown_tags).below : -1;
+            c->purged_below = purged > c->purged_below ? purged : c->purged_below;
             struct source_partition *s = find_source(c, topic, p->partition_index);
             int status = s ? take_partition(c, s, p) : ADMIN_OK;
             if (status)
@@ -252,6 +255,8 @@ static int send_fetch(struct consumer *c, int32_t leader, int *version)
     kp_fetch_request_init(&q);
     q.min_bytes = 1;
     q.max_bytes = FETCH_BYTES;
+    if (c->asks_purges)
+        kp_tag_add_flag(&q.unknown_tags, KP_TAG_MIRROR, &c->a->arena);
     q.isolation_level = c->committed ? 1 : 0;
     q.topics = arena_alloc(&c->a->arena, c->topics_count * sizeof *q.topics);
     for (const struct source_topic *topic = c->topics; topic < c->topics + c->topics_count; topic++) {

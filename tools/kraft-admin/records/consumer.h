@@ -47,8 +47,10 @@ struct consumer {
     int64_t idle_ms;                  // ends after so long without a record; -1: never
     int64_t last_ms;                  // when the last record came
     bool exit_eof, committed;         // options
-    bool append_time;                 // of the batch that is being delivered
-    struct codec_cache *cache;        // for unpacking
+    bool asks_purges;                 // which Kraft then tells
+    int64_t purged_below;      // compaction may have removed tombstones below this offset; 0 none or untold
+    bool append_time;          // of the batch that is being delivered
+    struct codec_cache *cache; // for unpacking
     // 0 delivers the record, ERR_NOTFOUND skips it, and another error ends the run with a->err. May be NULL.
     int (*select)(struct consumer *c, const struct source_partition *s, const struct record *r);
     void (*deliver)(struct consumer *c, const struct source_partition *s, const struct record *r);

@@ -260,7 +260,7 @@ static const char *find_doubt(const struct search *s, const struct consumer *c)
         return "it no longer has all that was written since the fork";
     if (s->present >= s->end - s->tail->fork)
         return NULL;
-    bool keeps_tombstones = s->forked_at >= 0 &&
+    bool keeps_tombstones = s->forked_at >= 0 && c->purged_below <= s->tail->fork &&
                             configs_value(c->a, CONFIG_RESOURCE_TOPIC, c->topics->name, "delete.retention.ms",
                                           &text) == ADMIN_OK &&
                             config_read_long(text, &retention_ms) &&
@@ -287,6 +287,7 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
                          .topics = &source,
                          .topics_count = 1,
                          .left = INT64_MAX,
+                         .asks_purges = true,
                          .idle_ms = OPEN_TRANSACTION_MS,
                          .cache = codec_cache_create(),
                          .deliver = note_key,
