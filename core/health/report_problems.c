@@ -144,7 +144,7 @@ static void add_topics(struct problems *list, enum problem problem, const mirror
                      SLICE_ARG(topics[i]));
 }
 
-// No round looks at the source of a paused mirror.
+// The rounds of a paused mirror look only at its promoted topics.
 static void examine_writers(struct problems *list, const mirror_report *m)
 {
     add_topics(list, PROBLEM_MIRROR_WRITABLE_TWICE, m, m->writable_twice, m->writable_twice_count);

@@ -157,7 +157,7 @@ static void end_round(struct sync_task *t)
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
         t->thorough_due = now + (pause < PAUSE_US_MAX ? pause : PAUSE_US_MAX);
-        if (!r->failed)
+        if (!r->failed && t->state != MIRROR_PAUSED)
             t->completed = r->started;
     }
     if (r->aborted)
@@ -171,10 +171,14 @@ static void end_round(struct sync_task *t)
     node_timer_start(loop_of(t), &t->timer, pause_ms);
 }
 
-static bool is_local(stage_start stage)
+static bool runs_stage(const struct sync_task *t, stage_start stage)
 {
-    return stage == sync__list_topics || stage == sync__read_copied || stage == sync__read_status ||
-           stage == sync__lower_groups || stage == sync__compare_ends;
+    if (stage == sync__list_topics || stage == sync__compare_ends)
+        return true;
+    if (t->state == MIRROR_PAUSED) // it only watches the source of its promoted topics
+        return stage == sync__read_source_mirrors;
+    return !t->round.local || stage == sync__read_copied || stage == sync__read_status ||
+           stage == sync__lower_groups;
 }
 
 static void run(struct sync_task *t)
@@ -194,7 +198,7 @@ static void run(struct sync_task *t)
             t->round.cursor = 0;
             step = stages[t->stage];
         }
-        if (!t->round.aborted && (!t->round.local || is_local(stages[t->stage])))
+        if (!t->round.aborted && runs_stage(t, stages[t->stage]))
             step(t);
     }
 }
@@ -328,7 +332,17 @@ static void forget_source(struct sync_task *t)
         clear_problems(&t->omissions[i]);
 }
 
-static void restart_task(struct sync_task *t, const struct mirror *m)
+static bool watches_while_paused(const struct image *image, const struct mirror *m)
+{
+    struct mirror_switch last = mirror_switch_of(image, m);
+    struct mirrored_topic origin;
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin));)
+        if (origin.promoted && origin.promotion != PROMOTION_DRILL)
+            return !mirror_switch_is_open(&last);
+    return false;
+}
+
+static void restart_task(struct sync_task *t, const struct image *image, const struct mirror *m)
 {
     stop_task(t);
     t->version = m->version;
@@ -338,7 +352,8 @@ static void restart_task(struct sync_task *t, const struct mirror *m)
     t->mirror_id = m->id;
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
         sync__forget_nowhere(t);
-        return;
+        if (!watches_while_paused(image, m))
+            return;
     }
     if (m->state == MIRROR_PROMOTING) {
         sync__forget_writers(t);
@@ -411,7 +426,7 @@ void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
             t->timer.fire = start_round;
             list_add_tail(&s->tasks, &t->link);
         }
-        restart_task(t, &m);
+        restart_task(t, image, &m);
     }
 }
 

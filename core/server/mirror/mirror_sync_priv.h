@@ -88,7 +88,7 @@ struct sync_task {
     char *name;
     int64_t mirror_id, version;
     enum mirror_state state;
-    struct cluster_client *source, *local;     // NULL while it is paused
+    struct cluster_client *source, *local;     // NULL while it has no rounds
     struct pattern *topics, *exclude, *groups; // NULL: none
     struct node_timer timer;
 

@@ -197,7 +197,8 @@ void sync__judge_writers(struct sync_task *t)
         find_twice(t);
     if (t->round.peer.answered)
         find_promoted_later(t);
-    find_nowhere(t);
+    if (t->state != MIRROR_PAUSED)
+        find_nowhere(t);
 }
 
 static struct slice *list(const struct sync_alarm *alarm, int32_t *count, struct arena *arena)

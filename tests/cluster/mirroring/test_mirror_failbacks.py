@@ -8,6 +8,7 @@ import monitoring
 import pytest
 import txn_wire
 import wire
+from confluent_kafka import Consumer
 from sites import keyed, until, wait_equal
 from test_mirror_switches import cutoff_files, held_after_the_fence, in_background, phase
 
@@ -235,3 +236,35 @@ def test_a_promotion_in_the_middle_of_a_new_copy_sets_the_groups_back(east, west
         until('the empty log', lambda: west.offset('refill') == 0)
         west.promote('refill', '--force')
         until('the fork', lambda: west.committed('refill', 'refill') == 0)
+
+
+@pytest.mark.slow
+def test_a_cut_sets_back_groups_with_members_and_the_offsets_of_open_transactions(east, west):
+    mirrored(east, west, 'live')
+    west.promote('live', '--force')
+    east.write('live', b'tail', b'tail')
+    monitoring.commit(east.nodes, 'member', 'live', 3)
+    monitoring.commit(east.nodes, 'job', 'live', 0)
+    job = txn_wire.Producer(east.nodes, 'job')
+    assert job.send_offset('job', 'live', 3) == 0
+    member = Consumer({'bootstrap.servers': east[1].address, 'group.id': 'member', 'enable.auto.commit': False})
+    try:
+        member.subscribe(['live'])
+        until('the assignment', lambda: member.poll(0.1) or member.assignment())
+        west.admin('mirror', 'reverse', 'live')
+    finally:
+        member.close()
+    assert job.end() == 0
+    until('the marker', lambda: job.stable_offset('job', 'live') is not None)
+    assert (east.committed('member', 'live'), east.committed('job', 'live')) == (1, 0)
+
+
+@pytest.mark.slow
+def test_a_paused_mirror_watches_the_source_of_its_promoted_topics(east, west):
+    east.create_topic('dozing-copy', [[1]])
+    mirrored(east, west, 'dozing')
+    west.admin('mirror', 'pause', 'dozing')
+    west.promote('dozing', '--force', '--topics', 'dozing')
+    east.create_topic('dozing-new', [[1]])
+    until('the problem', lambda: 'mirror_writable_twice' in problems(west, 'dozing'))
+    assert west.status('dozing')['state'] == 'paused' and 'dozing-new' not in west.admin('topics', 'list').stdout
