@@ -133,7 +133,11 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
     bool can_wait = untouched && names == l->names_changed && has_only_grown(log);
     mem_free(l->checksums.recorded.segments);
     l->checksums.recorded = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
-    return rc || can_wait ? rc : plog__checksums_write(log, msg);
+    if (rc || can_wait)
+        return rc;
+    // A closed segment that is listed and then lost is repaired by its epochs, which no batch would show.
+    rc = l->count > 1 && log->changed ? plog__write_epochs(log, false, msg) : 0;
+    return rc && rc != ERR_NOSPACE ? rc : plog__checksums_write(log, msg);
 }
 
 void plog__checksums_format(const struct partition_log *log, struct strbuf *text)

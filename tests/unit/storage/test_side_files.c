@@ -338,6 +338,28 @@ static void a_flipped_epoch_is_corrected_where_no_batch_can_be_read(void **state
     }
 }
 
+static void a_recovery_stores_the_epochs_of_the_segments_that_it_lists(void **state)
+{
+    struct world w;
+    world_init(&w, false);
+    write_as(&w, IDEMPOTENT);
+    assert_int_equal(plog_flush_all(w.log, NULL), 0);
+    for (w.epoch = 2; w.epoch <= 3; w.epoch++) {
+        write_as(&w, IDEMPOTENT);
+        roll(&w);
+    }
+    for (int kills = 0; kills < 2; kills++) {
+        plog_drop(w.log);
+        store_drop_dir(&w.store);
+        if (kills == 1)
+            remove_file(&w, DIR "/00000000000000000000.log");
+        start(&w);
+    }
+    assert_true(plog_is_damaged(w.log));
+    assert_int_equal(plog_epoch_of(w.log, 1), 2);
+    world_fini(&w);
+}
+
 static void remove_matching(struct world *w, const char *part)
 {
     struct paths paths = {0};
@@ -757,6 +779,7 @@ TEST_GROUP("side_files")
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
         cmocka_unit_test(a_flipped_epoch_is_corrected_where_no_batch_can_be_read),
+        cmocka_unit_test(a_recovery_stores_the_epochs_of_the_segments_that_it_lists),
         cmocka_unit_test(damaged_epochs_are_rebuilt_without_their_checksum),
         cmocka_unit_test(all_indexes_or_all_side_files_may_be_removed),
         cmocka_unit_test(a_rebuild_that_was_never_stored_is_done_again),
