@@ -63,6 +63,7 @@ static void merge_mirror(mirror_report *into, int32_t broker, const mirror_repor
         into->writable_twice_count = from->writable_twice_count;
         into->writable_nowhere = from->writable_nowhere;
         into->writable_nowhere_count = from->writable_nowhere_count;
+        into->uncut_topics = from->uncut_topics;
         into->promoted_later = from->promoted_later;
         into->promoted_later_count = from->promoted_later_count;
     }

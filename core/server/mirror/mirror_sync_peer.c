@@ -90,6 +90,7 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
     topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits && r->peer.tells_waits;
     topic->source.offered = topic->source.from_here && is_giving(r) && slice_equal(m->name, r->mirror.name) &&
                             mirror_switch_covers(&r->sw, topic->name);
+    t->round.peer.uncut_topics += topic->local.promoted && topic->source.from_here && in->waits;
     for (int32_t i = 0; topic->source.from_here && !topic->source.drill && i < in->partitions_count; i++) {
         const mirror_partition_report *p = &in->partitions[i];
         topic->source.taken_back |= p->waited || (!topic->source.mirrors && p->fork_offset < 0);

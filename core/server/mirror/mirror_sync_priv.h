@@ -35,6 +35,7 @@ struct sync_peer {
     enum switch_phase phase; // in this phase
     bool busy;               // or it is writing the records of another switch
     bool forced;             // its last switch is a forced promotion
+    int32_t uncut_topics;    // that are promoted here, and wait there for their cut
     bool drills;             // one of its mirrors is in a drill
     bool may_lift_fence;     // some switch there has made topics read-only, but not for this one
 };
@@ -108,6 +109,7 @@ struct sync_task {
     mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
     mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
     struct sync_alarm twice, nowhere, promoted_later;
+    int32_t uncut_topics; // as the source last told
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;

@@ -195,8 +195,10 @@ void sync__judge_writers(struct sync_task *t)
 {
     if (!t->round.aborted)
         find_twice(t);
-    if (t->round.peer.answered)
+    if (t->round.peer.answered) {
         find_promoted_later(t);
+        t->uncut_topics = t->round.peer.uncut_topics;
+    }
     if (t->state != MIRROR_PAUSED)
         find_nowhere(t);
 }
@@ -215,6 +217,7 @@ void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirror
 {
     out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
     out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
+    out->uncut_topics = t->uncut_topics;
     out->promoted_later = list(&t->promoted_later, &out->promoted_later_count, arena);
 }
 

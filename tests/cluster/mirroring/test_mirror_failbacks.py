@@ -4,12 +4,14 @@ import json
 import os
 from pathlib import Path
 
+import kraft
 import monitoring
 import pytest
 import txn_wire
 import wire
 from confluent_kafka import Consumer
 from sites import keyed, until, wait_equal
+from terminal import Terminal
 from test_mirror_switches import cutoff_files, held_after_the_fence, in_background, phase
 
 
@@ -32,6 +34,8 @@ def test_a_failback_waits_for_the_outcome_of_an_open_transaction(east, west):
     assert 'paid-0 has an open transaction' in west.admin('mirror', 'reverse', 'paid', '--dry-run').stdout
     with in_background(west, 'mirror', 'reverse', 'paid') as command:
         until('the wait', lambda: 'once its open transactions have ended' in problems(east, 'paid'))
+        assert east.status('paid')['topics'][0]['lag_ms'] is None
+        assert 'still waits for its cut' in west.admin('mirror', 'delete', 'paid', check=False).stderr
         assert producer.end() == 0
         assert command.wait() == 0
     tail = cutoff_files(east, 'paid')
@@ -268,3 +272,17 @@ def test_a_paused_mirror_watches_the_source_of_its_promoted_topics(east, west):
     east.create_topic('dozing-new', [[1]])
     until('the problem', lambda: 'mirror_writable_twice' in problems(west, 'dozing'))
     assert west.status('dozing')['state'] == 'paused' and 'dozing-new' not in west.admin('topics', 'list').stdout
+
+
+@pytest.mark.slow
+def test_a_plan_that_grows_during_the_question_is_shown_again(east, west):
+    mirrored(east, west, 'asked')
+    west.promote('asked', '--force')
+    with Terminal(kraft.tool('kraft-admin'), 'mirror', 'reverse', 'asked', '-b', west[1].address) as terminal:
+        terminal.expect('Continue?')
+        east.write('asked', b'meanwhile')
+        terminal.type('y\n')
+        terminal.expect('It cuts these tails off')
+        east.write('asked', b'the same tail')
+        terminal.type('y\n')
+        terminal.expect('reversed mirror asked')

@@ -190,6 +190,14 @@ static int resume_mirror(struct admin *a)
     return act(a, MIRROR_RESUME, NULL, "resumed");
 }
 
+#define CUT_MS 5000 // for an old source to make its cuts, and for this cluster to see that
+
+static const char *until_cut(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
+{
+    return m->uncut_topics > 0 ? "the old source still waits for its cut, which only this mirror can tell it"
+                               : NULL;
+}
+
 static int delete_mirror(struct admin *a)
 {
     if (!admin_need(a, "mirror"))
@@ -204,6 +212,10 @@ static int delete_mirror(struct admin *a)
             "nothing was deleted: the old source has %lld records that this cluster lacks, and "
             "only this mirror reports them. Save them or run 'mirror reverse', or add --force",
             (long long)all.mirrors[0].source_ahead);
+    if (all.mirrors_count > 0 && all.mirrors[0].uncut_topics > 0 && !args_flag(&a->args, "force") &&
+        mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, NULL) != ADMIN_OK)
+        return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
+                             a->said.text);
     if (!admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
         return admin_refused(a, "nothing was deleted");
     return act(a, MIRROR_DELETE, NULL, "deleted");

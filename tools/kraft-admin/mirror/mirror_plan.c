@@ -465,6 +465,36 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     return status == ADMIN_OK ? mirror_plan_takeover(&rest, p.plan) : status;
 }
 
+// ---- comparing two plans
+
+// Offsets and sizes go on changing while clients write.
+static bool has_same_subject(const json_t *a, const json_t *b)
+{
+    if (!json_object_get(a, "partition"))
+        return json_equal(a, b);
+    return json_equal(json_object_get(a, "topic"), json_object_get(b, "topic")) &&
+           field_number(a, "partition") == field_number(b, "partition");
+}
+
+// Both lists are in the same order.
+static bool is_part_of(const json_t *part, const json_t *whole)
+{
+    size_t found = 0;
+    for (size_t i = 0; i < json_array_size(whole) && found < json_array_size(part); i++)
+        found += has_same_subject(json_array_get(part, found), json_array_get(whole, i));
+    return found == json_array_size(part);
+}
+
+bool mirror_plan_covers(const json_t *shown, const json_t *plan)
+{
+    static const char *const lists[] = {"topics", "cuts",       "starts",   "configs",
+                                        "acls",   "new_topics", "obstacles"};
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+        if (!is_part_of(json_object_get(plan, lists[i]), json_object_get(shown, lists[i])))
+            return false;
+    return true;
+}
+
 // ---- printing
 
 // With an obstacle, the plan has not looked at everything.

@@ -77,7 +77,7 @@ static json_t *partitions_json(struct admin *a, const mirror_report *before, con
     return rows;
 }
 
-static void print_losses(const json_t *outcome)
+static void print_losses(const json_t *outcome, bool knows_lag)
 {
     static const struct view missing = {.columns = {{"TOPIC", "{topic}"},
                                                     {"PARTITION", "{partition}"},
@@ -98,7 +98,7 @@ static void print_losses(const json_t *outcome)
         }
     }
     printf("\nThe time lag was %s. Whatever the source accepted after it last answered is missing.\n",
-           units_duration(field_number(outcome, "lag_ms")).text);
+           knows_lag ? units_duration(field_number(outcome, "lag_ms")).text : "unknown");
     if (json_array_size(behind) > 0) {
         puts("These partitions were behind even then, or had no answer:");
         view_print(&missing, behind, stdout);
@@ -128,7 +128,7 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     json_object_set_new(outcome, "not_copied", mirror_not_copied(before));
     int status = admin_print(a, json_incref(outcome), &view);
     if (forced && !a->json)
-        print_losses(outcome);
+        print_losses(outcome, mirror_sum_of(before).waiting == 0);
     if (!a->json)
         mirror_print_not_copied(outcome);
     json_decref(outcome);

@@ -281,6 +281,9 @@ static int report(struct reversal *r, const char *outcome)
     if (!r->here->json && field_at(r->plan, "cuts", 0))
         puts("'kraft-admin log-dirs' at the old source lists the tails, and 'kraft-admin replay' sends them "
              "here.");
+    else if (!r->here->json && mirror_is(r->mirror, MIRROR_PROMOTED))
+        puts("If the old source took writes after the plan was made, 'kraft-admin log-dirs' there lists "
+             "their tails.");
     return status;
 }
 
@@ -302,21 +305,58 @@ static int finish(struct admin *source, struct reversal *r)
 
 // ---- the command
 
-static int follow_plan(struct admin *source, struct reversal *r)
+static int make_plan(struct admin *source, struct reversal *r)
+{
+    int status = check_source(source, r);
+    if (status != ADMIN_OK || (status = check_topics(r)) != ADMIN_OK)
+        return status;
+    return mirror_plan(r->here, source, r->mirror, r->theirs, keeps(r), &r->plan);
+}
+
+static int show_plan(struct reversal *r)
 {
     struct admin *here = r->here;
-    bool dry_run = args_flag(&here->args, "dry-run"), is_open = mirror_report_is_switching(r->mirror);
     if (!here->json || admin_may_ask(here))
         mirror_print_plan(r->plan, here->json ? stderr : stdout);
-    int status = dry_run && here->json ? report(r, "would reverse") : ADMIN_OK;
+    int status = args_flag(&here->args, "dry-run") && here->json ? report(r, "would reverse") : ADMIN_OK;
     (void)admin_flush(here);
     const json_t *obstacle;
     for (size_t i = 0; (obstacle = field_at(r->plan, "obstacles", i)); i++)
         status = admin_refused(here, "nothing was changed: %s", json_string_value(obstacle));
-    if (status != ADMIN_OK || dry_run)
+    return status;
+}
+
+// A question can stay open for long, so the answer counts only if a new plan has nothing more in it.
+static int confirm_plan(struct admin *source, struct reversal *r)
+{
+    struct admin *here = r->here;
+    while (admin_confirm(here, "the source's clients must move here.")) {
+        int status = mirror_survey_one(here, r->name, &r->mirror);
+        if (status != ADMIN_OK)
+            return status;
+        r->mirror = mirror_narrow(here, r->mirror, &r->selection);
+        json_t *shown = r->plan;
+        r->plan = NULL;
+        status = make_plan(source, r);
+        bool holds = status == ADMIN_OK && mirror_plan_covers(shown, r->plan);
+        json_decref(shown);
+        if (status != ADMIN_OK || holds)
+            return status;
+        (void)admin_refused(here, "the plan has changed meanwhile");
+        if ((status = show_plan(r)) != ADMIN_OK)
+            return status;
+    }
+    return admin_refused(here, "nothing was changed");
+}
+
+static int follow_plan(struct admin *source, struct reversal *r)
+{
+    bool is_open = mirror_report_is_switching(r->mirror);
+    int status = show_plan(r);
+    if (status != ADMIN_OK || args_flag(&r->here->args, "dry-run"))
         return status;
-    if (!is_open && !admin_confirm(here, "the source's clients must move here."))
-        return admin_refused(here, "nothing was changed");
+    if (!is_open && admin_may_ask(r->here) && (status = confirm_plan(source, r)) != ADMIN_OK)
+        return status;
     status = run_switch(source, r, is_open);
     return status == ADMIN_OK ? finish(source, r) : status;
 }
@@ -324,10 +364,7 @@ static int follow_plan(struct admin *source, struct reversal *r)
 static int run_reversal(struct admin *source)
 {
     struct reversal *r = (struct reversal *)source->args.command;
-    int status = check_source(source, r);
-    if (status != ADMIN_OK || (status = check_topics(r)) != ADMIN_OK)
-        return status;
-    status = mirror_plan(r->here, source, r->mirror, r->theirs, keeps(r), &r->plan);
+    int status = make_plan(source, r);
     if (status == ADMIN_OK)
         status = follow_plan(source, r);
     json_decref(r->plan);

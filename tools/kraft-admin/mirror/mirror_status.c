@@ -117,7 +117,7 @@ static json_t *mirror_json(struct admin *a, const mirror_report *m, const char *
         json_array_append_new(topics, with_sum(json_pack("{s:o, s:o}", "topic", admin_text(t->name), "state",
                                                          admin_text(topic_state(t))),
                                                &sum));
-        if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)))
+        if (slice_equal_str(t->promotion, promotion_name(PROMOTION_DRILL)) || sum.waiting > 0)
             json_object_set_new(json_array_get(topics, json_array_size(topics) - 1), "lag_ms", json_null());
         for (int32_t i = 0; i < t->partitions_count; i++)
             json_array_append_new(partitions, partition_json(t->name, &t->partitions[i]));
