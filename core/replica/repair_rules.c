@@ -3,7 +3,8 @@
 //
 // A source's batch is used if:
 // - its checksum is right, and it is below the high watermark of both replicas. A leader's range cannot be
-//   committed while followers fail to read it, so for a leader it is enough that the epochs agree;
+//   committed while followers fail to read it, and a follower that must start over keeps its old high
+//   watermark. So for a leader it is enough that the epochs agree;
 // - the source has the leader epoch in which the range ends, or else that of the batch behind it. Without the
 //   latter, an epoch that the damaged log does not know is accepted only from the ISR or the ELR;
 // - it leaves no gap, unless the log is compacted.
@@ -40,6 +41,12 @@ static bool is_of_our_history(const struct repair_range *range, const uint8_t *b
     return committed && (range->last_epoch < 0 || (range->in_sync && epoch < range->next_epoch));
 }
 
+// The good batch behind the range confirms the epoch that the source has been asked for.
+bool repair_epochs_prove_source(const struct repair_range *range, leader_epoch asked)
+{
+    return range->leads && asked >= 0 && asked == range->next_epoch;
+}
+
 // Why a batch cannot follow offset `next`; NULL if it can.
 static const char *find_fault(const struct repair_range *range, const struct repair_response *r,
                               const uint8_t *batch, log_offset next)
@@ -48,7 +55,8 @@ static const char *find_fault(const struct repair_range *range, const struct rep
     if (batch_check_crc(batch, NULL) != 0)
         return "its copy fails the checksum";
     bool uncommitted = range->leads && range->to > range->high_watermark;
-    log_offset bound = uncommitted ? INT64_MAX : r->high_watermark;
+    bool proven = repair_epochs_prove_source(range, range->last_epoch);
+    log_offset bound = uncommitted || proven ? INT64_MAX : r->high_watermark;
     if (base < 0 || base >= bound || batch_last_offset_delta(batch) >= bound - base)
         return "the range is not committed there";
     if (batch_next_offset(batch) <= next || (base < next && next != range->next))
@@ -60,7 +68,7 @@ static const char *find_fault(const struct repair_range *range, const struct rep
         return "the range is not committed here";
     bool committed = end <= range->high_watermark && batch_next_offset(batch) <= r->high_watermark;
     if (base >= range->to)
-        return end <= r->high_watermark ? NULL : "the range is not committed there";
+        return end <= r->high_watermark || proven ? NULL : "the range is not committed there";
     return is_of_our_history(range, batch, committed) ? NULL : "its leader epochs differ";
 }
 

@@ -66,6 +66,8 @@ struct repair_decision {
 // `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.
 struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
                                     struct errmsg *why);
+// Whether a source that has the epoch `asked` can repair the range whatever its high watermark says.
+bool repair_epochs_prove_source(const struct repair_range *range, leader_epoch asked);
 
 // Before a follower gives its log up, it reads the leader's up to its own end.
 struct repair_survey {

@@ -54,18 +54,18 @@ struct repair_attempt {
     uint64_t bytes;                 // added to it
     bool gives_up;                  // it makes a gap of some offsets
     struct repair_survey survey;    // of the leader's log
-    bool diverged;                  // a source lacks the epoch in which the range ends
-    bool by_next_epoch;             // so the sources are asked for the epoch behind it
-    bool unsafe;                    // a source's batches for it could revive records
-    bool must_restore;              // some of them are in the patch
-    bool source_damaged;            // a source may have batches of it inside its own damage
-    bool mending;                   // the sources are asked for those
-    bool wants_whole_copy;          // some range could not be patched safely
-    bool patched;                   // some range has shrunk or gone
-    bool awaits_source;             // a source was not ready, and may have a good copy
-    bool surveying;                 // the ranges are done, and the leader's log is being read
-    bool postponed;                 // something is about to change that may make the repair possible
-    struct errmsg why;              // the last reason for not patching
+    bool diverged;         // a source lacks the epoch in which the range ends, or that proves too little
+    bool by_next_epoch;    // so the sources are asked for the epoch behind it
+    bool unsafe;           // a source's batches for it could revive records
+    bool must_restore;     // some of them are in the patch
+    bool source_damaged;   // a source may have batches of it inside its own damage
+    bool mending;          // the sources are asked for those
+    bool wants_whole_copy; // some range could not be patched safely
+    bool patched;          // some range has shrunk or gone
+    bool awaits_source;    // a source was not ready, and may have a good copy
+    bool surveying;        // the ranges are done, and the leader's log is being read
+    bool postponed;        // something is about to change that may make the repair possible
+    struct errmsg why;     // the last reason for not patching
 };
 
 static mono_us now_of(const struct repair_attempt *a)
@@ -578,7 +578,9 @@ static void mend(struct repair_attempt *a, const struct repair_response *r)
         committed = a->range.high_watermark;
     a->diverged |= r->diverged;
     // Above the high watermark, only the range's last epoch shows that the source has not diverged.
-    if (a->range.leads && a->range.to > a->range.high_watermark && a->asked_epoch >= a->range.last_epoch)
+    bool is_uncommitted = a->range.leads && a->range.to > a->range.high_watermark;
+    if ((is_uncommitted && a->asked_epoch >= a->range.last_epoch) ||
+        repair_epochs_prove_source(&a->range, a->asked_epoch))
         committed = a->range.to;
     plog_patch_mend(a->patch, r->error == KE_NONE ? r->records : SLICE_NULL, committed);
     log_offset next = plog_patch_next(a->patch);
@@ -625,7 +627,7 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
     if (!may_patch(a) && healthy && may_cut_uncommitted(a, source->id, r))
         return cut(a,
                    (struct follower_action){.step = FOLLOWER_TRUNCATE, .offset = a->range.from, .epoch = -1});
-    a->diverged |= r->diverged;
+    a->diverged |= r->diverged || (a->range.leads && r->error == KE_NONE && r->high_watermark < a->range.to);
     a->unsafe |= d.verdict == REPAIR_UNSAFE;
     if (d.verdict != REPAIR_TAKE && may_patch(a)) {
         (void)err_set(&a->why, ERR_AGAIN, "broker %d: %s", source->id, why.text);

@@ -110,6 +110,17 @@ static void a_leader_takes_uncommitted_batches_of_its_own_epochs(void **state)
     assert_int_equal(verdict(&s), REPAIR_LACKS);
 }
 
+static void a_leader_takes_from_a_stale_source_that_has_the_epoch_behind_the_range(void **state)
+{
+    struct scene s;
+    init_whole(&s, false);
+    s.range.leads = true;
+    s.response.high_watermark = 0;
+    assert_int_equal(verdict(&s), REPAIR_LACKS);
+    s.range.next_epoch = s.range.last_epoch;
+    assert_takes(&s, 2, 16);
+}
+
 static void another_epoch_history_is_refused(void **state)
 {
     struct scene s;
@@ -285,6 +296,7 @@ TEST_GROUP("repair_rules")
         cmocka_unit_test(the_batches_before_the_sources_own_damage_are_taken),
         cmocka_unit_test(only_what_both_sides_have_committed_is_taken),
         cmocka_unit_test(a_leader_takes_uncommitted_batches_of_its_own_epochs),
+        cmocka_unit_test(a_leader_takes_from_a_stale_source_that_has_the_epoch_behind_the_range),
         cmocka_unit_test(another_epoch_history_is_refused),
         cmocka_unit_test(no_flipped_bit_of_a_base_offset_is_taken),
         cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
