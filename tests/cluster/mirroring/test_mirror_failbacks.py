@@ -171,12 +171,14 @@ def test_the_tail_begins_where_the_source_has_reused_the_offsets_of_lost_records
     os.truncate(segment, flushed)
     west.promote(name, '--force')
     east[1].start()
-    assert east.produce(name, keyed(b'c', b'stray')) == 1
+    assert east.produce(name, keyed(b'a', b'stray')) == 1
 
     plan = json.loads(west.admin('mirror', 'reverse', name, '-o', 'json').stdout)['plan']
     assert [(cut['fork_offset'], cut['records']) for cut in plan['cuts']] == [(1, 1)]
     assert 'copied up to offset 3' in plan['notes'][0]
-    west.admin('replay', '--topic', name, '--partition', '0', *segment.parent.glob('*-fork-1.cutoff'))
+    replay = ('replay', '--topic', name, '--partition', '0', *segment.parent.glob('*-fork-1.cutoff'))
+    assert west.admin(*replay, '--dry-run', check=False).returncode == (1 if policy == 'compact' else 0)
+    west.admin(*replay, '--overwrite-older')
     wait_equal(west, east, name)
     assert east.values(name) == ['both', 'unflushed', 'unflushed', 'stray']
 

@@ -86,6 +86,9 @@ static void report(struct replay *c, const struct batch_files *files)
         &view);
     if (c->replaced > 0 && !p->a->json)
         printf("Also left out: %lld whose key has been written since the fork.\n", (long long)c->replaced);
+    if (c->tail.start > 0 && !p->a->json)
+        printf("The old source had deleted its records below offset %lld, so none of those is sent.\n",
+               (long long)c->tail.start);
     if (c->selected == 0 && c->replaced == 0)
         (void)admin_refused(p->a,
                             "warning: these files have no record to send. Check the range of offsets, and "

@@ -62,7 +62,7 @@ static void leave_out_replaced(struct admin *a)
 
 int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
 {
-    *t = (struct replay_tail){.fork = -1};
+    *t = (struct replay_tail){.fork = -1, .promoted_at = -1};
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
@@ -132,7 +132,7 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 struct tail_key {
     bool rewritten;      // the topic has it beyond the fork
     uint64_t newest;     // the sum of its last record there
-    time_ms backdated;   // the timestamp of that record if it is from before the promotion; else INT64_MAX
+    time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
 };
 
@@ -182,11 +182,12 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
         key->replaced = r->offset;
 }
 
-// The replay of an earlier tail leaves records beyond the fork that are older than this one's.
+// The replay of an earlier tail leaves records beyond the fork that are older than this one's. So does a
+// source that has lost copied records, since its tail begins below the promotion.
 static bool supersedes(const struct replay_tail *t, const struct record *r)
 {
     const struct tail_key *key = key_of(t, r);
-    return key && key->replaced == INT64_MAX && r->timestamp > key->backdated;
+    return key && key->replaced == INT64_MAX && key->time < t->promoted_at && key->time < r->timestamp;
 }
 
 static void find_older(struct replay_tail *t, const struct record *r)
@@ -205,10 +206,8 @@ static void note_key(struct consumer *c, const struct source_partition *s, const
     const struct search *search = c->data;
     struct tail_key *key = key_of(search->tail, r);
     if (key)
-        *key = (struct tail_key){.rewritten = true,
-                                 .newest = sum_of(r),
-                                 .backdated = r->timestamp < search->forked_at ? r->timestamp : INT64_MAX,
-                                 .replaced = INT64_MAX};
+        *key = (struct tail_key){
+            .rewritten = true, .newest = sum_of(r), .time = r->timestamp, .replaced = INT64_MAX};
 }
 
 static void note_batch(struct consumer *c, const uint8_t *batch)
@@ -219,6 +218,8 @@ static void note_batch(struct consumer *c, const uint8_t *batch)
         s->present += batch_count(batch);
     if (base == s->tail->fork && batch_producer_id(batch) == MARKER_FORK_PRODUCER)
         s->forked_at = batch_max_timestamp(batch);
+    if (base >= s->tail->fork && batch_producer_id(batch) == MARKER_FORK_PRODUCER && s->tail->promoted_at < 0)
+        s->tail->promoted_at = batch_max_timestamp(batch);
     c->last_ms = kclient_now_ms();
 }
 
@@ -305,11 +306,11 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
                                "leaves out only the keys that are seen to be newer",
                                topic, partition, doubt);
     if (status == ADMIN_OK && t->meets_older && !args_flag(&a->args, "force"))
-        status = admin_refused(
-            a,
-            "nothing was sent: since the fork, %s-%d has got values with older timestamps than the tail's, "
-            "as from the replay of an earlier tail. --overwrite-older replaces them, and --force keeps them",
-            topic, partition);
+        status = admin_refused(a,
+                               "nothing was sent: beyond the fork, %s-%d has values with older timestamps "
+                               "than the tail's. They may be of an earlier tail, or records that the old "
+                               "source had lost. --overwrite-older replaces them, and --force keeps them",
+                               topic, partition);
     consumer_drop_sources(&c);
     codec_cache_destroy(c.cache);
     return status;

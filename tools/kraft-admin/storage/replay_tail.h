@@ -10,12 +10,13 @@
 #include "tools/kraft-admin/storage/batch_files.h"
 
 struct replay_tail {
-    log_offset fork;   // -1: the files are no tail
-    log_offset start;  // of their log, if it had passed the fork; else 0
-    bool lacks_head;   // they begin later than the tail does
-    bool meets_older;  // the topic has one of its keys beyond the fork, but with an older timestamp
-    struct hmap begun; // by producer id: the gaps before the last beginning of a transaction that was seen
-    struct hmap keys;  // of the tail, each with a struct tail_key
+    log_offset fork;     // -1: the files are no tail
+    log_offset start;    // of their log, if it had passed the fork; else 0
+    bool lacks_head;     // they begin later than the tail does
+    time_ms promoted_at; // by the topic's first marker from the fork on; -1 unknown
+    bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp
+    struct hmap begun;   // by producer id: the gaps before the last beginning of a transaction that was seen
+    struct hmap keys;    // of the tail, each with a struct tail_key
     struct arena arena;
 };
 
