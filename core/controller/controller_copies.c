@@ -14,7 +14,7 @@
 #include "core/protocol/gen/recopy_mirror_response.h"
 
 #define CLUSTER_ID_BYTES_MAX 255
-#define RECOPIES_MAX (CONTROLLER_RECORDS_MAX / 4) // partitions of one request
+#define RECOPIES_MAX (CONTROLLER_RECORDS_MAX / 5) // partitions of one request
 
 int16_t copies__replication_factor(const struct controller *c, int16_t setting, int16_t source)
 {
@@ -93,6 +93,8 @@ static struct refusal recopy_partition(struct controller *c, const struct image_
     p.cut_done = false;
     p.stop.len = 0;
     mirrored_partition_write(records, topic_id(t), origin, index, &p);
+    p.copied = -1; // the source may have been restored to lower epochs
+    mirrored_partition_write_epochs(records, topic_id(t), origin, index, &p);
     if (index == 0)
         copied_era_keep(records, c->image, topic_id(t), p.cut_epoch);
     return NO_REFUSAL;

@@ -184,6 +184,7 @@ static void activate_group(struct group *g)
     }
     offsets_delete_orphans(g); // topics may have been deleted while the shard had no coordinator
     drill_offsets_take_back(g);
+    switched_offsets_cut(g, NULL);
     switched_offsets_limit(g);
 }
 
@@ -226,7 +227,7 @@ static void image_changed(struct shard *s, const struct image_delta *delta)
         gs->topics_version = image_offset(delta->to);
     if (delta->topics_count > 0 && !delta->topics[0].after) // deleted topics are listed first
         each_group(s, forget_deleted_topics);
-    if (mirror_delta_matters(delta))
+    if (mirror_delta_changes_roles(delta))
         follow_mirrors(s, delta->from);
 }
 

@@ -56,15 +56,16 @@ void switched_offsets_limit(struct group *g)
 
 // ---- cuts
 
-// -1 unless the partition has become a copy, and keeps what lies beyond as a tail.
+// -1 unless the partition has become a copy since the commit, and keeps what lies beyond as a tail.
 static log_offset new_cut(const struct image *before, const struct image *image,
                           const struct committed_offset *o)
 {
     struct mirrored_partition p = mirrored_partition_in(image, o->topic_id, o->partition);
-    if (p.mode != MIRROR_MODE_COPY || p.discards || p.recopies ||
-        mirrored_partition_in(before, o->topic_id, o->partition).mode == MIRROR_MODE_COPY)
+    if (p.mode != MIRROR_MODE_COPY || p.discards || p.recopies)
         return -1;
-    return p.cut_offset;
+    bool is_older = before ? mirrored_partition_in(before, o->topic_id, o->partition).mode != MIRROR_MODE_COPY
+                           : o->epoch >= 0 && o->epoch < p.cut_epoch;
+    return is_older ? p.cut_offset : -1;
 }
 
 static void cut_in(struct group *g, const struct hmap *topics, const struct image *before)

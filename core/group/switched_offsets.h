@@ -10,7 +10,8 @@
 // offsets that a mirror has written for it.
 void switched_offsets_limit(struct group *g);
 // To the cuts that have been stored since the image `before`. The mirror has lowered what it could, which
-// leaves groups with members and the offsets of open transactions.
+// leaves groups with members and the offsets of open transactions. A new coordinator passes NULL, and knows
+// the offsets of a tail by their leader epochs.
 void switched_offsets_cut(struct group *g, const struct image *before);
 
 #endif

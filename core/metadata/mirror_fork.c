@@ -7,6 +7,7 @@
 struct mirror_fork mirror_fork_reported(const struct kp_describe_mirrors_response_partition *p)
 {
     struct mirror_fork fork = {.shared = p->shared_offset,
+                               .cut = p->cut_offset,
                                .epoch = p->shared_epoch,
                                .followed = p->followed_epoch,
                                .copied = p->copied_epoch,
@@ -16,9 +17,22 @@ struct mirror_fork mirror_fork_reported(const struct kp_describe_mirrors_respons
     return fork;
 }
 
-bool mirror_fork_is_later(struct mirror_fork fork, struct mirror_fork other)
+static bool is_stored_as_later(struct mirror_fork fork, struct mirror_fork other)
 {
     return fork.epoch > 0 && other.epoch >= 0 && (other.epoch == 0 || fork.followed == other.epoch);
+}
+
+// A cut in which 0.3.0 took part names the fork that it follows only by its offset.
+static bool was_cut_at(struct mirror_fork fork, struct mirror_fork other)
+{
+    return fork.followed < 0 && fork.shared >= 0 && fork.cut >= 0 && fork.cut == other.shared;
+}
+
+bool mirror_fork_is_later(struct mirror_fork fork, struct mirror_fork other)
+{
+    if (is_stored_as_later(fork, other) || is_stored_as_later(other, fork))
+        return is_stored_as_later(fork, other);
+    return was_cut_at(fork, other) && (!was_cut_at(other, fork) || fork.shared < other.shared);
 }
 
 log_offset mirror_fork_meet(struct mirror_fork own, struct mirror_fork other)
@@ -27,7 +41,7 @@ log_offset mirror_fork_meet(struct mirror_fork own, struct mirror_fork other)
         return own.shared;
     if (!other.waited || mirror_fork_is_later(other, own))
         return other.shared;
-    // At most one site has ever copied, or 0.3.0 took part in the last cut and stored no order.
+    // At most one site has ever copied, or nothing tells the order.
     if (own.shared < 0)
         return other.shared < 0 ? 0 : other.shared;
     return own.waited && other.shared >= 0 && other.shared < own.shared ? other.shared : own.shared;

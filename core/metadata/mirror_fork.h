@@ -14,12 +14,14 @@ struct kp_describe_mirrors_response_partition;
 // The end of the last round in which a site has copied a partition.
 struct mirror_fork {
     log_offset shared;     // the other site's records end here; -1 unknown, or it never had a copy of them
+    log_offset cut;        // from which it had copied them; -1 none. It stands in for an unknown `followed`
     leader_epoch epoch;    // of that promotion; 0 if the partition was added after it, -1 unknown
     leader_epoch followed; // the other site's `epoch` when that round began; -1 none or unknown
     leader_epoch copied;   // the other site's last leader epoch of which it has records; -1 unknown
     bool waited;           // the site has been promoted again since, without having copied
 };
-#define MIRROR_FORK_NONE ((struct mirror_fork){.shared = -1, .epoch = -1, .followed = -1, .copied = -1})
+#define MIRROR_FORK_NONE                                                                                     \
+    ((struct mirror_fork){.shared = -1, .cut = -1, .epoch = -1, .followed = -1, .copied = -1})
 
 struct mirror_fork mirror_fork_reported(const struct kp_describe_mirrors_response_partition *p);
 // Whether the site of `fork` has copied from the other one after that one's fork.

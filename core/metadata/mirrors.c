@@ -348,12 +348,14 @@ struct mirror_fork mirrored_partition_fork(const struct mirrored_partition *p)
 {
     if (p->waited)
         return (struct mirror_fork){.shared = p->cut_offset,
+                                    .cut = -1,
                                     .epoch = p->shared_epoch,
                                     .followed = p->followed,
                                     .copied = p->copied,
                                     .waited = true};
     bool uncut = p->cut_epoch >= 0 && !p->cut_done && p->cut_offset < p->fork_offset;
     return (struct mirror_fork){.shared = uncut ? p->cut_offset : p->fork_offset,
+                                .cut = p->cut_offset,
                                 .epoch = p->fork_epoch,
                                 .followed = p->followed,
                                 .copied = p->copied};
@@ -424,6 +426,20 @@ bool mirror_delta_matters(const struct image_delta *delta)
     for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++)
         if (is_mirror_section(c->after ? c->after : c->before, NULL))
             return true;
+    return false;
+}
+
+bool mirror_delta_changes_roles(const struct image_delta *delta)
+{
+    for (const struct delta_config *c = delta->configs; c && c < delta->configs + delta->configs_count; c++) {
+        const struct image_config *section = c->after ? c->after : c->before;
+        partition_id index;
+        if (!mirror_section_parse(section->type, section->name, &(struct uuid){0}, &index))
+            continue;
+        if (index < 0 || !slice_equal(image_config_value(delta->from, MIRROR_RESOURCE, section->name, ROW),
+                                      image_config_value(delta->to, MIRROR_RESOURCE, section->name, ROW)))
+            return true;
+    }
     return false;
 }
 

@@ -172,8 +172,9 @@ struct slice mirrored_section(struct uuid topic, partition_id index, char out[MI
 // Whether the section holds state of mirrors. *topic is zero unless it is of a topic or partition, and *index
 // is -1 unless it is of a partition.
 bool mirror_section_parse(int8_t type, struct slice name, struct uuid *topic, partition_id *index);
-bool mirror_delta_matters(const struct image_delta *delta); // it changes such a section
-bool mirror_in_use(const struct image *image);              // there is one; costs all configs
+bool mirror_delta_matters(const struct image_delta *delta);       // it changes such a section
+bool mirror_delta_changes_roles(const struct image_delta *delta); // and not only the progress of copies
+bool mirror_in_use(const struct image *image);                    // there is one; costs all configs
 
 // ---- records
 void mirror_write(struct record_list *records, const struct mirror *m); // state, version and source cluster

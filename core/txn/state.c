@@ -278,6 +278,48 @@ static void each_txn(struct shard *s, void (*visit)(struct shard *s, struct txn 
         visit(s, slot->value);
 }
 
+// A new coordinator has no image `before`, and takes any copy with a cut for one that it has missed.
+static bool is_discarded(const struct image *before, const struct image *image, struct uuid topic,
+                         partition_id index)
+{
+    struct mirrored_partition now = mirrored_partition_in(image, topic, index);
+    if (!before)
+        return now.mode == MIRROR_MODE_COPY && now.cut_epoch >= 0;
+    struct mirrored_partition then = mirrored_partition_in(before, topic, index);
+    return then.mode == MIRROR_MODE_PROMOTED && now.cut_epoch > then.cut_epoch;
+}
+
+static bool has_discarded_partition(const struct shard *s, const struct txn *t, const struct image *before)
+{
+    for (int32_t i = 0; i < t->partitions.count; i++) {
+        const txn_topic *written = &t->partitions.topics[i];
+        const struct image_topic *topic = image_topic_named(s->image, written->topic);
+        for (int32_t k = 0; topic && k < written->partition_ids_count; k++)
+            if (is_discarded(before, s->image, topic_id(topic), written->partition_ids[k]))
+                return true;
+    }
+    return false;
+}
+
+// A mirror's discard cuts records off without waiting for their transactions, so those must not commit.
+static void abort_discarded(struct shard *s, const struct image *before)
+{
+    size_t at = 0;
+    for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));) {
+        struct txn *t = slot->value;
+        if (t->state == TXN_ONGOING && has_discarded_partition(s, t, before)) {
+            txn_abort_discarded(s, &t->timer);
+            shard_end_step(s);
+        }
+    }
+}
+
+static void image_changed(struct shard *s, const struct image_delta *delta)
+{
+    if (mirror_delta_changes_roles(delta))
+        abort_discarded(s, delta->from);
+}
+
 static void activate(struct shard *s)
 {
     struct txn_shard *ts = txn_shard_of(s);
@@ -288,37 +330,7 @@ static void activate(struct shard *s)
         config_resolve_long(&chain, CONFIG_KIND_BROKER, "add.partitions.to.txn.retry.backoff.max.ms");
     each_txn(s, account);
     each_txn(s, schedule);
-}
-
-static bool has_discarded_partition(const struct txn *t, const struct image_delta *delta)
-{
-    for (int32_t i = 0; i < t->partitions.count; i++) {
-        const txn_topic *written = &t->partitions.topics[i];
-        const struct image_topic *topic = image_topic_named(delta->to, written->topic);
-        for (int32_t k = 0; topic && k < written->partition_ids_count; k++) {
-            partition_id index = written->partition_ids[k];
-            struct mirrored_partition before = mirrored_partition_in(delta->from, topic_id(topic), index);
-            if (before.mode == MIRROR_MODE_PROMOTED &&
-                mirrored_partition_in(delta->to, topic_id(topic), index).cut_epoch > before.cut_epoch)
-                return true;
-        }
-    }
-    return false;
-}
-
-// A mirror's discard cuts records off without waiting for their transactions, so those must not commit.
-static void image_changed(struct shard *s, const struct image_delta *delta)
-{
-    if (!mirror_delta_matters(delta))
-        return;
-    size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&txn_shard_of(s)->txns, &at));) {
-        struct txn *t = slot->value;
-        if (t->state == TXN_ONGOING && has_discarded_partition(t, delta)) {
-            txn_abort_discarded(s, &t->timer);
-            shard_end_step(s);
-        }
-    }
+    abort_discarded(s, NULL);
 }
 
 static struct shard *create(void)

@@ -49,7 +49,7 @@ static void add_fork(const struct mirrored_partition *state, partition_answer *o
     struct mirror_fork fork = mirrored_partition_fork(state);
     out->fork_offset = state->drill ? -1 : state->fork_offset;
     out->shared_offset = fork.shared;
-    out->cut_offset = state->waited ? -1 : state->cut_offset;
+    out->cut_offset = fork.cut;
     out->shared_epoch = added_later ? 0 : fork.epoch;
     out->followed_epoch = fork.followed;
     out->waited = fork.waited;

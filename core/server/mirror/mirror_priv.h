@@ -51,7 +51,6 @@ struct copy {
     struct partition *partition;  // one reference
     char *topic;                  // its name
     leader_epoch epoch;
-    int32_t round; // of its topic
     enum copy_state state;
     uint64_t pass; // the last review that wanted it
     struct mirror_position at;

@@ -215,7 +215,7 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .partition = partition_ref(p),
                        .topic = slice_dup_str(topic_name(t)),
                        .epoch = topic_partition(t, index)->epoch,
-                       .round = origin->round,
+
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
                        .fork = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);
@@ -237,7 +237,7 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
         return;
     struct copy *c = mirror__find(s, id, index);
     // What was copied just before a promotion is reported with the fork.
-    leader_epoch copied = c && c->round == origin->round ? c->at.copied : -1;
+    leader_epoch copied = c && c->epoch >= state.cut_epoch ? c->at.copied : -1;
     if (c && (c->partition != p || c->epoch != topic_partition(t, index)->epoch || c->source != source)) {
         free_copy(c);
         c = NULL;

@@ -205,8 +205,9 @@ static bool take_commit_error(struct sync_task *t, const struct synced_group *g,
          has_members = error == KE_UNKNOWN_MEMBER_ID || error == KE_NON_EMPTY_GROUP;
     if (error == KE_NONE || (error == KE_UNSTABLE_OFFSET_COMMIT && !lowering))
         return false;
-    if (has_members && lowering && !g->share) // its coordinator does it at the cut
-        return true;
+    if (has_members && lowering && !g->share &&
+        release_cluster_can(t->round.image, CAPABILITY_MIRROR_SWITCHES, NULL))
+        return true; // its coordinator does it at the cut
     if (has_members && lowering)
         sync__note(t, "group " SLICE_FMT ": it has members here, so its offsets are not lowered",
                    SLICE_ARG(g->id));

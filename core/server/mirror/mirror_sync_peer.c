@@ -76,6 +76,15 @@ static void take_later_fork(struct sync_task *t, struct sync_topic *topic, const
         p->source_fork = fork + (fork == in->fork_offset && !in->waited);
 }
 
+static bool waits_for_cut(const struct sync_round *r, const struct sync_topic *topic,
+                          const mirror_topic_report *in)
+{
+    if (r->peer.tells_waits)
+        return in->waits;
+    return topic->source.mirrors && !sync_topic_is_recreated(topic) && in->partitions_count > 0 &&
+           in->partitions[0].cut_offset < 0;
+}
+
 static void take_topic(struct sync_task *t, const mirror_report *m, const mirror_topic_report *in)
 {
     const struct sync_round *r = &t->round;
@@ -90,7 +99,8 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
     topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits && r->peer.tells_waits;
     topic->source.offered = topic->source.from_here && is_giving(r) && slice_equal(m->name, r->mirror.name) &&
                             mirror_switch_covers(&r->sw, topic->name);
-    t->round.peer.uncut_topics += topic->local.promoted && topic->source.from_here && in->waits;
+    t->round.peer.uncut_topics +=
+        topic->local.promoted && topic->source.from_here && waits_for_cut(r, topic, in);
     for (int32_t i = 0; topic->source.from_here && !topic->source.drill && i < in->partitions_count; i++) {
         const mirror_partition_report *p = &in->partitions[i];
         topic->source.taken_back |= p->waited || (!topic->source.mirrors && p->fork_offset < 0);

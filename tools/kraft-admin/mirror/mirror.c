@@ -216,6 +216,11 @@ static int delete_mirror(struct admin *a)
         mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, NULL) != ADMIN_OK)
         return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
                              a->said.text);
+    if (all.mirrors_count > 0 && all.mirrors[0].writable_twice_count > 0)
+        (void)admin_refused(a,
+                            "warning: the old source still takes writes to " SLICE_FMT
+                            ", and may have records that this cluster lacks; only this mirror reports that",
+                            SLICE_ARG(all.mirrors[0].writable_twice[0]));
     if (!admin_confirm(a, "without this mirror, its old source cannot follow by 'mirror reverse'."))
         return admin_refused(a, "nothing was deleted");
     return act(a, MIRROR_DELETE, NULL, "deleted");

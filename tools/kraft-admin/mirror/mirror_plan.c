@@ -467,13 +467,19 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
 
 // ---- comparing two plans
 
-// Offsets and sizes go on changing while clients write.
-static bool has_same_subject(const json_t *a, const json_t *b)
+// A tail grows while clients write, and is kept. Retention goes on too, so a start may delete a tenth more.
+static bool is_as_shown(const json_t *row, const json_t *shown)
 {
-    if (!json_object_get(a, "partition"))
-        return json_equal(a, b);
-    return json_equal(json_object_get(a, "topic"), json_object_get(b, "topic")) &&
-           field_number(a, "partition") == field_number(b, "partition");
+    static const char *const fixed[] = {"topic", "partition", "fork_offset", "copied_anew", "uploaded"};
+    if (!json_object_get(row, "partition"))
+        return json_equal(row, shown);
+    for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
+        const json_t *value = json_object_get(row, fixed[i]);
+        if (value && !json_equal(value, json_object_get(shown, fixed[i])))
+            return false;
+    }
+    int64_t records = field_number(shown, "records");
+    return json_object_get(row, "fork_offset") || field_number(row, "records") - records <= records / 10;
 }
 
 // Both lists are in the same order.
@@ -481,7 +487,7 @@ static bool is_part_of(const json_t *part, const json_t *whole)
 {
     size_t found = 0;
     for (size_t i = 0; i < json_array_size(whole) && found < json_array_size(part); i++)
-        found += has_same_subject(json_array_get(part, found), json_array_get(whole, i));
+        found += is_as_shown(json_array_get(part, found), json_array_get(whole, i));
     return found == json_array_size(part);
 }
 

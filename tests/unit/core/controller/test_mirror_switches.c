@@ -319,6 +319,7 @@ static void a_discard_takes_back_long_notes_in_batches_that_the_log_accepts(void
 static struct mirror_fork waited(struct mirror_fork fork)
 {
     fork.waited = true;
+    fork.cut = -1;
     return fork;
 }
 
@@ -349,7 +350,11 @@ static void two_logs_meet_at_the_last_fork_that_ended_a_copy(void **state)
 static void forks_without_a_stored_order_meet_at_that_of_the_site_that_copied(void **state)
 {
     const struct mirror_fork first = {.shared = 10, .epoch = 3, .followed = -1};
-    const struct mirror_fork second = {.shared = 20, .epoch = -1, .followed = -1};
+    const struct mirror_fork second = {.shared = 20, .cut = 10, .epoch = -1, .followed = -1};
+    const struct mirror_fork emptied = {.shared = 0, .cut = 10, .epoch = -1, .followed = -1};
+    assert_int_equal(mirror_fork_meet(emptied, first), 0);
+    assert_int_equal(mirror_fork_meet(first, emptied), 0);
+    assert_int_equal(mirror_fork_meet(second, first), 20);
     assert_int_equal(mirror_fork_meet(first, second), 20);
     assert_int_equal(mirror_fork_meet(second, waited(first)), 20);
     assert_int_equal(mirror_fork_meet(waited(second), waited(first)), 10);
