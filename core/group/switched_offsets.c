@@ -30,16 +30,6 @@ static void set_back(struct group *g, struct slice topic, partition_id index, lo
 
 // ---- forks
 
-// -1 unless the partition was promoted without waiting for the source's records.
-static log_offset forced_fork(const struct image *image, const struct committed_offset *o)
-{
-    struct mirrored_topic topic;
-    if (!mirrored_topic_of(image, o->topic_id, &topic) ||
-        (topic.promotion != PROMOTION_FORCED && topic.promotion != PROMOTION_DRILL))
-        return -1;
-    return mirrored_partition_of(image, o->topic_id, &topic, o->partition).fork_offset;
-}
-
 void switched_offsets_limit(struct group *g)
 {
     size_t at = 0;
@@ -47,7 +37,9 @@ void switched_offsets_limit(struct group *g)
         const struct topic_offsets *t = slot->value;
         for (int32_t i = 0; i < t->count; i++) {
             const struct committed_offset *o = &t->items[i];
-            log_offset fork = is_copy(o) ? forced_fork(g->shard->image, o) : -1;
+            log_offset fork =
+                is_copy(o) ? mirrored_partition_in(g->shard->image, o->topic_id, o->partition).fork_offset
+                           : -1;
             if (fork >= 0 && o->offset > fork && !offsets_are_pending(g, t->name, o->partition))
                 set_back(g, t->name, o->partition, fork);
         }

@@ -6,7 +6,7 @@
 
 #include "core/group/offsets.h"
 
-// To the fork of a forced promotion. A copy that is being made anew, or has lost records, can end below the
+// To the fork of a promotion. A copy that was made anew, or has lost records, can end below the
 // offsets that a mirror has written for it.
 void switched_offsets_limit(struct group *g);
 // To the cuts that have been stored since the image `before`. The mirror has lowered what it could, which

@@ -288,3 +288,11 @@ def test_a_plan_that_grows_during_the_question_is_shown_again(east, west):
         east.write('asked', b'the same tail')
         terminal.type('y\n')
         terminal.expect('reversed mirror asked')
+
+
+def test_a_batch_that_spans_the_fork_is_replayed_whole(west, tmp_path):
+    west.create_topic('spans', [[1]])
+    tail = tmp_path / f'{0:020}.committed-1-fork-2.cutoff'
+    tail.write_bytes(wire.batch([b'a', b'b', b'c']))
+    west.admin('replay', '--topic', 'spans', tail)
+    assert west.values('spans') == ['a', 'b', 'c']

@@ -135,12 +135,20 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     return status;
 }
 
+static bool has_not_stopped(const mirror_partition_report *p)
+{
+    return !slice_equal_str(p->state, "stopped");
+}
+
 // The problems go with the promotion, and may name topics that were never copied.
 static void warn_of_problems(struct admin *a, const mirror_report *m)
 {
     for (int32_t i = 0; i < m->problems_count; i++)
         (void)admin_refused(a, "warning: before the promotion, the mirror reported: " SLICE_FMT,
                             SLICE_ARG(m->problems[i]));
+    const char *stopped = mirror_first_failing(a, m, has_not_stopped);
+    if (stopped)
+        (void)admin_refused(a, "warning: before the promotion, the mirror reported: %s", stopped);
 }
 
 static int refuse_for_now(struct admin *a, const mirror_report *m, const char *obstacle)

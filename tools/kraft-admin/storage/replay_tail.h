@@ -12,6 +12,7 @@
 struct replay_tail {
     log_offset fork;     // -1: the files are no tail
     log_offset start;    // of their log, if it had passed the fork; else 0
+    bool had_earlier;    // their log is known to have started below the fork
     bool lacks_head;     // they begin later than the tail does
     time_ms promoted_at; // by the topic's first marker from the fork on; -1 unknown
     bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp
@@ -30,7 +31,7 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
 void replay_tail_close(struct replay_tail *t);
 
 // The first offset of the batch that the topic lacks. Below the fork, that is only a transaction which was
-// open there, and which the promotion has aborted.
+// open there, and which the promotion has aborted, or a batch that spans it.
 log_offset replay_tail_first_missing(const struct replay_tail *t, const struct batch_files *files,
                                      const struct batch_cursor *at);
 // As batch_files_outcome, but a transaction whose beginning may be missing is undecided. Call it for every
