@@ -156,6 +156,17 @@ static struct refusal refuse_missing(struct controller *c, const request *in)
                               SLICE_ARG(in->name));
 }
 
+static bool covers_real_promotion(const struct controller *c, const struct mirror *m,
+                                  const struct mirror_switch *s)
+{
+    struct mirrored_topic origin;
+    for (const struct image_topic *t = NULL;
+         s->topics_count > 0 && (t = mirrored_topic_next(c->image, m->name, t, &origin));)
+        if (origin.promoted && origin.promotion != PROMOTION_DRILL && mirror_switch_covers(s, topic_name(t)))
+            return true;
+    return m->state == MIRROR_PROMOTED;
+}
+
 static struct refusal begin_switch(struct controller *c, const request *in, int64_t *id,
                                    struct record_list *records)
 {
@@ -176,6 +187,11 @@ static struct refusal begin_switch(struct controller *c, const request *in, int6
         *id = old.id;
         return NO_REFUSAL;
     }
+    // The request to end a drill can arrive late or twice, after the promotion that followed it.
+    if (s.kind == SWITCH_DISCARD && !in->forced && covers_real_promotion(c, &m, &s))
+        return controller__refuse(
+            c, KE_POLICY_VIOLATION,
+            "Mirror '" SLICE_FMT "' has promoted these topics for good, not for a drill.", SLICE_ARG(m.name));
     // A promotion that 0.3.0 has begun gives way to the switch that is to finish it.
     if (old.id < 0 && m.state == MIRROR_DRAINING && s.kind == SWITCH_TAKE)
         m.state = MIRROR_MIRRORING;

@@ -207,8 +207,10 @@ static int carry_out(struct admin *a, struct mirror_selection *chosen, int64_t l
     bool takes_all_drills =
         chosen->count > SWITCH_TOPICS_MAX && !args_flag(&a->args, "topics") && !args_flag(&a->args, "force");
     int64_t id;
-    int status = mirror_begin(a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
-                              &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD}, &id);
+    int status = mirror_begin(
+        a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
+        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .forced = args_flag(&a->args, "force")},
+        &id);
     if (status != ADMIN_OK)
         return status;
     if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,

@@ -41,7 +41,7 @@ static int stop(void **state)
     return 0;
 }
 
-static int alter(enum mirror_action action, const char *topic)
+static int request(enum mirror_action action, const char *topic, bool forced)
 {
     struct kp_alter_mirror_request_setting settings[] = {
         {.name = SLICE_LIT(MIRROR_SOURCE), .value = SLICE_LIT("peer:1")},
@@ -57,11 +57,17 @@ static int alter(enum mirror_action action, const char *topic)
                                                .limit_ms = LIMIT_MS,
                                                .quiet_ms = 1,
                                                .switch_id = 77,
+                                               .forced = forced,
                                                .source_cluster_id = PEER};
     struct kp_alter_mirror_response out;
     controller_alter_mirror(cluster_op(k), &in, &out, &k->records);
     cluster_commit(k);
     return out.error_code;
+}
+
+static int alter(enum mirror_action action, const char *topic)
+{
+    return request(action, topic, false);
 }
 
 static int commit(struct kp_commit_mirror_request in)
@@ -239,10 +245,22 @@ static void a_drill_of_many_partitions_begins_and_ends_in_steps(void **state)
     assert_int_equal(state_now(), MIRROR_MIRRORING);
 }
 
+static void a_late_discard_leaves_a_real_promotion_alone(void **state)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_FORCE_TOPICS, "t"), KE_NONE);
+    report_fork("t", 0, 5);
+    assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_POLICY_VIOLATION);
+    assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
+    assert_int_equal(alter(MIRROR_DISCARD, NULL), KE_POLICY_VIOLATION);
+    assert_int_equal(state_now(), MIRROR_PROMOTED);
+}
+
 static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
 {
     promoted_copy("t", 5);
-    assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
+    assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_POLICY_VIOLATION);
     report_cut("t");
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
@@ -396,6 +414,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_source_adopts_only_the_topics_of_its_switch),
         TEST(a_standby_is_promoted_only_in_order_and_in_time),
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
+        TEST(a_late_discard_leaves_a_real_promotion_alone),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
