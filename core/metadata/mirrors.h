@@ -143,7 +143,7 @@ struct mirrored_partition {
     bool discards;              // the cut takes the writes of a drill
     bool recopies;              // the cut takes an old copy
     leader_epoch followed;      // as in struct mirror_fork. A discard or a new copy keeps it
-    leader_epoch copied;        // the same
+    leader_epoch copied;        // the same, but a new copy forgets it
     leader_epoch shared_epoch;  // with `waited`, the epoch of the fork of the round before; else -1
     struct mirror_fork earlier; // while it waits: its fork in the round before
 };

@@ -215,7 +215,6 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .partition = partition_ref(p),
                        .topic = slice_dup_str(topic_name(t)),
                        .epoch = topic_partition(t, index)->epoch,
-
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
                        .fork = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);

@@ -165,7 +165,7 @@ static const struct args_option options[] = {
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
     {"overwrite-older", NULL,
-     "the same only where that value's timestamp is before the fork and the tail's own"},
+     "as --overwrite, but only over values with a timestamp before the promotion and before the tail's"},
     {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
