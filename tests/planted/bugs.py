@@ -255,7 +255,7 @@ BUGS = [
         MIRROR_OWNERS),
     Bug('released-fence-is-lifted', 'core/metadata/mirror_switches.c', 's->phase <= SWITCH_FENCING', 's->phase <= SWITCH_RELEASED', SWITCHES),
     Bug('switch-goes-on-after-its-deadline', 'core/controller/controller_mirror_switches.c', 'to < SWITCH_DONE &&', 'false &&', SWITCHES),
-    Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror_fork.c', 'if (!other.waited)', 'if (true)', SWITCHES),
+    Bug('split-sites-meet-at-the-later-fork', 'core/metadata/mirror_fork.c', 'if (mirror_fork_is_later(own, other))', 'if (false)', SWITCHES),
     Bug('tail-begins-where-the-log-is-cut', 'storage/log/log_keep.c', '|| s->base < k->copied_below', '', 'tests/unit/storage/test_storage aside'),
     Bug('new-setting-does-not-flush', 'core/server/partition/partition.c', 'if (is_due) partition_want_flush(p);', '', SYNCED),
     Bug('consumers-pass-the-leaders-disk', 'core/replica/partition_state.c', 's->log_end < s->unsynced_from ? s->log_end : s->unsynced_from',
