@@ -110,9 +110,9 @@ def test_a_power_cut_of_all_nodes_loses_no_record_offset_or_transaction(cluster,
     brokers.create_topic('t', [[node.id for node in nodes]] * PARTITIONS)
     for first, last in (0, 4), (5, 8):
         transact(brokers, range(first, last + 1))
-        written = len(replicated.log_bytes(nodes[0].data, 't'))
+        written = replicated.log_bytes(nodes[0].data, 't')
         cut_power(disk, *nodes)
-        assert len(replicated.log_bytes(nodes[0].data, 't')) < written, 'the power cut took nothing from the segments'
+        assert not replicated.log_bytes(nodes[0].data, 't').startswith(written), 'the power cut took nothing from the segments'
         kraft.start_all(nodes)
         for partition in range(PARTITIONS):
             assert values(brokers, 't', partition) == [b'%d' % number for number in range(0, last + 1, 2)]
