@@ -297,10 +297,14 @@ static void back_up(struct run *r, const struct image_partition *p)
     struct run_copies *c = r->copies;
     if (run_now_ms(r) < c->backup_ms || p->leader == LEADER_NONE || c->book.count == 0)
         return;
+    // After a power cut, the files have holes until the broker has replayed its journal.
+    const struct sim_node *leader = sim_broker(&r->sim, p->leader);
+    if (!sim_node_replica(leader, c->book.topic_id, 0))
+        return;
     c->backup_ms = run_now_ms(r) + BACKUP_MS;
     free_files(&c->backup);
     c->backup = c->next_backup;
-    c->next_backup = take_files(r, sim_broker(&r->sim, p->leader));
+    c->next_backup = take_files(r, leader);
 }
 
 // A deletion whose outcome was not known may come at any time.
