@@ -264,7 +264,7 @@ struct sim_note {
     const char *topic;    // name
     struct uuid topic_id; // zero where it is unknown
     int32_t partition;
-    leader_epoch asked_epoch; // produce answer, read: the leader epoch in which the client asked
+    leader_epoch asked_epoch; // read: the client's leader epoch; produce answer: or its broker's, if lower
     int64_t producer_id;      // -1: not idempotent
     int16_t producer_epoch;
     int32_t sequence; // of the first record; -1

@@ -58,13 +58,9 @@ static void acknowledged(struct sim *s, const struct sim_note *n)
     struct mirror_pair p;
     bool mirrored = mirror_pair_named(s, n->topic, n->partition, &p);
     bool copies = mirrored && p.state.mode == MIRROR_MODE_COPY;
-    // After a failback, an answer may be to a write from before it, or from a leader that has not heard of
-    // it.
-    const struct partition *r = n->node ? sim_node_replica(n->node, topic_id(t), n->partition) : NULL;
-    leader_epoch epoch =
-        r && n->acks == 1 && r->state.epoch < n->asked_epoch ? r->state.epoch : n->asked_epoch;
-    bool is_new =
-        mirrored && (p.state.cut_epoch >= 0 ? epoch >= p.state.cut_epoch : n->partition >= p.origin.adopted);
+    // An answer may be to a write from before the cut, or from a leader that had not heard of it.
+    bool is_new = mirrored && (p.state.cut_epoch >= 0 ? n->asked_epoch >= p.state.cut_epoch
+                                                      : n->partition >= p.origin.adopted);
     if (is_new && (copies || (n->offset < p.state.fork_offset && !mirror_pair_has_lost(&p))))
         sim_fail(s, SAFE, "%s-%d acknowledged a write of client %d at offset %lld, which is a copied one",
                  n->topic, n->partition, n->client, (long long)n->offset);

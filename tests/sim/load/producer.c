@@ -20,6 +20,7 @@
 #include "core/protocol/gen/produce_request.h"
 #include "core/protocol/gen/produce_response.h"
 #include "core/record/builder.h"
+#include "tests/sim/cluster/replica.h"
 #include "tests/sim/load/load_priv.h"
 #include "tests/sim/mirror.h"
 
@@ -43,6 +44,7 @@ struct batch {
     mono_us asked_us;         // when the last attempt left
     struct sim_node *node;    // where it went
     leader_epoch asked_epoch; // leader epoch of the last attempt
+    leader_epoch node_epoch;  // the one that `node` led in then, which a Produce request cannot fence
     bool sent;                // an attempt is under way
     bool noted;               // NOTE_PRODUCE_SENT was sent for these bytes
     bool unknown;             // an attempt may have been carried out
@@ -130,7 +132,7 @@ static struct sim_note note_of(const struct batch *b, enum sim_note_kind kind)
                              .sequence = batch_base_sequence(b->bytes),
                              .acks = p->idempotent ? -1 : l->client->plan.acks,
                              .flushed = sim_topic_syncs(l->client->load->sim, l->topic),
-                             .asked_epoch = b->asked_epoch,
+                             .asked_epoch = b->node_epoch < b->asked_epoch ? b->node_epoch : b->asked_epoch,
                              .first = b->first,
                              .count = b->count,
                              .offset = -1};
@@ -359,6 +361,8 @@ static void send_batch(struct batch *b, unsigned node)
     }
     (void)topics_leader(&c->topics, l->topic_id, l->partition, &b->asked_epoch);
     b->node = sim_cluster_node(c->load->sim->cluster, node);
+    const struct partition *replica = sim_node_replica(b->node, l->topic_id, l->partition);
+    b->node_epoch = replica && replica->state.leader == b->node->id ? replica->state.epoch : b->asked_epoch;
     b->asked_us = world_now(c->load->sim->world);
     b->sent = true;
     l->sent_count++;
