@@ -34,6 +34,14 @@ static bool starts_inside(const struct follower_position *at, log_offset leader_
            batch_base_offset(batch) < at->log_end && batch_last_offset(batch) >= at->log_end;
 }
 
+// A leader knows no epochs below its log start, so it cannot tell whether it ever had the records there. If
+// it did not, their producer's retry would be taken for a duplicate once this replica leads.
+static bool ends_in_unconfirmed_records(const struct follower_position *at, log_offset leader_start)
+{
+    bool confirmed = at->last_epoch >= at->epoch || (at->in_isr && at->high_watermark == at->log_end);
+    return leader_start == at->log_end && at->log_start < at->log_end && !confirmed;
+}
+
 // -1 if it proves nothing.
 static leader_epoch epoch_of(const struct follower_response *r, const uint8_t *batch)
 {
@@ -54,6 +62,10 @@ static struct follower_action on_records(const struct follower_position *at,
                                 .log_start = r->log_start,
                                 .epoch_limit = r->epoch_limit,
                                 .stock_leader = r->stock_leader};
+    if (ends_in_unconfirmed_records(at, r->log_start)) {
+        a.step = FOLLOWER_RESTART;
+        a.offset = at->log_end;
+    }
     log_offset next = at->log_end;
     leader_epoch epoch = at->log_end < r->epoch_limit ? -1 : at->last_epoch;
     size_t seen = 0;
@@ -99,7 +111,7 @@ struct follower_action follower_on_fetch(const struct follower_position *at,
         return step(FOLLOWER_REALIGN);
     // A damaged leader has found no divergence, and needs this replica to know what is committed.
     if (r->error == KE_CORRUPT_MESSAGE && !r->stock_leader && r->high_watermark > at->high_watermark &&
-        at->log_end > at->high_watermark)
+        at->log_end > at->high_watermark && !ends_in_unconfirmed_records(at, r->log_start))
         return (struct follower_action){
             .step = FOLLOWER_APPEND, .high_watermark = r->high_watermark, .log_start = at->log_start};
     if (r->error != KE_NONE)

@@ -139,6 +139,22 @@ static void a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over(void
     assert_int_equal(follower_on_fetch(&at, &response, NULL).offset, 9);
 }
 
+static void records_that_a_trimmed_leader_cannot_confirm_are_dropped(void **state)
+{
+    struct follower_response response = {.diverging_epoch = -1, .log_start = 10, .high_watermark = 12};
+    struct follower_action a = follower_on_fetch(&at, &response, NULL);
+    assert_true(a.step == FOLLOWER_RESTART && a.offset == 10);
+    struct follower_position committed = at, of_this_leader = at;
+    committed.high_watermark = at.log_end;
+    assert_int_equal(follower_on_fetch(&committed, &response, NULL).step, FOLLOWER_RESTART);
+    committed.in_isr = true; // so no failback or unclean election has replaced them
+    of_this_leader.last_epoch = at.epoch;
+    assert_int_equal(follower_on_fetch(&committed, &response, NULL).step, FOLLOWER_APPEND);
+    assert_int_equal(follower_on_fetch(&of_this_leader, &response, NULL).step, FOLLOWER_APPEND);
+    response.error = KE_CORRUPT_MESSAGE;
+    assert_int_equal(follower_on_fetch(&at, &response, NULL).step, FOLLOWER_RETRY);
+}
+
 static void a_purge_does_not_restart_the_log_at_an_impossible_offset(void **state)
 {
     struct batches all = {.len = 0};
@@ -252,6 +268,7 @@ TEST_GROUP("follower")
         cmocka_unit_test(old_messages_are_rejected_with_the_remedy),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
+        cmocka_unit_test(records_that_a_trimmed_leader_cannot_confirm_are_dropped),
         cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
         cmocka_unit_test(an_epoch_that_no_leader_has_had_is_cut_off),
         cmocka_unit_test(one_bad_checksum_drops_all_batches),
