@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The share coordinator's five operations, with their checks and fencing.
 #include "core/metadata/image.h"
+#include "core/metadata/mirrors.h"
 #include "core/protocol/gen/errors.h"
 #include "core/share/state_table.h"
 
@@ -15,6 +16,20 @@ static int16_t refuse_growth(struct shard_call *call)
 static int16_t refuse_state_epoch(struct shard_call *call)
 {
     return shard_refuse(call, KE_FENCED_STATE_EPOCH, "The share partition has been initialized again.");
+}
+
+// A mirror's copy that was cut or emptied can be promoted below a start offset that was copied earlier. The
+// group would skip the records that take those offsets, so such a start counts as the fork.
+static bool may_be_beyond_fork(const struct mirrored_partition *p, const struct share_state *state)
+{
+    return p->mode == MIRROR_MODE_PROMOTED && p->cut_epoch >= 0 && !p->waited &&
+           state->leader_epoch < p->fork_epoch && state->start > 0 && state->start > p->fork_offset;
+}
+
+static struct mirrored_partition role_of(const struct shard *s, const struct share_entry *e)
+{
+    struct share_key key = share_entry__key(e);
+    return mirrored_partition_in(s->image, key.topic_id, key.partition);
 }
 
 static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
@@ -37,6 +52,9 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
                                            .leader_epoch = e->state.leader_epoch,
                                            .start = in->start,
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
+    struct mirrored_partition role = role_of(s, e);
+    if (may_be_beyond_fork(&role, &e->state)) // but this start was chosen after the promotion
+        e->state.leader_epoch = role.fork_epoch;
     e->initial_start = in->start;
     e->changed = s->wall;
     share_records__snapshot(s, e);
@@ -62,10 +80,32 @@ static int16_t check_leader(struct shard_call *call, const struct share_entry *e
     return KE_NONE;
 }
 
-static int16_t read_state(struct shard *s, struct shard_call *call, struct share_entry *e,
-                          struct share_state *state)
+static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const struct share_key *key,
+                             struct share_entry *e, leader_epoch reader)
+{
+    struct mirrored_partition role = role_of(s, e);
+    if (role.mode == MIRROR_MODE_COPY &&
+        reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
+        return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
+    if (reader < role.fork_epoch || !may_be_beyond_fork(&role, &e->state))
+        return KE_NONE;
+    if (role.fork_offset < 0)
+        return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition is being promoted.");
+    share_entry__set(s, e,
+                     &(struct share_state){.state_epoch = e->state.state_epoch,
+                                           .leader_epoch = reader,
+                                           .start = role.fork_offset});
+    e->changed = s->wall;
+    share_records__snapshot(s, e);
+    return KE_NONE;
+}
+
+static int16_t read_state(struct shard *s, struct shard_call *call, const struct share_key *key,
+                          struct share_entry *e, struct share_state *state)
 {
     int16_t error = check_leader(call, e, state->leader_epoch);
+    if (error == KE_NONE)
+        error = limit_to_fork(s, call, key, e, state->leader_epoch);
     if (error != KE_NONE)
         return error;
     if (state->leader_epoch > e->state.leader_epoch) {
@@ -132,6 +172,11 @@ static void summarize(const struct shard *s, struct shard_call *call, const stru
                       struct share_state *out)
 {
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
+    struct mirrored_partition role = e ? role_of(s, e) : (struct mirrored_partition){0};
+    if (may_be_beyond_fork(&role, out) && role.fork_offset >= 0) {
+        out->start = role.fork_offset;
+        out->complete = 0;
+    }
     out->batches = NULL;
     out->batches_count = 0;
     call->position = s->journal.position;
@@ -163,7 +208,7 @@ int16_t share_state_run(struct shard *s, struct shard_call *call, enum share_sta
     if (op == SHARE_STATE_WRITE)
         error = write_state(s, call, key, e, state);
     else if (op == SHARE_STATE_READ)
-        error = read_state(s, call, e, state);
+        error = read_state(s, call, key, e, state);
     else if (op == SHARE_STATE_INITIALIZE)
         error = initialize(s, call, key, e, state);
     else if (op == SHARE_STATE_SUMMARIZE)
