@@ -68,7 +68,12 @@ static void cut_in(struct group *g, const struct hmap *topics, const struct imag
         for (int32_t i = t->count - 1; i >= 0; i--) { // backwards: `t` is freed with its last offset
             const struct committed_offset *o = &t->items[i];
             log_offset cut = is_copy(o) ? -1 : new_cut(before, g->shard->image, o);
-            if (cut >= 0 && o->offset > cut)
+            if (cut < 0 || o->offset <= cut)
+                continue;
+            // An earlier coordinator may have outweighed an open transaction's offset already.
+            const struct committed_offset *stored =
+                offsets_find(hmap_get(&g->offsets, t->name), o->partition);
+            if (before || !stored || stored->order <= o->order)
                 set_back(g, t->name, o->partition, cut);
         }
     }
