@@ -201,7 +201,16 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
     return mirror_first_failing(a, part, is_copy);
 }
 
-static int carry_out(struct admin *a, struct mirror_selection *chosen, int64_t limit_ms)
+static bool has_real_promotion(const mirror_report *m)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!is_in_drill(t))
+            return true;
+    return false;
+}
+
+static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
+                     int64_t limit_ms)
 {
     const char *name = args_value(&a->args, "mirror");
     bool takes_all_drills =
@@ -209,8 +218,7 @@ static int carry_out(struct admin *a, struct mirror_selection *chosen, int64_t l
     int64_t id;
     int status = mirror_begin(
         a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
-        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .forced = args_flag(&a->args, "force")},
-        &id);
+        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .forced = has_real_promotion(m)}, &id);
     if (status != ADMIN_OK)
         return status;
     if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,
@@ -261,7 +269,7 @@ static int discard_unless_read(struct admin *a, json_t *active_groups)
     struct acl_list before = {0}, after = {0};
     bool compares = !dry_run && slice_equal_str(mirror_report_setting(m, MIRROR_ACLS), "true") &&
                     mirror_read_acls(a, &before);
-    if (!dry_run && (status = carry_out(a, &chosen, limit_ms)) != ADMIN_OK)
+    if (!dry_run && (status = carry_out(a, m, &chosen, limit_ms)) != ADMIN_OK)
         return status;
     json_t *acls =
         compares && mirror_read_acls(a, &after) ? mirror_acl_changes(&before, &after) : json_array();
