@@ -235,6 +235,7 @@ struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirr
     if (move.step != MIRROR_STEP_APPEND)
         return move;
     at->source_end = r->high_watermark;
+    at->source_start = r->log_start;
     if (at->marked_at == 0) {
         at->mark = r->high_watermark;
         at->marked_at = now;

@@ -28,6 +28,7 @@ struct mirror_position {
 
     leader_epoch source_epoch; // of the leader that is asked
     log_offset source_end;     // its high watermark; -1 unknown
+    log_offset source_start;   // its log start; valid with `source_end`
     time_ms shorter_since;     // it has ended below the copy since then
     time_ms whole_at;          // the copy has all that the source had then
     log_offset mark;           // a high watermark that the copy has yet to reach

@@ -72,6 +72,7 @@ void copy__note(struct copy *c, enum mirror_phase phase, const char *reason)
     bool is_current = !c->fetcher || !c->fetcher->held_back; // else the source may have grown unnoticed
     struct mirror_progress progress = {.phase = phase,
                                        .source_end = c->at.source_end,
+                                       .source_start = c->at.source_start,
                                        .whole_at = c->at.whole_at > 0 ? c->at.whole_at : c->at.began,
                                        .is_whole = phase == MIRROR_PHASE_COPYING && is_current &&
                                                    mirror_is_caught_up(&c->at)};

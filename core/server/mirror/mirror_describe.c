@@ -19,6 +19,7 @@ static void add_progress(const struct mirror_status *status, struct arena *arena
     out->log_start = status->log_start;
     out->high_watermark = status->high_watermark;
     out->log_end = status->log_end;
+    out->source_start = status->source_start;
     out->source_end = status->source_end;
     out->lag_records = status->lag_records;
     out->lag_ms = status->lag_ms;

@@ -109,7 +109,8 @@ struct sync_task {
     mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
     mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
     struct sync_alarm twice, nowhere, promoted_later;
-    int32_t uncut_topics; // as the source last told
+    int32_t uncut_topics; // as the source last told,
+    int64_t uncut_after;  // after the end of this switch
     int64_t source_ahead;
     struct sync_problems found, problems[SYNC_STAGES]; // of the running stage, and of each one's last run
     struct log_limit warnings;

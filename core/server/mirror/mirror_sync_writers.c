@@ -198,6 +198,8 @@ void sync__judge_writers(struct sync_task *t)
     if (t->round.peer.answered) {
         find_promoted_later(t);
         t->uncut_topics = t->round.peer.uncut_topics;
+        if (!mirror_switch_is_open(&t->round.sw))
+            t->uncut_after = t->round.sw.id;
     }
     if (t->state != MIRROR_PAUSED)
         find_nowhere(t);
@@ -217,7 +219,7 @@ void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirror
 {
     out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
     out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
-    out->uncut_topics = t->uncut_topics;
+    out->uncut_topics = t->uncut_topics > 0 || t->uncut_after == out->switch_id ? t->uncut_topics : -1;
     out->promoted_later = list(&t->promoted_later, &out->promoted_later_count, arena);
 }
 

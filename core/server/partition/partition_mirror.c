@@ -531,7 +531,10 @@ void partition_mirror_note(struct partition *p, leader_epoch epoch, const struct
         struct mirror_progress *own = &p->mirror->progress;
         struct mirror_progress before = *own;
         *own = *progress;
-        own->source_end = own->source_end >= 0 ? own->source_end : before.source_end;
+        if (own->source_end < 0) {
+            own->source_start = before.source_start;
+            own->source_end = before.source_end;
+        }
         own->whole_at = own->whole_at > before.whole_at ? own->whole_at : before.whole_at;
     }
     mutex_unlock(&p->lock);
@@ -569,6 +572,7 @@ static void fill_status(struct partition *p, time_ms now, struct mirror_status *
                                   .log_start = p->state.log_start,
                                   .high_watermark = committed_offset(p),
                                   .log_end = p->state.log_end,
+                                  .source_start = progress->source_end >= 0 ? progress->source_start : -1,
                                   .source_end = progress->source_end,
                                   .lag_records = -1,
                                   .lag_ms = -1,

@@ -25,8 +25,8 @@ const char *mirror_phase_name(enum mirror_phase phase);
 struct mirror_status {
     enum mirror_phase phase;
     char reason[MIRROR_REASON_BYTES_MAX + 1];
-    log_offset log_start, high_watermark, log_end, source_end; // -1 unknown
-    int64_t lag_records, lag_ms;                               // -1 unknown
+    log_offset log_start, high_watermark, log_end, source_start, source_end; // -1 unknown
+    int64_t lag_records, lag_ms;                                             // -1 unknown
     int64_t copied_bytes;
     unsigned transactions_count;
     struct plog_aborted transactions[MIRROR_TRANSACTIONS_MAX];
@@ -40,9 +40,10 @@ struct mirror_position;
 
 struct mirror_progress {
     enum mirror_phase phase;
-    log_offset source_end; // -1: as before
-    time_ms whole_at;      // the copy has all that the source had then; 0 unknown
-    bool is_whole;         // and still has
+    log_offset source_end;   // -1: as before
+    log_offset source_start; // valid with `source_end`
+    time_ms whole_at;        // the copy has all that the source had then; 0 unknown
+    bool is_whole;           // and still has
     char reason[MIRROR_REASON_BYTES_MAX + 1];
 };
 void partition_mirror_note(struct partition *p, leader_epoch epoch, const struct mirror_progress *progress);

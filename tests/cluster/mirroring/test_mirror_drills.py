@@ -17,7 +17,8 @@ def allow(site, user, topic):
 
 
 def share_start(site, group):
-    return json.loads(site.admin('groups', 'describe', group, '-o', 'json').stdout)['partitions'][0]['committed_offset']
+    rows = json.loads(site.admin('groups', 'describe', group, '-o', 'json', check=False).stdout or '{}').get('partitions')
+    return rows[0]['committed_offset'] if rows else None
 
 
 def test_a_discard_brings_offsets_and_configs_back_without_the_source(east, west):

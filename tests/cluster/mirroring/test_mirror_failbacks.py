@@ -12,6 +12,7 @@ import wire
 from confluent_kafka import Consumer
 from sites import keyed, until, wait_equal
 from terminal import Terminal
+from test_mirror_drills import share_start
 from test_mirror_switches import cutoff_files, held_after_the_fence, in_background, phase
 
 
@@ -236,12 +237,20 @@ def test_records_count_as_ahead_in_partitions_and_topics_that_were_never_copied(
 def test_a_promotion_in_the_middle_of_a_new_copy_sets_the_groups_back(east, west):
     mirrored(east, west, 'refill')
     monitoring.commit(east.nodes, 'refill', 'refill', 1)
+    for group in ('refill-jobs', 'refill-reset'):
+        east.admin('groups', 'reset-offsets', group, '--share', '--topic', 'refill', '--to-latest')
+        until('the start', lambda group=group: share_start(west, group) == 1)
     until('the offset', lambda: west.committed('refill', 'refill') == 1)
     with east.cut_off():
         west.admin('mirror', 'recopy', 'refill', 'refill', '-p', '0', '--force', '--wait', '0', check=False)
         until('the empty log', lambda: west.offset('refill') == 0)
         west.promote('refill', '--force')
         until('the fork', lambda: west.committed('refill', 'refill') == 0)
+        west.write('refill', b'first', b'second')
+        assert share_start(west, 'refill-jobs') == 0
+        west.admin('groups', 'reset-offsets', 'refill-reset', '--share', '--topic', 'refill', '--to-offset', '1')
+        assert west.admin('consume', 'refill', '--share-group', 'refill-jobs', '-n', '1').stdout == 'first\n'
+        assert west.admin('consume', 'refill', '--share-group', 'refill-reset', '-n', '1').stdout == 'second\n'
 
 
 @pytest.mark.slow
@@ -296,3 +305,39 @@ def test_a_batch_that_spans_the_fork_is_replayed_whole(west, tmp_path):
     tail.write_bytes(wire.batch([b'a', b'b', b'c']))
     west.admin('replay', '--topic', 'spans', tail)
     assert west.values('spans') == ['a', 'b', 'c']
+
+
+@pytest.mark.slow
+def test_status_lists_what_was_trimmed_here_before_a_cut(east, west):
+    mirrored(east, west, 'head')
+    west.promote('head', '--force')
+    east.admin('topics', 'trim', 'head', '-p', '0', '--before', '1')
+    west.admin('mirror', 'reverse', 'head')
+    until('the line', lambda: 'offsets 0 to 0 of partition 0' in str(east.status('head')['not_copied']))
+    east.admin('mirror', 'recopy', 'head', 'head', '-p', '0')
+    wait_equal(west, east, 'head')
+    assert east.values('head') == ['both'] and 'deleted here' not in str(east.status('head')['not_copied'])
+
+
+@pytest.mark.slow
+def test_a_late_answer_to_the_discard_of_a_drill_takes_back_no_real_promotion(east, west):
+    mirrored(east, west, 'dawdle')
+    west.admin('mirror', 'drill', 'dawdle')
+    with Terminal(kraft.tool('kraft-admin'), 'mirror', 'discard', 'dawdle', '--force', '-b', west[1].address) as terminal:
+        terminal.expect('Continue?')
+        west.admin('mirror', 'discard', 'dawdle')
+        west.promote('dawdle', '--force')
+        west.write('dawdle', b'real')
+        terminal.type('y\n')
+        terminal.expect('POLICY_VIOLATION')
+    assert west.values('dawdle') == ['both', 'real']
+
+
+@pytest.mark.slow
+def test_deleting_a_mirror_warns_of_an_old_source_that_may_still_be_fenced(east, west):
+    mirrored(east, west, 'unheard')
+    west.admin('mirror', 'reverse', 'unheard', '--topics', 'unheard')
+    with east.cut_off():
+        west[1].stop()
+        west[1].start()
+        assert 'it stays read-only' in west.admin('mirror', 'delete', 'unheard').stderr

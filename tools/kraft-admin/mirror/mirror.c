@@ -192,10 +192,38 @@ static int resume_mirror(struct admin *a)
 
 #define CUT_MS 5000 // for an old source to make its cuts, and for this cluster to see that
 
+// `data` is set to whether the old source is known to wait.
 static const char *until_cut(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
-    return m->uncut_topics > 0 ? "the old source still waits for its cut, which only this mirror can tell it"
-                               : NULL;
+    *(bool *)data = m->uncut_topics > 0;
+    if (m->uncut_topics > 0)
+        return "the old source still waits for its cut, which only this mirror can tell it";
+    bool has_fenced = slice_equal_str(m->switch_kind, switch_kind_name(SWITCH_TAKE)) &&
+                      slice_equal_str(m->switch_phase, switch_phase_name(SWITCH_DONE));
+    return m->uncut_topics < 0 && has_fenced
+               ? "the old source does not say whether it has seen the reversal end"
+               : NULL;
+}
+
+static int check_old_source(struct admin *a, const mirror_report *m)
+{
+    if (m->source_ahead > 0)
+        return admin_refused(
+            a,
+            "nothing was deleted: the old source has %lld records that this cluster lacks, and "
+            "only this mirror reports them. Save them or run 'mirror reverse', or add --force",
+            (long long)m->source_ahead);
+    bool waits;
+    if (!until_cut(a, m, &waits, NULL) ||
+        mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, &waits) == ADMIN_OK)
+        return ADMIN_OK;
+    if (waits)
+        return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
+                             a->said.text);
+    (void)admin_refused(
+        a, "warning: %s. If it has not, it stays read-only until 'mirror promote --force' is run there",
+        a->said.text);
+    return ADMIN_OK;
 }
 
 static int delete_mirror(struct admin *a)
@@ -204,18 +232,10 @@ static int delete_mirror(struct admin *a)
         return ADMIN_USAGE;
     mirrors_report all;
     int status = mirror_survey(a, args_value(&a->args, "mirror"), &all);
+    if (status == ADMIN_OK && all.mirrors_count > 0 && !args_flag(&a->args, "force"))
+        status = check_old_source(a, &all.mirrors[0]);
     if (status != ADMIN_OK)
         return status;
-    if (all.mirrors_count > 0 && all.mirrors[0].source_ahead > 0 && !args_flag(&a->args, "force"))
-        return admin_refused(
-            a,
-            "nothing was deleted: the old source has %lld records that this cluster lacks, and "
-            "only this mirror reports them. Save them or run 'mirror reverse', or add --force",
-            (long long)all.mirrors[0].source_ahead);
-    if (all.mirrors_count > 0 && all.mirrors[0].uncut_topics > 0 && !args_flag(&a->args, "force") &&
-        mirror_wait(a, args_value(&a->args, "mirror"), CUT_MS, until_cut, NULL) != ADMIN_OK)
-        return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
-                             a->said.text);
     if (all.mirrors_count > 0 && all.mirrors[0].writable_twice_count > 0)
         (void)admin_refused(a,
                             "warning: the old source still takes writes to " SLICE_FMT

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // kraft-admin mirror status, and the mirrors' part of kraft-admin health.
+#include "core/base/strbuf.h"
 #include "core/health/report_problems.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/mirror/mirror.h"
@@ -79,9 +80,33 @@ static struct slice topic_state(const mirror_topic_report *t)
     return t->partitions_count > 0 ? t->partitions[0].state : SLICE_NULL;
 }
 
+// What was deleted here before a cut is not fetched again.
+static void add_missing_heads(json_t *lines, const mirror_topic_report *t)
+{
+    const mirror_partition_report *first = NULL;
+    int32_t count = 0;
+    for (const mirror_partition_report *p = t->partitions; p < t->partitions + t->partitions_count; p++)
+        if (p->source_start >= 0 && p->source_start < p->log_start && p->log_start <= p->cut_offset &&
+            count++ == 0)
+            first = p;
+    if (!first)
+        return;
+    struct strbuf line = {0};
+    strbuf_printf(&line, "topic " SLICE_FMT ": offsets %lld to %lld of partition %d", SLICE_ARG(t->name),
+                  (long long)first->source_start, (long long)first->log_start - 1, first->partition_index);
+    if (count > 1)
+        strbuf_printf(&line, " and the oldest of %d more", count - 1);
+    strbuf_printf(&line, ", which were deleted here; 'kraft-admin mirror recopy' fetches them");
+    json_array_append_new(lines, admin_text(strbuf_slice(&line)));
+    strbuf_fini(&line);
+}
+
 json_t *mirror_not_copied(const mirror_report *m)
 {
     json_t *lines = json_array();
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (!mirror_report_is_promoted(m, t))
+            add_missing_heads(lines, t);
     for (int32_t i = 0; i < m->not_copied_count; i++)
         json_array_append_new(lines, admin_text(m->not_copied[i]));
     return lines;
