@@ -196,12 +196,29 @@ static void note(void *state, const struct sim_note *n)
     trim(s, name, (int32_t)strtol(partition + 11, NULL, 10), strtoll(before + 8, NULL, 10));
 }
 
+// A copy that skips gives up its records, and stores the source's first batch whole. If the source has lost
+// records meanwhile, that batch can reach back over their offsets.
+static void forget_skipped(void *state, struct sim_node *n, unsigned what)
+{
+    struct sim *s = state;
+    if (!s->mirror || !(what & CHANGED_IMAGE))
+        return;
+    for (struct mirror_pair p = {.sim = s}; mirror_pair_next(&p);) {
+        if (p.state.mode != MIRROR_MODE_COPY || !p.source || p.source->machine_ms == 0)
+            continue;
+        log_offset end = copied_skips_of(sim_committed(s), p.copy->topic_id, p.copy->partition).end;
+        while (p.copy->count > 0 && (log_offset)p.copy->count < end)
+            p.copy->slots[--p.copy->count] = (struct ledger_slot){0};
+    }
+}
+
 const struct sim_checker check_copies_are_equal = {
     .name = EQUAL,
     .what = "a mirror has its source's batches at the same offsets, up to its end or its fork",
     .make = make,
     .note = note,
     .peer_note = note,
+    .changed = forget_skipped,
     .at_end = at_end,
 };
 
