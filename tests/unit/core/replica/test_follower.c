@@ -163,11 +163,14 @@ static void a_purge_does_not_restart_the_log_at_an_impossible_offset(void **stat
                                          .high_watermark = INT64_MAX,
                                          .purged_below = 13,
                                          .records = slice_of(all.bytes, all.len)};
+    struct follower_position from = at;
+    from.in_isr = true;
+    from.high_watermark = at.log_end;
     const log_offset starts[] = {-1, 0, at.log_end, at.log_end + 1, INT64_MAX};
     for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
         response.log_start = starts[i];
-        struct follower_action a = follower_on_fetch(&at, &response, NULL);
-        follower_check_purged(&(struct follower_source){0}, &at, &response, &a);
+        struct follower_action a = follower_on_fetch(&from, &response, NULL);
+        follower_check_purged(&(struct follower_source){0}, &from, &response, &a);
         assert_int_equal(a.step, i == 1 || i == 2 ? FOLLOWER_START_OVER : FOLLOWER_REJECT);
     }
 }
