@@ -257,6 +257,8 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
     p.fork_offset = forks ? r->fork_offset : p.fork_offset;
     p.stop = stops ? r->stop_reason : p.stop;
     p.cut_done |= has_cut;
+    if (forks && r->keeps_tail && p.cut_epoch >= 0) // this leader was elected before it had followed the cut
+        p.cut_done = false;
     if (forks || stops || has_cut)
         mirrored_partition_write(records, r->topic_id, &origin, r->partition_index, &p);
     bool has_copies = p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_PROMOTED;

@@ -29,7 +29,8 @@ struct copy_task {
     struct partition *partition; // one reference
     struct node *node;
     leader_epoch epoch;
-    log_offset log_end, fork;
+    log_offset log_end;
+    struct written_fork fork;
     struct mirror_position at; // after the task
     struct mirror_move move;   // its records are in `records`
     int err;
@@ -305,7 +306,7 @@ static struct copy_task *task_new(struct copy *c, void (*work)(struct node_job *
                             .node = c->service->broker->node,
                             .epoch = c->epoch,
                             .log_end = c->at.log_end,
-                            .fork = -1,
+                            .fork.offset = -1,
                             .at = c->at};
     return t;
 }

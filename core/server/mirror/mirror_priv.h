@@ -75,9 +75,9 @@ struct copy {
     struct source_bounds bounds;
     log_offset skipped_from, skipped_end; // as many offsets as the metadata may have yet to count; 0 none
 
-    char *stop;      // why it has stopped; NULL if it has not
-    log_offset fork; // found by this leader; -1 not yet
-    bool owes;       // the metadata may lack one of these two, `at.copied`, a skip, or that the cut is done
+    char *stop;               // why it has stopped; NULL if it has not
+    struct written_fork fork; // found by this leader; its offset is -1 until then
+    bool owes; // the metadata may lack one of these two, `at.copied`, a skip, or that the cut is done
 };
 
 // The copies of one source that one connection fetches.

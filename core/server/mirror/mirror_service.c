@@ -56,13 +56,14 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
                                                     .skipped_from = c->skipped_from,
                                                     .skipped_end = c->skipped_end,
                                                     .copied_epoch = has_new_epoch ? c->at.copied : -1,
-                                                    .fork_offset = c->fork,
+                                                    .fork_offset = c->fork.offset,
+                                                    .keeps_tail = c->fork.keeps_tail,
                                                     .cut_done = c->source && c->opened,
                                                     .stop_reason = slice_str(c->stop),
                                                     .version = c->source ? c->source->version : -1};
     return has_new_epoch || c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
            (out->cut_done && known.cut_epoch >= 0 && !known.cut_done) ||
-           (c->fork >= 0 && (known.fork_offset < 0 || c->fork < known.fork_offset));
+           (c->fork.offset >= 0 && (known.fork_offset < 0 || c->fork.offset < known.fork_offset));
 }
 
 static void reported(void *data, const void *response, const char *failure)
@@ -216,7 +217,7 @@ static struct copy *new_copy(struct mirror_service *s, struct mirror_source *sou
                        .topic = slice_dup_str(topic_name(t)),
                        .epoch = topic_partition(t, index)->epoch,
                        .at = {.source_epoch = -1, .source_end = -1, .began = origin->created},
-                       .fork = -1};
+                       .fork.offset = -1};
     (void)hmap_put(&s->copies, partition_key_bytes(&c->key), c);
     if (source && !uuid_is_zero(origin->source_id))
         (void)hmap_put(&source->copies, partition_key_bytes(&c->source_key), c);
@@ -250,7 +251,7 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
         copy__idle(c, MIRROR_PHASE_STOPPED);
     } else if (source && source->paused && !c->stop) {
         copy__idle(c, MIRROR_PHASE_PAUSED);
-    } else if (c->state == COPY_IDLE && !c->stop && c->fork < 0) {
+    } else if (c->state == COPY_IDLE && !c->stop && c->fork.offset < 0) {
         copy__note(c, MIRROR_PHASE_CHECKING, NULL);
         copy__open(c);
     }

@@ -453,7 +453,7 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
 }
 
 // A promotion can overtake the cut. Records that were uploaded meanwhile stay, since writes must go on. So
-// does a compacted log with a tail, which nothing would copy again.
+// does a compacted log with a tail, which only the end of a drill would copy again.
 static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
                                   struct errmsg *why)
 {
@@ -462,13 +462,22 @@ static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
         start_of_epoch(p, role->fork_epoch) < p->state.log_end)
         return 0;
-    if (p->rules->log->cleanup_compact && !role->discards && !role->recopies)
+    if (p->rules->log->cleanup_compact && !role->discards && !role->recopies && !role->drill)
         return 0;
     int err = cut_locked(p, epoch, now, wl, why);
     return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;
 }
 
-int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *fork, time_ms now,
+static struct written_fork find_fork(struct partition *p)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    log_offset fork = fork_offset_of(p);
+    bool has_copied = role->cut_epoch < 0 || start_of_epoch(p, role->cut_epoch) < fork;
+    return (struct written_fork){
+        .offset = fork, .keeps_tail = !has_copied && fork > role->cut_offset && fork > p->state.log_start};
+}
+
+int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,
                           struct errmsg *why)
 {
     struct wake_list wl = {.count = 0};
@@ -479,14 +488,14 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *f
     err = err ? err : cut_before_fork_locked(p, epoch, now, &wl, why);
     bool was_cut = p->state.log_end < before;
     if (err == 0)
-        *fork = fork_offset_of(p);
+        *fork = find_fork(p);
     if (err == 0 && !has_fork_locked(p))
-        err = fork_locked(p, *fork, now, &wl, why);
+        err = fork_locked(p, fork->offset, now, &wl, why);
     if (err == 0)
         p->mirror->forked = true;
     // The old source will cut its log at the fork, and an election may still take what is not committed.
-    if (err == 0 && !p->mirror->role.drill && p->mirror->role.fork_offset != *fork &&
-        p->state.high_watermark < *fork)
+    if (err == 0 && !p->mirror->role.drill && p->mirror->role.fork_offset != fork->offset &&
+        p->state.high_watermark < fork->offset)
         err = err_set(why, ERR_AGAIN,
                       "it takes writes, but its last copied records are not committed; start its other "
                       "replicas, or lower min.insync.replicas");

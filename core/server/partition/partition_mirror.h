@@ -60,8 +60,12 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
                             const struct mirror_move *move, time_ms now, struct errmsg *why); // blocks
 // Raises the log start, at most to the high watermark. True if it has reached `start`.
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start);
+struct written_fork {
+    log_offset offset;
+    bool keeps_tail; // the records from the cut up to there are no copies
+};
 // Writes what the log lacks of the fork (core/record/marker.h), and says where that begins. Blocks.
-int partition_mirror_fork(struct partition *p, leader_epoch epoch, log_offset *fork, time_ms now,
+int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,
                           struct errmsg *why);
 
 // ---- for the thread that applies images, before the partition's role changes

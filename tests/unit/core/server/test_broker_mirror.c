@@ -25,10 +25,10 @@ static void compact_t(struct record_list *l)
                       SLICE_LIT("compact"));
 }
 
-static log_offset fork_after_promotion(bool compacted)
+static log_offset fork_after_promotion(bool compacted, bool drill)
 {
     log_offset base;
-    log_offset fork = -1;
+    struct written_fork fork;
     fixture_start(&f, 1);
     struct client *c = fixture_connect(&f, 0);
     for (int i = 0; i < RECORDS; i++)
@@ -45,22 +45,29 @@ static log_offset fork_after_promotion(bool compacted)
                                                          .cut_epoch = epoch,
                                                          .cut_offset = CUT,
                                                          .fork_epoch = epoch,
-                                                         .fork_offset = -1});
+                                                         .fork_offset = -1,
+                                                         .drill = drill});
     assert_int_equal(partition_mirror_fork(p, epoch, &fork, 1, &(struct errmsg){""}), 0);
     partition_unref(p);
     (void)world_enter_none(f.world);
     fixture_stop(&f);
-    return fork;
+    assert_int_equal(fork.keeps_tail, fork.offset > CUT);
+    return fork.offset;
 }
 
 static void a_promotion_makes_the_cut_that_is_due(void **state)
 {
-    assert_int_equal(fork_after_promotion(false), CUT);
+    assert_int_equal(fork_after_promotion(false, false), CUT);
 }
 
 static void a_promotion_leaves_a_compacted_log_whole(void **state)
 {
-    assert_int_equal(fork_after_promotion(true), RECORDS);
+    assert_int_equal(fork_after_promotion(true, false), RECORDS);
+}
+
+static void a_drill_empties_a_compacted_log_that_still_has_its_tail(void **state)
+{
+    assert_int_equal(fork_after_promotion(true, true), 0);
 }
 
 TEST_GROUP("broker_mirror")
@@ -68,6 +75,7 @@ TEST_GROUP("broker_mirror")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_promotion_makes_the_cut_that_is_due),
         cmocka_unit_test(a_promotion_leaves_a_compacted_log_whole),
+        cmocka_unit_test(a_drill_empties_a_compacted_log_that_still_has_its_tail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
