@@ -240,7 +240,7 @@ static int truncate_log(struct partition *p, const struct follower_position *at,
         plog_drop_empty_epochs(p->log);
     if (a->start_over == NULL)
         report_truncation(p);
-    log_offset copy_end = a->start_over != NULL ? 0 : plog_end_offset(p->log);
+    log_offset copy_end = keep.restart ? 0 : plog_end_offset(p->log);
     if (p->move != NULL && copy_end < p->move->truncated_to)
         p->move->truncated_to = copy_end;
     partition_state_truncated(&p->state, plog_end_offset(p->log));
