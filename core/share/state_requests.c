@@ -20,16 +20,16 @@ static int16_t refuse_state_epoch(struct shard_call *call)
 
 // A mirror's copy that was cut or emptied can be promoted below a start offset that was copied earlier. The
 // group would skip the records that take those offsets, so such a start counts as the fork.
-static bool may_be_beyond_fork(const struct mirrored_partition *p, const struct share_state *state)
+static bool may_be_beyond_fork(struct mirror_fork fork, const struct share_state *state)
 {
-    return p->mode == MIRROR_MODE_PROMOTED && p->cut_epoch >= 0 && !p->waited &&
-           state->leader_epoch < p->fork_epoch && state->start > 0 && state->start > p->fork_offset;
+    return fork.cut >= 0 && state->leader_epoch < fork.epoch && state->start > 0 &&
+           state->start > fork.shared;
 }
 
-static struct mirrored_partition role_of(const struct shard *s, const struct share_entry *e)
+static struct mirror_fork fork_of(const struct shard *s, const struct share_key *key)
 {
-    struct share_key key = share_entry__key(e);
-    return mirrored_partition_in(s->image, key.topic_id, key.partition);
+    struct mirrored_partition p = mirrored_partition_in(s->image, key->topic_id, key->partition);
+    return p.mode == MIRROR_MODE_WAITING ? p.earlier : mirrored_partition_fork(&p);
 }
 
 static int16_t initialize(struct shard *s, struct shard_call *call, const struct share_key *key,
@@ -52,9 +52,9 @@ static int16_t initialize(struct shard *s, struct shard_call *call, const struct
                                            .leader_epoch = e->state.leader_epoch,
                                            .start = in->start,
                                            .complete = in->start == SHARE_UNSET ? SHARE_UNSET : 0});
-    struct mirrored_partition role = role_of(s, e);
-    if (may_be_beyond_fork(&role, &e->state)) // but this start was chosen after the promotion
-        e->state.leader_epoch = role.fork_epoch;
+    struct mirror_fork fork = fork_of(s, key);
+    if (may_be_beyond_fork(fork, &e->state)) // but this start was chosen after the promotion
+        e->state.leader_epoch = fork.epoch;
     e->initial_start = in->start;
     e->changed = s->wall;
     share_records__snapshot(s, e);
@@ -83,18 +83,17 @@ static int16_t check_leader(struct shard_call *call, const struct share_entry *e
 static int16_t limit_to_fork(struct shard *s, struct shard_call *call, const struct share_key *key,
                              struct share_entry *e, leader_epoch reader)
 {
-    struct mirrored_partition role = role_of(s, e);
-    if (role.mode == MIRROR_MODE_COPY &&
+    if (mirrored_partition_in(s->image, key->topic_id, key->partition).mode == MIRROR_MODE_COPY &&
         reader > image_partition(s->image, key->topic_id, key->partition)->epoch)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition may have been promoted.");
-    if (reader < role.fork_epoch || !may_be_beyond_fork(&role, &e->state))
+    struct mirror_fork fork = fork_of(s, key);
+    if (reader < fork.epoch || !may_be_beyond_fork(fork, &e->state))
         return KE_NONE;
-    if (role.fork_offset < 0)
+    if (fork.shared < 0)
         return shard_refuse(call, KE_COORDINATOR_LOAD_IN_PROGRESS, "The partition is being promoted.");
     share_entry__set(s, e,
-                     &(struct share_state){.state_epoch = e->state.state_epoch,
-                                           .leader_epoch = reader,
-                                           .start = role.fork_offset});
+                     &(struct share_state){
+                         .state_epoch = e->state.state_epoch, .leader_epoch = reader, .start = fork.shared});
     e->changed = s->wall;
     share_records__snapshot(s, e);
     return KE_NONE;
@@ -168,13 +167,13 @@ static int16_t write_state(struct shard *s, struct shard_call *call, const struc
     return KE_NONE;
 }
 
-static void summarize(const struct shard *s, struct shard_call *call, const struct share_entry *e,
-                      struct share_state *out)
+static void summarize(const struct shard *s, struct shard_call *call, const struct share_key *key,
+                      const struct share_entry *e, struct share_state *out)
 {
     *out = e ? e->state : (struct share_state){.start = SHARE_UNSET, .complete = SHARE_UNSET};
-    struct mirrored_partition role = e ? role_of(s, e) : (struct mirrored_partition){0};
-    if (may_be_beyond_fork(&role, out) && role.fork_offset >= 0) {
-        out->start = role.fork_offset;
+    struct mirror_fork fork = fork_of(s, key);
+    if (may_be_beyond_fork(fork, out) && fork.shared >= 0) {
+        out->start = fork.shared;
         out->complete = 0;
     }
     out->batches = NULL;
@@ -212,7 +211,7 @@ int16_t share_state_run(struct shard *s, struct shard_call *call, enum share_sta
     else if (op == SHARE_STATE_INITIALIZE)
         error = initialize(s, call, key, e, state);
     else if (op == SHARE_STATE_SUMMARIZE)
-        summarize(s, call, e, state);
+        summarize(s, call, key, e, state);
     else if (e)
         share_records__delete(s, e);
     if (op == SHARE_STATE_WRITE)
