@@ -44,7 +44,7 @@ struct batch {
     mono_us asked_us;         // when the last attempt left
     struct sim_node *node;    // where it went
     leader_epoch asked_epoch; // leader epoch of the last attempt
-    leader_epoch node_epoch;  // the one that `node` led in then, which a Produce request cannot fence
+    leader_epoch node_epoch;  // mirror plans: the one that `node` led in then, maybe before a cut
     bool sent;                // an attempt is under way
     bool noted;               // NOTE_PRODUCE_SENT was sent for these bytes
     bool unknown;             // an attempt may have been carried out
@@ -362,7 +362,8 @@ static void send_batch(struct batch *b, unsigned node)
     (void)topics_leader(&c->topics, l->topic_id, l->partition, &b->asked_epoch);
     b->node = sim_cluster_node(c->load->sim->cluster, node);
     const struct partition *replica = sim_node_replica(b->node, l->topic_id, l->partition);
-    b->node_epoch = replica && replica->state.leader == b->node->id ? replica->state.epoch : b->asked_epoch;
+    bool may_lag = c->load->sim->plan->mirror && replica && replica->state.leader == b->node->id;
+    b->node_epoch = may_lag ? replica->state.epoch : b->asked_epoch;
     b->asked_us = world_now(c->load->sim->world);
     b->sent = true;
     l->sent_count++;
