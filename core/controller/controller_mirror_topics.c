@@ -160,12 +160,13 @@ static void discard_partition(struct controller *c, const struct walk *w, partit
     if (p.mode != MIRROR_MODE_PROMOTED)
         return;
     p.cut_offset = mirrored_partition_fork(&p).shared;
+    bool takes_tail = p.cut_offset < p.fork_offset && !p.discards; // that a leader of the drill still had
     p.cut_epoch = mirrors__next_epoch(c, w->topic, index, records);
     p.cut_done = false;
     p.fork_epoch = -1;
     p.fork_offset = -1;
     mirrored_partition_write(records, w->id, &w->origin, index, &p);
-    if (p.drill)
+    if (p.drill && !takes_tail)
         mirrored_partition_write_discard(records, w->id, index, p.cut_epoch);
 }
 

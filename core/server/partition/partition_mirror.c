@@ -472,9 +472,9 @@ static struct written_fork find_fork(struct partition *p)
 {
     const struct mirrored_partition *role = &p->mirror->role;
     log_offset fork = fork_offset_of(p);
-    bool has_copied = role->cut_epoch < 0 || start_of_epoch(p, role->cut_epoch) < fork;
+    leader_epoch last = fork > p->state.log_start ? plog_epoch_of(p->log, fork - 1) : -1;
     return (struct written_fork){
-        .offset = fork, .keeps_tail = !has_copied && fork > role->cut_offset && fork > p->state.log_start};
+        .offset = fork, .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch};
 }
 
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,

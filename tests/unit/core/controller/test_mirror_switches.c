@@ -117,6 +117,17 @@ static void report_cut(const char *name)
     assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
 }
 
+static struct uuid report_tail(const char *name, log_offset fork)
+{
+    struct uuid id = topic_id(image_topic_named(k->img, slice_str(name)));
+    struct kp_commit_mirror_request_report r = {.topic_id = id,
+                                                .leader_epoch = cluster_part(k, name, 0)->epoch,
+                                                .fork_offset = fork,
+                                                .keeps_tail = true};
+    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
+    return id;
+}
+
 // Returns how many batches the controller has written by itself.
 static int pass(int64_t ms)
 {
@@ -263,15 +274,23 @@ static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void
     assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
     report_cut("t");
     assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
-    struct kp_commit_mirror_request_report r = {.topic_id =
-                                                    topic_id(image_topic_named(k->img, SLICE_LIT("t"))),
-                                                .leader_epoch = cluster_part(k, "t", 0)->epoch,
-                                                .fork_offset = 9,
-                                                .keeps_tail = true};
-    assert_int_equal(commit((struct kp_commit_mirror_request){.reports = &r, .reports_count = 1}), KE_NONE);
-    struct mirrored_partition p = mirrored_partition_in(k->img, r.topic_id, 0);
+    struct uuid id = report_tail("t", 9);
+    struct mirrored_partition p = mirrored_partition_in(k->img, id, 0);
     assert_int_equal(p.fork_offset, 9);
     assert_int_equal(mirrored_partition_fork(&p).shared, 5);
+}
+
+static void a_discard_keeps_the_tail_that_a_later_leader_of_the_drill_still_has(void **state)
+{
+    promoted_copy("t", 5);
+    assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
+    report_cut("t");
+    assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
+    report_fork("t", 0, 7);
+    struct uuid id = report_tail("t", 9);
+    assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
+    struct mirrored_partition p = mirrored_partition_in(k->img, id, 0);
+    assert_true(p.mode == MIRROR_MODE_COPY && p.cut_offset == 5 && !p.discards);
 }
 
 static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
@@ -433,6 +452,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
         TEST(a_late_discard_leaves_a_real_promotion_alone),
         TEST(a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it),
+        TEST(a_discard_keeps_the_tail_that_a_later_leader_of_the_drill_still_has),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
