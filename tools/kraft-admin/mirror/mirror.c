@@ -221,7 +221,7 @@ static int check_old_source(struct admin *a, const mirror_report *m)
         return admin_refused(a, "nothing was deleted: %s. See 'mirror status' there, or add --force",
                              a->said.text);
     (void)admin_refused(
-        a, "warning: %s. If it has not, it stays read-only until 'mirror promote --force' is run there",
+        a, "warning: %s. If it has not, it stays read-only and cannot follow without this mirror",
         a->said.text);
     return ADMIN_OK;
 }
