@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Ends a transaction: records the decision, has the markers written, and records the completion.
 //
-// Markers leave only after the decision is committed. They are retried until each partition has one or no
-// longer exists; a coordinator that loads a decision starts over with all its partitions.
+// Markers leave only after the decision is committed. They are retried until each partition has one, is past
+// it, or no longer exists; a coordinator that loads a decision starts over with all its partitions.
 #include <inttypes.h>
 
 #include "core/base/backoff.h"
@@ -98,12 +98,25 @@ static void retry_later(struct shard *s, struct txn *t, const struct txn_partiti
                  kafka_error_name(failed->error));
 }
 
+// The partition has a later transaction of the producer, so this one has ended there, and the coordinator's
+// log has lost that. No retry could succeed.
+static bool is_overtaken(struct shard *s, const struct txn *t, const struct txn_partition *p)
+{
+    if (p->error != KE_INVALID_PRODUCER_EPOCH)
+        return false;
+    log_warn(s->log, "txn", "a partition knows a later epoch of the producer, and gets no marker",
+             "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d", SLICE_ARG(txn_id(t)),
+             SLICE_ARG(p->topic), p->index);
+    return true;
+}
+
 static void take_results(struct shard *s, struct txn *t, struct txn_partitions results)
 {
     const struct txn_partition *failed = NULL;
     txn_set_clear(&t->partitions);
     for (int32_t i = 0; i < results.count; i++) {
-        if (results.items[i].error != KE_NONE && txn_partition_exists(s, &results.items[i])) {
+        if (results.items[i].error != KE_NONE && txn_partition_exists(s, &results.items[i]) &&
+            !is_overtaken(s, t, &results.items[i])) {
             failed = &results.items[i];
             txn_set_add(&t->partitions, failed->topic, failed->index);
         }

@@ -114,20 +114,25 @@ static void supply_id(struct fixture *f, int64_t id)
 }
 
 // Sets of partitions are bit masks. Returns those that were tried.
-static unsigned write_markers(struct fixture *f, unsigned failing)
+static unsigned answer_markers(struct fixture *f, unsigned failing, int16_t error)
 {
     struct txn_action *a = next_action(f);
     unsigned tried = 0;
     assert_int_equal(a->kind, TXN_WRITE_MARKERS);
     for (struct txn_partition *p = a->partitions.items; p < a->partitions.items + a->partitions.count; p++) {
         tried |= 1U << p->index;
-        p->error = failing >> p->index & 1 ? KE_UNKNOWN_TOPIC_OR_PARTITION : KE_NONE;
+        p->error = (int16_t)(failing >> p->index & 1 ? error : KE_NONE);
     }
     f->marker = a->marker;
     list_remove(&a->base.link);
     a->base.finish(f->shard, &a->base);
     check_against_replay(f);
     return tried;
+}
+
+static unsigned write_markers(struct fixture *f, unsigned failing)
+{
+    return answer_markers(f, failing, KE_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
 static struct shard_call *new_call(struct fixture *f)
@@ -227,6 +232,16 @@ static void markers_are_retried_until_written_or_the_topic_is_gone(void **state)
     advance(f, 1000);
     assert_int_equal(write_markers(f, 0x2), 0x2);
     assert_string_equal(state_of(f), "CompleteCommit");
+}
+
+static void a_partition_with_a_later_epoch_does_not_block_the_transactional_id(void **state)
+{
+    struct fixture *f = *state;
+    struct txn_producer p = start(f, false);
+    assert_int_equal(add(f, &p, 1), KE_NONE);
+    assert_int_equal(end(f, &p, false), KE_NONE);
+    assert_int_equal(answer_markers(f, 0x2, KE_INVALID_PRODUCER_EPOCH), 0x3);
+    assert_string_equal(state_of(f), "CompleteAbort");
 }
 
 static void the_next_transaction_waits_for_the_markers_but_not_for_long(void **state)
@@ -488,6 +503,7 @@ TEST_GROUP("coordinator")
     const struct CMUnitTest tests[] = {
         TXN_TEST(markers_follow_the_decision_and_precede_the_completion),
         TXN_TEST(markers_are_retried_until_written_or_the_topic_is_gone),
+        TXN_TEST(a_partition_with_a_later_epoch_does_not_block_the_transactional_id),
         TXN_TEST(the_next_transaction_waits_for_the_markers_but_not_for_long),
         TXN_TEST(a_repeated_end_gets_the_same_answer_from_a_new_coordinator),
         TXN_TEST(a_fenced_producer_cannot_disturb_its_successor),
