@@ -254,12 +254,11 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
                  r->stop_reason.len <= MIRROR_REASON_BYTES_MAX && mirror_find(c->image, origin.mirror, &m) &&
                  m.version == r->version;
     bool has_cut = r->cut_done && p.cut_epoch >= 0 && !p.cut_done;
-    // A drill's fork is stored before it is committed, so even a later leader may have missed the cut.
-    bool missed_cut = r->keeps_tail && p.cut_epoch >= 0 && p.cut_done && (forks || p.drill);
+    bool missed_cut = forks && r->keeps_tail && p.cut_epoch >= 0;
     p.fork_offset = forks ? r->fork_offset : p.fork_offset;
     p.stop = stops ? r->stop_reason : p.stop;
     p.cut_done = (p.cut_done || has_cut) && !missed_cut;
-    if (forks || stops || has_cut || missed_cut)
+    if (forks || stops || has_cut)
         mirrored_partition_write(records, r->topic_id, &origin, r->partition_index, &p);
     bool has_copies = p.mode == MIRROR_MODE_COPY || p.mode == MIRROR_MODE_PROMOTED;
     if (has_copies && r->copied_epoch > p.copied) {

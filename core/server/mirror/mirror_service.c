@@ -63,7 +63,6 @@ static bool make_report(struct mirror_service *s, struct copy *c, struct kp_comm
                                                     .version = c->source ? c->source->version : -1};
     return has_new_epoch || c->skipped_end > 0 || (c->stop && known.stop.len == 0) ||
            (out->cut_done && known.cut_epoch >= 0 && !known.cut_done) ||
-           (c->fork.keeps_tail && known.drill && known.cut_done) ||
            (c->fork.offset >= 0 && (known.fork_offset < 0 || c->fork.offset < known.fork_offset));
 }
 

@@ -493,9 +493,8 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
         err = fork_locked(p, fork->offset, now, &wl, why);
     if (err == 0)
         p->mirror->forked = true;
-    // The old source will cut its log at the fork, and an election may still take what is not committed.
-    if (err == 0 && !p->mirror->role.drill && p->mirror->role.fork_offset != fork->offset &&
-        p->state.high_watermark < fork->offset)
+    // A failback or a discard will cut at the fork, and an election may still take what is not committed.
+    if (err == 0 && p->mirror->role.fork_offset != fork->offset && p->state.high_watermark < fork->offset)
         err = err_set(why, ERR_AGAIN,
                       "it takes writes, but its last copied records are not committed; start its other "
                       "replicas, or lower min.insync.replicas");

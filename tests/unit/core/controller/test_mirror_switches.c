@@ -280,13 +280,12 @@ static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void
     assert_int_equal(mirrored_partition_fork(&p).shared, 5);
 }
 
-static void a_discard_keeps_the_tail_that_a_later_leader_of_the_drill_still_has(void **state)
+static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void **state)
 {
     promoted_copy("t", 5);
     assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
     report_cut("t");
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
-    report_fork("t", 0, 7);
     struct uuid id = report_tail("t", 9);
     assert_int_equal(alter(MIRROR_DISCARD, "t"), KE_NONE);
     struct mirrored_partition p = mirrored_partition_in(k->img, id, 0);
@@ -452,7 +451,7 @@ TEST_GROUP("mirror_switches")
         TEST(a_drill_of_many_partitions_begins_and_ends_in_steps),
         TEST(a_late_discard_leaves_a_real_promotion_alone),
         TEST(a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it),
-        TEST(a_discard_keeps_the_tail_that_a_later_leader_of_the_drill_still_has),
+        TEST(a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has),
         TEST(no_drill_begins_over_a_tail_that_is_still_in_the_log),
         TEST(a_discard_takes_back_its_topics_and_the_end_of_the_last_drill_the_groups),
         TEST(a_discard_takes_back_long_notes_in_batches_that_the_log_accepts),
