@@ -56,6 +56,7 @@ struct repair_attempt {
     struct repair_survey survey;    // of the leader's log
     bool diverged;         // a source lacks the epoch in which the range ends, or that proves too little
     bool by_next_epoch;    // so the sources are asked for the epoch behind it
+    bool by_each_epoch;    // or for that of the next offset, which vouches only for its own batches
     bool unsafe;           // a source's batches for it could revive records
     bool must_restore;     // some of them are in the patch
     bool source_damaged;   // a source may have batches of it inside its own damage
@@ -370,7 +371,7 @@ static bool open_range(struct repair_attempt *a)
 {
     a->asked = 0;
     a->bytes = 0;
-    a->diverged = a->by_next_epoch = a->unsafe = a->source_damaged = a->mending = false;
+    a->diverged = a->by_next_epoch = a->by_each_epoch = a->unsafe = a->source_damaged = a->mending = false;
     bool has_given_up = is_given_up(a, a->range.from, a->range.to); // its batches may well be good
     if (a->history->failures > 0 && !has_given_up) {
         struct plog_check_args args = {
@@ -399,12 +400,24 @@ static bool use_next_epoch(struct repair_attempt *a)
     return true;
 }
 
+// A source that lacks the last epoch may have compacted the bad batch away, so that mending finds no copy.
+static bool use_each_epoch(struct repair_attempt *a)
+{
+    const struct repair_range *r = &a->range;
+    if (a->by_each_epoch || a->mending || a->bytes > 0 || !r->leads || !r->compacted ||
+        a->first_epoch >= r->last_epoch)
+        return false;
+    a->by_each_epoch = true;
+    a->by_next_epoch = false;
+    return true;
+}
+
 // The epoch that a source must have. Mending takes single batches, so it can use a source that ends earlier.
 static leader_epoch epoch_to_ask(const struct repair_attempt *a)
 {
     const struct repair_range *r = &a->range;
     struct partition *p = a->partition;
-    if (a->by_next_epoch || !a->mending)
+    if (a->by_next_epoch || !(a->mending || a->by_each_epoch))
         return a->by_next_epoch && r->next_epoch > r->last_epoch ? r->next_epoch : r->last_epoch;
     mutex_lock(&p->lock);
     leader_epoch epoch = p->log ? plog_epoch_of(p->log, r->next) : r->last_epoch;
@@ -423,7 +436,7 @@ static bool starts_inside_range(const struct repair_attempt *a, const struct oth
 // batches, which matters to a leader, as it cannot copy the log whole.
 static bool may_mend(const struct repair_attempt *a)
 {
-    if (a->source_damaged)
+    if (a->source_damaged || a->by_each_epoch)
         return true;
     if (a->bytes > 0) // more than the damaged bytes is worth committing as it is
         return plog_patch_may_restore(a->patch);
@@ -493,7 +506,7 @@ static struct repair_command proceed(struct repair_attempt *a)
             a->patch = NULL;
         }
         bool complete = a->patch != NULL && plog_patch_next(a->patch) < 0;
-        if (a->patch != NULL && !complete && (use_next_epoch(a) || begin_mending(a))) {
+        if (a->patch != NULL && !complete && (use_next_epoch(a) || use_each_epoch(a) || begin_mending(a))) {
             a->asked = 0;
             continue;
         }
@@ -598,6 +611,24 @@ static bool is_not_ready(const struct repair_attempt *a, const struct repair_res
     return r->state.first_stored <= a->range.next && (r->error != KE_NONE || r->high_watermark < a->range.to);
 }
 
+// What the source's answer is judged by. Of an epoch inside the range, only what the source has committed
+// counts, and only up to where that epoch ends here.
+static struct repair_range range_as_asked(const struct repair_attempt *a)
+{
+    struct partition *p = a->partition;
+    struct repair_range asked = a->range;
+    asked.last_epoch = a->asked_epoch;
+    if (a->asked_epoch >= a->range.last_epoch)
+        return asked;
+    asked.leads = false;
+    asked.next_epoch = -1;
+    mutex_lock(&p->lock);
+    asked.high_watermark =
+        p->log && a->asked_epoch >= 0 ? plog_start_after_epoch(p->log, a->asked_epoch) : -1;
+    mutex_unlock(&p->lock);
+    return asked;
+}
+
 static struct repair_command take_response(struct repair_attempt *a, const struct repair_response *r)
 {
     struct other_replica *source = &a->sources[a->asked];
@@ -618,8 +649,7 @@ static struct repair_command take_response(struct repair_attempt *a, const struc
         partition_trusts_locked(a->partition, source->id) && partition_state_in_isr(s, s->self);
     mutex_unlock(&a->partition->lock);
     struct errmsg why = {""};
-    struct repair_range asked = a->range;
-    asked.last_epoch = a->asked_epoch;
+    struct repair_range asked = range_as_asked(a);
     struct repair_decision d = repair_judge(&asked, r, &why);
     bool healthy = !r->state.damaged && (r->error == KE_NONE || r->error == KE_OFFSET_OUT_OF_RANGE);
     if (a->range.from < a->range.high_watermark ? d.verdict != REPAIR_LACKS && !r->state.damaged : healthy)
