@@ -13,6 +13,7 @@
 //                     replayed what moved its leaders
 #include "core/controller/autopilot_state.h"
 #include "core/controller/controller_priv.h"
+#include "core/controller/former_dirs.h"
 #include "core/controller/leader_fitness.h"
 #include "core/controller/silent_brokers.h"
 #include "core/protocol/gen/broker_heartbeat_request.h"
@@ -162,8 +163,9 @@ static void offline_dirs(struct controller *c, const struct image_broker *b,
         return;
     controller__leave_directories(c, b->id, lost, lost_count, records);
     // The record cannot say "no directories"; such a broker stops by itself.
-    if (left_count == 0 || records->count + 1 >= CONTROLLER_RECORDS_MAX)
+    if (left_count == 0 || records->count + FORMER_DIRS_RECORDS_MAX + 1 >= CONTROLLER_RECORDS_MAX)
         return;
+    former_dirs_update(c->image, b->id, left, left_count, true, records);
     struct kp_broker_registration_change_record *r = change_record(c, b, records);
     r->log_dirs = left;
     r->log_dirs_count = left_count;

@@ -516,6 +516,14 @@ static void a_failed_directory_moves_the_leaders_on_it_away(void **state)
     assert_false(image_broker(k->img, 1)->fenced);
     controller_broker_heartbeat(cluster_op(k), &in, &out, &k->records);
     assert_int_equal(k->records.count, 0);
+
+    // A start with that directory alone is still the same machine.
+    struct uuid other = reg->log_dirs[1];
+    reg->log_dirs_count = 1;
+    reg->incarnation_id = uuid_number(999);
+    k->c.now += 60000000;
+    assert_int_equal(cluster_register(k, reg), KE_NONE);
+    assert_false(former_dirs_are_superseded(k->img, 1, &other, 1));
 }
 
 TEST_GROUP("brokers")
