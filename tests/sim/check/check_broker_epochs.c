@@ -30,7 +30,7 @@ struct incarnation {
 struct machines {
     struct uuid former[MACHINES_MAX];
     unsigned former_count;
-    struct uuid present[FORMAT_DIRS_MAX]; // all directories of the last registration
+    struct uuid present[MACHINES_MAX]; // all directories that the last machine has registered
     int32_t present_count;
     unsigned reclaims; // of the node, that have been used
 };
@@ -114,6 +114,15 @@ static bool has_directory(const struct image_broker *b, struct uuid dir)
     return false;
 }
 
+static void add_present(struct machines *m, struct uuid dir)
+{
+    for (int32_t i = 0; i < m->present_count; i++)
+        if (uuid_equal(m->present[i], dir))
+            return;
+    if (m->present_count < MACHINES_MAX)
+        m->present[m->present_count++] = dir;
+}
+
 static void check_machine(struct fences *f, const struct image_broker *is)
 {
     struct machines *m = &f->machines[is->id - 1];
@@ -128,9 +137,10 @@ static void check_machine(struct fences *f, const struct image_broker *is)
                  (long long)is->epoch, is->id);
     if (changed && m->former_count < MACHINES_MAX)
         m->former[m->former_count++] = m->present[0];
-    for (m->present_count = 0; m->present_count < is->log_dirs_count && m->present_count < FORMAT_DIRS_MAX;
-         m->present_count++)
-        m->present[m->present_count] = is->log_dirs[m->present_count];
+    if (changed)
+        m->present_count = 0;
+    for (int32_t i = 0; i < is->log_dirs_count; i++)
+        add_present(m, is->log_dirs[i]);
 }
 
 // Who is unfenced has replayed its own registration.
