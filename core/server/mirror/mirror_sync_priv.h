@@ -74,7 +74,7 @@ struct sync_round {
     bool only_revokes;                    // of ACLs, since this cluster is in a drill
     bool local;                           // it only rewinds the groups of a discard, and needs no source
     bool waiting;                         // a partition waits for its cut
-    bool switching;                       // the source has fenced a topic that is being promoted
+    bool switching;                       // the source fences the topics that are being promoted
     bool mutual;                          // a failback of the source would adopt what this mirror creates
     bool changed;                         // topics have changed since `image`, so the next round comes soon
     bool failed;                          // something is not copied that must be
