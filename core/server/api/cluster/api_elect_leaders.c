@@ -18,6 +18,8 @@ struct election {
     struct controller_waiter waiter;           // resumes it
 };
 
+static const struct controller_op_type op_type, waiting_type;
+
 static void decide(struct controller_op *op, struct controller *c, struct record_list *records)
 {
     struct election *e = op->out;
@@ -33,6 +35,7 @@ static void decide(struct controller_op *op, struct controller *c, struct record
     probe.arena = &scratch;
     e->waits = c->now < e->deadline && controller_prepare_elections(&probe, in);
     arena_fini(&scratch);
+    op->type = e->waits ? &waiting_type : &op_type;
     if (!e->waits)
         controller_elect_leaders(c, in, &e->response, records);
 }
@@ -57,6 +60,8 @@ static void reply(struct controller_op *op)
 }
 
 static const struct controller_op_type op_type = {"elect_leaders", decide, fail, reply, false};
+// Nothing is answered yet, so the leadership is not confirmed. That record would wake the operation at once.
+static const struct controller_op_type waiting_type = {"elect_leaders", decide, fail, reply, true};
 
 void api_elect_leaders(struct request *rq)
 {
