@@ -81,6 +81,7 @@ static void widen(struct batch_hole *hole, const struct batch_hole *other)
     if (other->undecided >= 0 && (hole->undecided < 0 || other->undecided < hole->undecided))
         hole->undecided = other->undecided;
     hole->skipped = hole->skipped || other->skipped;
+    hole->has_all_bytes = hole->has_all_bytes && other->has_all_bytes;
 }
 
 static void take_out(struct segment *s, unsigned k)

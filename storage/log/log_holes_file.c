@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Finds a log's holes again when it is loaded.
 //
-// LOG_DAMAGE_NAME has a line "FROM TO UNDECIDED SKIPPED" for each hole (struct batch_hole). It only says
-// where to look: the load reads each segment that it names and believes what it finds. The file may therefore
-// be older than a patch, a truncation or a copy that an operator has put back.
+// LOG_DAMAGE_NAME has a line "FROM TO UNDECIDED SKIPPED ALL_BYTES" for each hole (struct batch_hole). It only
+// says where to look: the load reads each segment that it names and believes what it finds. The file may
+// therefore be older than a patch, a truncation or a copy that an operator has put back.
 #include "core/base/mem.h"
 #include "storage/format/text_scan.h"
 #include "storage/log/log_files.h"
@@ -12,8 +12,8 @@
 // ---- writing ----------------------------------------------------------------------------------------------
 void plog__hole_format(const struct batch_hole *h, struct strbuf *text)
 {
-    strbuf_printf(text, "%lld %lld %lld %d\n", (long long)h->from, (long long)h->to, (long long)h->undecided,
-                  h->skipped);
+    strbuf_printf(text, "%lld %lld %lld %d %d\n", (long long)h->from, (long long)h->to,
+                  (long long)h->undecided, h->skipped, h->has_all_bytes);
 }
 
 // Returns whether a hole reaches above the recovery point.
@@ -105,7 +105,12 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
     epoch_cache_fini(&history);
     (void)plog__holes_read(log, i, &r, NULL);
     if (r.next < r.end && (tail_is_suspect || !plog__gap_is_plausible(log, r.next, r.end, r.sparse)))
-        (void)plog__hole_add(log, s, (struct batch_hole){s->size, s->size, r.next, r.end, -1, false});
+        (void)plog__hole_add(log, s, (struct batch_hole){s->size, s->size, r.next, r.end, -1, false, false});
+    struct batch_hole *last = tail_is_suspect && s->holes_count > 0 ? &s->holes[s->holes_count - 1] : NULL;
+    if (last && last->has_all_bytes) {
+        last->has_all_bytes = false;
+        log->loaded->holes_unstored = true;
+    }
     segment_reader_fini(&r);
     segment_index_drop(s);
     log->changed = true;
@@ -115,20 +120,21 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
 static bool read_line(struct slice *text, struct batch_hole *hole)
 {
     struct slice line;
-    int64_t skipped;
+    int64_t skipped, all_bytes;
     while (text_line(text, &line)) {
         if (text_word_number(&line, &hole->from) && text_word_number(&line, &hole->to) &&
             text_word_number(&line, &hole->undecided) && text_word_number(&line, &skipped) &&
             hole->from >= 0 && hole->from < hole->to) {
             hole->pos = hole->end = 0;
             hole->skipped = skipped != 0;
+            hole->has_all_bytes = text_word_number(&line, &all_bytes) && all_bytes == 1;
             return true;
         }
     }
     return false;
 }
 
-// Whether a stored hole begins in segment `i`, and whether one reaches its end.
+// Whether a stored hole begins in segment `i`, and whether one may lack bytes at its end.
 static bool names_segment(struct slice text, const struct partition_log *log, unsigned i, bool *tail)
 {
     const struct log_loaded *l = log->loaded;
@@ -137,7 +143,7 @@ static bool names_segment(struct slice text, const struct partition_log *log, un
     *tail = false;
     for (struct batch_hole h; read_line(&text, &h);) {
         named = named || (h.from < end && h.to > l->segments[i]->base);
-        *tail = *tail || (h.from < end && h.to >= end);
+        *tail = *tail || (h.from < end && h.to >= end && !h.has_all_bytes);
     }
     return named;
 }

@@ -100,8 +100,10 @@ static bool is_damage(const struct recovery *r, const struct segment *s, const s
 // Returns false if the log ends at the reader's hole.
 static bool pass_hole(struct recovery *r, struct segment *s, struct segment_reader *w, log_offset end)
 {
-    if (w->flaw != FLAW_KNOWN && w->hole.to < 0)
+    if (w->flaw != FLAW_KNOWN && w->hole.to < 0) {
         w->hole.to = end;
+        w->hole.has_all_bytes = false;
+    }
     if (w->flaw != FLAW_KNOWN)
         bound_by_listed_end(r, s, w);
     if (!is_damage(r, s, w))
@@ -161,7 +163,7 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
             break;
         }
         if (rc == ERR_NOTFOUND) { // offsets may be missing behind the last batch
-            w.hole = (struct batch_hole){s->size, s->size, w.next, end, -1, false};
+            w.hole = (struct batch_hole){s->size, s->size, w.next, end, -1, false, false};
             w.flaw = FLAW_NONE;
             w.one_bit = false;
         }

@@ -26,6 +26,8 @@ struct batch_hole {
     log_offset undecided; // transactions from this offset on may have ended in the hole, and no transaction
                           // index says so; -1 if the indexes include the hole's batches
     bool skipped;         // producer state or a snapshot was built without them
+    bool has_all_bytes;   // they are bad, but no file was found short or missing, so a gap behind them is no
+                          // loss
 };
 
 // Stands in for a segment's files while compaction renames them. Its indexes stay in memory meanwhile.

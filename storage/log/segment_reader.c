@@ -357,7 +357,8 @@ static int pass_damage(struct segment_reader *r, enum segment_flaw flaw)
     uint64_t bad = r->scan.pos;
     r->flaw = flaw;
     r->one_bit = false;
-    r->hole = (struct batch_hole){.pos = bad, .end = bad, .from = r->next, .to = r->end, .undecided = -1};
+    r->hole = (struct batch_hole){
+        .pos = bad, .end = bad, .from = r->next, .to = r->end, .undecided = -1, .has_all_bytes = true};
     if (r->stop_at_damage)
         return ERR_CORRUPT;
     if (!r->anchored)

@@ -57,7 +57,8 @@ static int begin(struct check *c, struct partition_log *log, struct errmsg *msg)
         c->found = true;
         c->reader.base = s->base;
         c->reader.flaw = FLAW_BYTES;
-        c->reader.hole = (struct batch_hole){0, s->size, s->base, plog__segment_end(log, i), -1, false};
+        c->reader.hole =
+            (struct batch_hole){0, s->size, s->base, plog__segment_end(log, i), -1, false, false};
     }
     if (rc)
         return c->found ? 0 : rc;
@@ -137,7 +138,8 @@ static bool trim_hole(const struct check *c, struct partition_log *log, struct s
     if (!known || known->undecided >= 0 || known->pos < c->good_from || known->pos >= found->pos ||
         known->end <= found->pos)
         return false;
-    struct batch_hole rest = {found->pos, known->end, found->from, known->to, -1, false};
+    struct batch_hole rest = {found->pos, known->end, found->from,         known->to,
+                              -1,         false,      known->has_all_bytes};
     plog__hole_remove(log, s, known);
     return plog__hole_add(log, s, rest);
 }
@@ -146,10 +148,11 @@ static bool trim_hole(const struct check *c, struct partition_log *log, struct s
 static void judge_end(struct check *c, struct partition_log *log, struct segment *s)
 {
     struct segment_reader *r = &c->reader;
-    r->hole = (struct batch_hole){c->good_to, c->good_to, r->next, r->end, -1, false};
+    r->hole = (struct batch_hole){c->good_to, c->good_to, r->next, r->end, -1, false, false};
     r->flaw = FLAW_BYTES;
+    const struct batch_hole *known = plog__hole_from(s, r->end - 1);
     c->found =
-        r->next < r->end && (plog__hole_from(s, r->end - 1) || !plog__gap_is_valid(log, r->next, r->end));
+        r->next < r->end && ((known && !known->has_all_bytes) || !plog__gap_is_valid(log, r->next, r->end));
     if (!c->found)
         c->out->next = r->end;
     plog__reader_trim(r, log, s);

@@ -94,7 +94,7 @@ void plog_patch_mend(struct plog_patch *p, struct slice batches, log_offset comm
         plog_patch__accept(p, own);
     }
     if (p->sparse && p->written > 0 && p->written == hole_bytes(p) && !p->guessed &&
-        p->hole->end < p->size) // what is left of the range is a gap
+        p->may_end_in_gap) // what is left of the range is a gap
         p->next = p->hole->to;
 }
 

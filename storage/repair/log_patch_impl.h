@@ -21,6 +21,7 @@ struct plog_patch {
     bool separate;                         // the batches become a segment behind it
     bool sparse;                           // the log is compacted, so offsets may be missing
     bool guessed;                          // mending has taken a batch that the bad bytes do not identify
+    bool may_end_in_gap;                   // no lost bytes lie behind those of the hole
     bool as_written;                       // compaction has not changed this log yet
     bool has_aborted;                      // the segment may have abort markers
     bool gives_up;                         // some of the batches stand in for records that are given up

@@ -108,6 +108,7 @@ static int describe_fresh(const struct plog_patch *p, struct segment *fresh, str
         if (h == p->hole) {
             rest.pos = rest.end = behind;
             rest.from = p->next;
+            rest.has_all_bytes = false;
         } else if (h > p->hole) {
             rest.pos = behind + (h->pos - p->hole->end);
             rest.end = behind + (h->end - p->hole->end);

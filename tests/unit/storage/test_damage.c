@@ -412,6 +412,33 @@ static void a_check_that_ends_in_front_of_missing_records_does_not_forget_them(v
     replica_fini(&r);
 }
 
+// Both make one range. What is left of it once the batch is good again must not pass for a gap.
+static void a_missing_segment_behind_a_bad_batch_outlasts_it(void **state)
+{
+    for (int i = 0; i < 8; i++) {
+        struct replica r;
+        enum restart how = i % 2 ? STOPPED : KILLED;
+        replica_init(&r, NULL, true);
+        r.store.config.cleanup_compact = true;
+        flip(&r, 15, 70, 1);
+        if (i & 2)
+            (void)check_all(&r, UINT64_MAX);
+        go_down(&r, how);
+        remove_segment(&r, 32);
+        come_up(&r, how);
+        (void)check_all(&r, UINT64_MAX);
+        if (i & 4) {
+            go_down(&r, STOPPED);
+            come_up(&r, STOPPED);
+            (void)check_all(&r, UINT64_MAX);
+        }
+        flip(&r, 15, 70, 1);
+        (void)check_all(&r, UINT64_MAX);
+        assert_int_equal(only_damage(&r).to, 48);
+        replica_fini(&r);
+    }
+}
+
 // The next load would take a gap that compaction has left there for the old damage.
 static void a_truncation_removes_the_stored_damage(void **state)
 {
@@ -662,6 +689,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(segments_that_retention_removed_are_not_missed_after_a_crash),
         cmocka_unit_test(segments_that_other_software_removed_are_not_missed),
         cmocka_unit_test(a_check_that_ends_in_front_of_missing_records_does_not_forget_them),
+        cmocka_unit_test(a_missing_segment_behind_a_bad_batch_outlasts_it),
         cmocka_unit_test(a_truncation_removes_the_stored_damage),
         cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
         cmocka_unit_test(a_truncation_behind_unknown_damage_reopens_no_transaction),
