@@ -98,29 +98,34 @@ static void retry_later(struct shard *s, struct txn *t, const struct txn_partiti
                  kafka_error_name(failed->error));
 }
 
-// The partition has a later transaction of the producer, so this one has ended there, and the coordinator's
-// log has lost that. No retry could succeed.
-static bool is_overtaken(struct shard *s, const struct txn *t, const struct txn_partition *p)
+// The remaining partitions have later transactions of the producer, which the coordinator's log has lost. So
+// this one has ended there, and no retry could succeed. The next commit must not take in what is open there,
+// so they get abort markers, with rising epochs until one fits.
+static bool catch_up(struct shard *s, struct txn *t, const struct txn_partition *ahead)
 {
-    if (p->error != KE_INVALID_PRODUCER_EPOCH)
-        return false;
-    log_warn(s->log, "txn", "a partition knows a later epoch of the producer, and gets no marker",
-             "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d", SLICE_ARG(txn_id(t)),
-             SLICE_ARG(p->topic), p->index);
-    return true;
+    if (log_limit_allow(&txn_shard_of(s)->marker_warnings, (mono_us)s->now * 1000, WARNING_PERIOD_US, 1,
+                        NULL))
+        log_warn(s->log, "txn",
+                 "a partition knows a later epoch of the producer; aborting what is open there",
+                 "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d", SLICE_ARG(txn_id(t)),
+                 SLICE_ARG(ahead->topic), ahead->index);
+    return t->epoch <= TXN_EPOCH_LAST && txn_fence(s, NULL, t);
 }
 
 static void take_results(struct shard *s, struct txn *t, struct txn_partitions results)
 {
     const struct txn_partition *failed = NULL;
+    bool all_ahead = true;
     txn_set_clear(&t->partitions);
     for (int32_t i = 0; i < results.count; i++) {
-        if (results.items[i].error != KE_NONE && txn_partition_exists(s, &results.items[i]) &&
-            !is_overtaken(s, t, &results.items[i])) {
+        if (results.items[i].error != KE_NONE && txn_partition_exists(s, &results.items[i])) {
             failed = &results.items[i];
+            all_ahead &= failed->error == KE_INVALID_PRODUCER_EPOCH;
             txn_set_add(&t->partitions, failed->topic, failed->index);
         }
     }
+    if (failed && all_ahead && catch_up(s, t, failed))
+        return;
     if (failed)
         retry_later(s, t, failed);
     else

@@ -132,8 +132,9 @@ static bool may_enter(const struct txn *t, enum txn_state state)
     case TXN_EMPTY:
         return t->state != TXN_ONGOING && !txn_is_ending(t);
     case TXN_ONGOING:
-    case TXN_PREPARE_ABORT:
         return !txn_is_ending(t);
+    case TXN_PREPARE_ABORT: // also after a decision, for the partitions that are past it
+        return true;
     case TXN_PREPARE_COMMIT:
         return t->state == TXN_ONGOING;
     case TXN_COMPLETE_COMMIT:

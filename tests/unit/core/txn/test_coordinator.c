@@ -239,8 +239,13 @@ static void a_partition_with_a_later_epoch_does_not_block_the_transactional_id(v
     struct fixture *f = *state;
     struct txn_producer p = start(f, false);
     assert_int_equal(add(f, &p, 1), KE_NONE);
-    assert_int_equal(end(f, &p, false), KE_NONE);
+    assert_int_equal(end(f, &p, true), KE_NONE);
     assert_int_equal(answer_markers(f, 0x2, KE_INVALID_PRODUCER_EPOCH), 0x3);
+    int16_t epoch = f->marker.producer_epoch;
+    assert_int_equal(answer_markers(f, 0x2, KE_INVALID_PRODUCER_EPOCH), 0x2);
+    reload(f);
+    assert_int_equal(write_markers(f, 0), 0x2);
+    assert_true(!f->marker.commit && f->marker.producer_epoch == epoch + 2);
     assert_string_equal(state_of(f), "CompleteAbort");
 }
 
