@@ -139,11 +139,13 @@ static bool names_segment(struct slice text, const struct partition_log *log, un
 {
     const struct log_loaded *l = log->loaded;
     log_offset end = i + 1 < l->count ? l->segments[i + 1]->base : INT64_MAX;
+    const struct checksums_segment *line = checksums_find(&l->checksums.recorded, l->segments[i]->base);
+    bool has_its_size = line && line->size == l->segments[i]->size && line->end == end;
     bool named = false;
     *tail = false;
     for (struct batch_hole h; read_line(&text, &h);) {
         named = named || (h.from < end && h.to > l->segments[i]->base);
-        *tail = *tail || (h.from < end && h.to >= end && !h.has_all_bytes);
+        *tail = *tail || (h.from < end && h.to >= end && !(h.has_all_bytes && has_its_size));
     }
     return named;
 }

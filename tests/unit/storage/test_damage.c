@@ -439,6 +439,23 @@ static void a_missing_segment_behind_a_bad_batch_outlasts_it(void **state)
     }
 }
 
+static void a_segment_that_was_shortened_in_use_stays_damaged_without_the_checksums(void **state)
+{
+    struct replica r;
+    replica_init(&r, NULL, true);
+    r.store.config.cleanup_compact = true;
+    struct slice file = vfs_faulty_peek(r.store.disk, segment_path(48, ".log"), false);
+    vfs_faulty_replace(r.store.disk, segment_path(48, ".log"), slice_of(file.data, 3 * r.batch_bytes));
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).to, 64);
+    go_down(&r, KILLED);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_LIT("damaged"));
+    come_up(&r, KILLED);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(only_damage(&r).to, 64);
+    replica_fini(&r);
+}
+
 // The next load would take a gap that compaction has left there for the old damage.
 static void a_truncation_removes_the_stored_damage(void **state)
 {
@@ -690,6 +707,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(segments_that_other_software_removed_are_not_missed),
         cmocka_unit_test(a_check_that_ends_in_front_of_missing_records_does_not_forget_them),
         cmocka_unit_test(a_missing_segment_behind_a_bad_batch_outlasts_it),
+        cmocka_unit_test(a_segment_that_was_shortened_in_use_stays_damaged_without_the_checksums),
         cmocka_unit_test(a_truncation_removes_the_stored_damage),
         cmocka_unit_test(a_truncation_that_meets_unknown_damage_keeps_the_directory_online),
         cmocka_unit_test(a_truncation_behind_unknown_damage_reopens_no_transaction),
