@@ -132,6 +132,15 @@ static bool may_adopt_from_here(const struct sync_task *t, const mirror_report *
            (m->source_cluster_id.len == 0 || is_of_this_cluster(t, m->source_cluster_id));
 }
 
+// Even if it has not found any of the topics yet.
+static bool will_fence(const struct sync_task *t, const mirror_report *m)
+{
+    struct slice exclude = mirror_report_setting(m, MIRROR_EXCLUDE);
+    return may_adopt_from_here(t, m) && m->source_cluster_id.len > 0 &&
+           slice_equal_str(m->state, mirror_state_name(MIRROR_MIRRORING)) &&
+           (exclude.len == 0 || slice_equal(exclude, t->round.mirror.exclude));
+}
+
 static void take_mirrors(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const mirrors_report *in = response;
@@ -144,10 +153,7 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
     r->peer.tells_waits = in->stores_switches;
     for (const mirror_report *m = in->mirrors; m < in->mirrors + in->mirrors_count; m++) {
         r->mutual |= r->mirror.failback && may_adopt_from_here(t, m);
-        // It will fence the topics, even if it has not found any of them yet.
-        r->switching |= t->state == MIRROR_DRAINING && may_adopt_from_here(t, m) &&
-                        m->source_cluster_id.len > 0 &&
-                        slice_equal_str(m->state, mirror_state_name(MIRROR_MIRRORING));
+        r->switching |= t->state == MIRROR_DRAINING && will_fence(t, m);
         if (slice_equal(m->name, r->mirror.name) && is_of_this_cluster(t, m->source_cluster_id)) {
             r->peer.version = m->version;
             r->peer.in_switch = has_other_half(t, m);
