@@ -246,14 +246,15 @@ struct sim_told {
 
 // What a node holds, but for what it keeps for reuse.
 struct sim_held {
-    uint64_t bytes;    // of memory
-    unsigned blocks;   // of memory
-    unsigned files;    // open ones
-    unsigned conns;    // connections
-    unsigned lost;     // those of them whose peer left while it was cut off: nobody has told the node
-    unsigned segments; // of the logs that it has open; each may have a file
-    unsigned sessions; // of fetches that are under way
-    unsigned kept;     // what goes by itself: metadata log, fetch sessions, files to be removed, logs in use
+    uint64_t bytes;        // of memory
+    unsigned blocks;       // of memory
+    unsigned files;        // open ones
+    unsigned conns;        // connections
+    unsigned lost;         // those of them whose peer left while it was cut off: nobody has told the node
+    unsigned segments;     // of the logs that it has open; each may have a file
+    unsigned sessions;     // of fetches that are under way
+    unsigned cutoff_files; // whose names a broker keeps from its first load report on
+    unsigned kept; // what goes by itself: metadata log, fetch sessions, files to be removed, logs in use
 };
 
 struct sim_note {

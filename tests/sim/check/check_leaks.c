@@ -73,7 +73,7 @@ static void note(void *state, const struct sim_note *n)
     if (l->node == n->node) {
         // A segment with its index has four blocks, and its open file one more.
         compare(l, "blocks of memory", l->before.blocks, now->blocks,
-                MORE_BLOCKS + l->before.kept * KEPT_BLOCKS + l->before.files);
+                MORE_BLOCKS + l->before.kept * KEPT_BLOCKS + l->before.files + l->before.cutoff_files);
         compare(l, "bytes of memory", l->before.bytes, now->bytes,
                 MORE_BYTES + (uint64_t)l->before.kept * KEPT_BYTES);
         compare(l, "open files", l->before.files, now->files + l->before.segments, MORE_FILES);

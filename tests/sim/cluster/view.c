@@ -127,6 +127,30 @@ static unsigned deleted_logs(const struct replica_manager *m)
     return (unsigned)count;
 }
 
+static void count_cutoff_file(void *count, const char *name)
+{
+    *(unsigned *)count += strstr(name, ".cutoff") != NULL;
+}
+
+static unsigned cutoff_files(struct sim_node *n)
+{
+    if (!n->server || !n->server->broker_ready)
+        return 0;
+    const struct hmap *topics = &n->server->broker.replicas->topics;
+    unsigned count = 0;
+    for (size_t i = 0; i < topics->cap; i++) {
+        const struct topic_replicas *t = topics->slots[i].value;
+        for (int32_t k = 0; t && k < t->slots_count; k++) {
+            char dir[LAYOUT_PATH_BYTES];
+            if (!t->slots[k] || !t->slots[k]->log)
+                continue;
+            plog__dir(t->slots[k]->log, dir);
+            vfs_faulty_peek_names(world_host_disk(n->host), dir, false, count_cutoff_file, &count);
+        }
+    }
+    return count;
+}
+
 static unsigned kept(struct sim_node *n)
 {
     const struct quorum *q = sim_node_quorum(n);
@@ -176,6 +200,7 @@ void sim_node_held(struct sim_node *n, struct sim_held *out)
                              .lost = world_conns_lost(n->host),
                              .segments = sim_node_segments(n) + metadata_segments(n),
                              .sessions = busy_sessions(n),
+                             .cutoff_files = cutoff_files(n),
                              .kept = kept(n)};
 }
 
