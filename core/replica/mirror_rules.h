@@ -14,6 +14,7 @@
 // Times are this node's wall clock, and 0 if unknown.
 struct mirror_position {
     log_offset log_end; // of the copy
+    log_offset cut;     // where it was last cut; -1 never
     bool empty;         // it has no record
     bool fresh;         // it never had one, or gives up those that it has, so it may begin anywhere
     bool skips;         // it gives them up, because the source starts beyond them

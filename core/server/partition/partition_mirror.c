@@ -348,6 +348,7 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     at->log_end = at->from = p->state.log_end;
     at->empty = p->state.log_start == at->log_end;
     at->fresh = at->log_end == 0;
+    at->cut = p->mirror->role.cut_offset;
     struct slice last = SLICE_NULL;
     struct plog_read_args args = {.offset = at->log_end - 1, .bound = at->log_end, .min_one = true};
     int err = partition_local_start_locked(p) < at->log_end

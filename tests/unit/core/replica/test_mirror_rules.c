@@ -78,6 +78,9 @@ static void an_empty_copy_that_ends_inside_the_first_batch_begins_again(void **s
     at = (struct mirror_position){.log_end = 11, .empty = true};
     ANSWER(&s, 10, 13)->log_start = 10;
     assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step, MIRROR_STEP_STOP);
+
+    at = (struct mirror_position){.log_end = 11, .cut = 11, .empty = true};
+    assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).restart, 10);
 }
 
 static void damaged_batches_are_not_appended(void **state)
