@@ -100,16 +100,20 @@ static void retry_later(struct shard *s, struct txn *t, const struct txn_partiti
 
 // The remaining partitions have later transactions of the producer, which the coordinator's log has lost. So
 // this one has ended there, and no retry could succeed. The next commit must not take in what is open there,
-// so they get abort markers, with rising epochs until one fits.
-static bool catch_up(struct shard *s, struct txn *t, const struct txn_partition *ahead)
+// so they get an abort marker with the highest epoch, which retires the producer id. False: no new id is at
+// hand.
+static bool retire_producer(struct shard *s, struct txn *t, const struct txn_partition *ahead)
 {
-    if (log_limit_allow(&txn_shard_of(s)->marker_warnings, (mono_us)s->now * 1000, WARNING_PERIOD_US, 1,
-                        NULL))
-        log_warn(s->log, "txn",
-                 "a partition knows a later epoch of the producer; aborting what is open there",
-                 "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d", SLICE_ARG(txn_id(t)),
-                 SLICE_ARG(ahead->topic), ahead->index);
-    return t->epoch <= TXN_EPOCH_LAST && txn_fence(s, NULL, t);
+    int16_t epoch = t->epoch;
+    t->epoch = TXN_EPOCH_LAST;
+    if (epoch > TXN_EPOCH_LAST || !txn_fence(s, NULL, t)) {
+        t->epoch = epoch;
+        return false;
+    }
+    log_warn(s->log, "txn", "a partition knows a later epoch of the producer; aborting what is open there",
+             "transactional_id=" SLICE_FMT " topic=" SLICE_FMT " partition=%d", SLICE_ARG(txn_id(t)),
+             SLICE_ARG(ahead->topic), ahead->index);
+    return true;
 }
 
 static void take_results(struct shard *s, struct txn *t, struct txn_partitions results)
@@ -124,7 +128,7 @@ static void take_results(struct shard *s, struct txn *t, struct txn_partitions r
             txn_set_add(&t->partitions, failed->topic, failed->index);
         }
     }
-    if (failed && all_ahead && catch_up(s, t, failed))
+    if (failed && all_ahead && retire_producer(s, t, failed))
         return;
     if (failed)
         retry_later(s, t, failed);

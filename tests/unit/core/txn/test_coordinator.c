@@ -242,10 +242,13 @@ static void a_partition_with_a_later_epoch_does_not_block_the_transactional_id(v
     assert_int_equal(end(f, &p, true), KE_NONE);
     assert_int_equal(answer_markers(f, 0x2, KE_INVALID_PRODUCER_EPOCH), 0x3);
     int16_t epoch = f->marker.producer_epoch;
+    supply_id(f, ++f->last_id);
+    advance(f, 1000);
     assert_int_equal(answer_markers(f, 0x2, KE_INVALID_PRODUCER_EPOCH), 0x2);
+    assert_int_equal(f->marker.producer_epoch, epoch);
     reload(f);
     assert_int_equal(write_markers(f, 0), 0x2);
-    assert_true(!f->marker.commit && f->marker.producer_epoch == epoch + 2);
+    assert_true(!f->marker.commit && f->marker.producer_epoch == INT16_MAX);
     assert_string_equal(state_of(f), "CompleteAbort");
 }
 
