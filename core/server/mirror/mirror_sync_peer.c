@@ -30,11 +30,19 @@ static enum switch_phase phase_of(const mirror_report *m)
     return phase;
 }
 
+// A standby that was promoted before it ever reached this cluster names it only once its checks have passed.
+static bool is_counterpart(const struct sync_task *t, const mirror_report *m)
+{
+    return slice_equal(m->name, t->round.mirror.name) &&
+           (is_of_this_cluster(t, m->source_cluster_id) ||
+            (is_giving(&t->round) && m->source_cluster_id.len == 0));
+}
+
 static bool has_other_half(const struct sync_task *t, const mirror_report *m)
 {
     const struct mirror_switch *own = &t->round.sw;
     return (own->kind == SWITCH_TAKE || own->kind == SWITCH_GIVE) && m->switch_id == own->id &&
-           slice_equal(m->name, t->round.mirror.name) && is_of_this_cluster(t, m->source_cluster_id) &&
+           is_counterpart(t, m) &&
            slice_equal_str(m->switch_kind,
                            switch_kind_name(own->kind == SWITCH_TAKE ? SWITCH_GIVE : SWITCH_TAKE));
 }
@@ -154,7 +162,7 @@ static void take_mirrors(struct sync_task *t, void *data, const void *response, 
     for (const mirror_report *m = in->mirrors; m < in->mirrors + in->mirrors_count; m++) {
         r->mutual |= r->mirror.failback && may_adopt_from_here(t, m);
         r->switching |= t->state == MIRROR_DRAINING && will_fence(t, m);
-        if (slice_equal(m->name, r->mirror.name) && is_of_this_cluster(t, m->source_cluster_id)) {
+        if (is_counterpart(t, m)) {
             r->peer.version = m->version;
             r->peer.in_switch = has_other_half(t, m);
             r->peer.phase = phase_of(m);
