@@ -42,6 +42,17 @@ static bool ends_in_unconfirmed_records(const struct follower_position *at, log_
     return leader_start == at->log_end && at->log_start < at->log_end && !confirmed;
 }
 
+// Within one epoch all replicas have the same batches, and a Kraft leader has verified this one. So recovery
+// has taken a block of another file for part of this log. An empty batch may be made up.
+static bool has_other_batches(const struct follower_position *at, const struct follower_response *r,
+                              const uint8_t *batch)
+{
+    bool spans_end = batch_base_offset(batch) >= 0 && batch_base_offset(batch) < at->log_end &&
+                     batch_last_offset(batch) >= at->log_end;
+    return spans_end && batch_count(batch) > 0 && !r->stock_leader && !at->in_isr && r->log_start >= 0 &&
+           r->log_start < at->log_end;
+}
+
 // -1 if it proves nothing.
 static leader_epoch epoch_of(const struct follower_response *r, const uint8_t *batch)
 {
@@ -78,6 +89,8 @@ static struct follower_action on_records(const struct follower_position *at,
             a.step = FOLLOWER_RESTART;
             a.offset = next = batch_base_offset(it.batch);
         }
+        if (seen == 0 && next == at->log_end && has_other_batches(at, r, it.batch))
+            return follower_start_over(r->log_start, "its log ends inside a batch of the leader");
         if (batch_base_offset(it.batch) < next || batch_base_offset(it.batch) > OFFSET_MAX)
             return pause_with(FOLLOWER_REJECT, why, "the offsets of the fetched batches are out of order");
         leader_epoch stamp = epoch_of(r, it.batch);

@@ -139,6 +139,18 @@ static void a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over(void
     assert_int_equal(follower_on_fetch(&at, &response, NULL).offset, 9);
 }
 
+static void a_replica_out_of_sync_that_ends_inside_a_batch_copies_the_log_again(void **state)
+{
+    struct batches all = {.len = 0};
+    add(&all, 9, 4);
+    batch_set_count(all.bytes[0], 3);
+    batch_seal(all.bytes[0]);
+    assert_int_equal(decide(&at, &all).step, FOLLOWER_START_OVER);
+    struct follower_position in_sync = at;
+    in_sync.in_isr = true;
+    assert_int_equal(decide(&in_sync, &all).step, FOLLOWER_REJECT);
+}
+
 static void records_that_a_trimmed_leader_cannot_confirm_are_dropped(void **state)
 {
     struct follower_response response = {.diverging_epoch = -1, .log_start = 10, .high_watermark = 12};
@@ -271,6 +283,7 @@ TEST_GROUP("follower")
         cmocka_unit_test(old_messages_are_rejected_with_the_remedy),
         cmocka_unit_test(a_batch_of_a_later_epoch_ends_the_response),
         cmocka_unit_test(a_log_that_ends_at_the_leaders_start_inside_a_batch_starts_over),
+        cmocka_unit_test(a_replica_out_of_sync_that_ends_inside_a_batch_copies_the_log_again),
         cmocka_unit_test(records_that_a_trimmed_leader_cannot_confirm_are_dropped),
         cmocka_unit_test(a_purge_does_not_restart_the_log_at_an_impossible_offset),
         cmocka_unit_test(an_epoch_that_no_leader_has_had_is_cut_off),
