@@ -413,20 +413,27 @@ static int find_metadata(void *data, const struct log_dir_entry *e)
     return 0;
 }
 
-static struct log_dir *find_log_dir(struct server *s)
+// Its index in log.dirs; -1 if the metadata log has a directory of its own.
+static int metadata_dir_index(const struct server *s)
 {
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
         if (strcmp(s->config->log_dirs[i], s->config->metadata_log_dir) == 0)
-            return replica_manager_dir(s->broker.replicas, i);
-    return NULL;
+            return (int)i;
+    return -1;
 }
 
+// A log directory is never opened for the metadata alone: closing it would erase the notes of its partitions.
 static void open_metadata_dir(struct server *s)
 {
     struct errmsg msg = {.text = ""};
-    s->metadata_dir = find_log_dir(s);
-    if (s->metadata_dir)
+    int index = metadata_dir_index(s);
+    if (index >= 0) {
+        s->metadata_dir = replica_manager_dir(s->broker.replicas, (unsigned)index);
+        if (!s->metadata_dir)
+            node_stop(s->node, "the log directory %s cannot be used, and it holds the metadata log",
+                      s->config->metadata_log_dir);
         return;
+    }
     s->metadata_files = file_cache_new(METADATA_FILES_MAX);
     struct log_dir_options o = {.fs = s->opts.fs,
                                 .path = s->config->metadata_log_dir,
