@@ -115,11 +115,19 @@ static void set_aside(struct quorum *q, const struct manifest *m)
     mem_free(b);
 }
 
-static void use_snapshot(struct quorum *q, const struct manifest *m, struct checkpoint_info *info,
-                         struct image *image)
+// A snapshot's retention goes on across restarts.
+static time_ms written_at(struct quorum *q, const char *path)
 {
-    q->current = (struct snapshot_file){
-        {m->end_offset, m->epoch, info->size}, info->index, info->term, node_wall(q->opts.node)};
+    time_ms now = node_wall(q->opts.node);
+    struct vfs_stat st;
+    return q->opts.fs->ops->stat(q->opts.fs, path, &st) == 0 && st.mtime < now ? st.mtime : now;
+}
+
+static void use_snapshot(struct quorum *q, const struct manifest *m, time_ms written,
+                         struct checkpoint_info *info, struct image *image)
+{
+    q->current =
+        (struct snapshot_file){{m->end_offset, m->epoch, info->size}, info->index, info->term, written};
     q->current_set = info->voters;
     q->current_conf_index = info->conf_index;
     image_unref(q->image);
@@ -146,14 +154,14 @@ static int load_snapshots(struct quorum *q, struct found *f, struct errmsg *msg)
                 checkpoint_renumber(&info);
             // Kafka's snapshots of a static quorum name no voters, and a broker's have no index.
             if (!err && info.index > 0 && (info.voters || (q->state.imported && info.end_offset > 0))) {
-                use_snapshot(q, &f->names[i], &info, image);
+                use_snapshot(q, &f->names[i], written_at(q, path), &info, image);
                 quorum__snapshots_add(q, &q->current);
             } else if (!err) {
                 voter_set_unref(info.voters);
                 image_unref(image); // formatted to be added later: no configuration yet
             }
         } else if (f->names[i].end_offset > 0) {
-            struct snapshot_file older = {f->names[i], 0, 0, node_wall(q->opts.node)};
+            struct snapshot_file older = {f->names[i], 0, 0, written_at(q, path)};
             struct vfs_stat st;
             if (q->opts.fs->ops->stat(q->opts.fs, path, &st) == 0) {
                 older.manifest.size = st.size;
