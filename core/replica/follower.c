@@ -26,12 +26,17 @@ static struct follower_action on_error(int16_t error, struct errmsg *why)
                       kafka_error_name(error));
 }
 
+static bool spans_end(const struct follower_position *at, const uint8_t *batch)
+{
+    return batch_base_offset(batch) >= 0 && batch_base_offset(batch) < at->log_end &&
+           batch_last_offset(batch) >= at->log_end;
+}
+
 // After DeleteRecords the leader's log may start inside a batch. A follower that is empty, or has
 // only records that the leader has deleted, starts over and stores that batch whole.
 static bool starts_inside(const struct follower_position *at, log_offset leader_start, const uint8_t *batch)
 {
-    return (at->log_start == at->log_end || leader_start == at->log_end) && batch_base_offset(batch) >= 0 &&
-           batch_base_offset(batch) < at->log_end && batch_last_offset(batch) >= at->log_end;
+    return (at->log_start == at->log_end || leader_start == at->log_end) && spans_end(at, batch);
 }
 
 // A leader knows no epochs below its log start, so it cannot tell whether it ever had the records there. If
@@ -47,10 +52,8 @@ static bool ends_in_unconfirmed_records(const struct follower_position *at, log_
 static bool has_other_batches(const struct follower_position *at, const struct follower_response *r,
                               const uint8_t *batch)
 {
-    bool spans_end = batch_base_offset(batch) >= 0 && batch_base_offset(batch) < at->log_end &&
-                     batch_last_offset(batch) >= at->log_end;
-    return spans_end && batch_count(batch) > 0 && !r->stock_leader && !at->in_isr && r->log_start >= 0 &&
-           r->log_start < at->log_end;
+    return spans_end(at, batch) && batch_count(batch) > 0 && !r->stock_leader && !at->in_isr &&
+           r->log_start >= 0 && r->log_start < at->log_end;
 }
 
 // -1 if it proves nothing.

@@ -105,7 +105,10 @@ static int find_holes(struct partition_log *log, unsigned i, bool tail_is_suspec
     epoch_cache_fini(&history);
     (void)plog__holes_read(log, i, &r, NULL);
     if (r.next < r.end && (tail_is_suspect || !plog__gap_is_plausible(log, r.next, r.end, r.sparse)))
-        (void)plog__hole_add(log, s, (struct batch_hole){s->size, s->size, r.next, r.end, -1, false, false});
+        (void)plog__hole_add(
+            log, s,
+            (struct batch_hole){
+                .pos = s->size, .end = s->size, .from = r.next, .to = r.end, .undecided = -1});
     struct batch_hole *last = tail_is_suspect && s->holes_count > 0 ? &s->holes[s->holes_count - 1] : NULL;
     if (last && last->has_all_bytes) {
         last->has_all_bytes = false;

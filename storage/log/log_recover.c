@@ -163,7 +163,8 @@ static int read_segment(struct recovery *r, unsigned i, struct vfs_file *file, s
             break;
         }
         if (rc == ERR_NOTFOUND) { // offsets may be missing behind the last batch
-            w.hole = (struct batch_hole){s->size, s->size, w.next, end, -1, false, false};
+            w.hole = (struct batch_hole){
+                .pos = s->size, .end = s->size, .from = w.next, .to = end, .undecided = -1};
             w.flaw = FLAW_NONE;
             w.one_bit = false;
         }

@@ -138,8 +138,12 @@ static bool trim_hole(const struct check *c, struct partition_log *log, struct s
     if (!known || known->undecided >= 0 || known->pos < c->good_from || known->pos >= found->pos ||
         known->end <= found->pos)
         return false;
-    struct batch_hole rest = {found->pos, known->end, found->from,         known->to,
-                              -1,         false,      known->has_all_bytes};
+    struct batch_hole rest = {.pos = found->pos,
+                              .end = known->end,
+                              .from = found->from,
+                              .to = known->to,
+                              .undecided = -1,
+                              .has_all_bytes = known->has_all_bytes};
     plog__hole_remove(log, s, known);
     return plog__hole_add(log, s, rest);
 }
@@ -148,7 +152,8 @@ static bool trim_hole(const struct check *c, struct partition_log *log, struct s
 static void judge_end(struct check *c, struct partition_log *log, struct segment *s)
 {
     struct segment_reader *r = &c->reader;
-    r->hole = (struct batch_hole){c->good_to, c->good_to, r->next, r->end, -1, false, false};
+    r->hole = (struct batch_hole){
+        .pos = c->good_to, .end = c->good_to, .from = r->next, .to = r->end, .undecided = -1};
     r->flaw = FLAW_BYTES;
     const struct batch_hole *known = plog__hole_from(s, r->end - 1);
     c->found =

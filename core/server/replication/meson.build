@@ -8,5 +8,6 @@ server_sources += files(
   'isr_proposals.c',
   'repair.c',
   'repair_attempt.c',
+  'repair_ranges.c',
   'replica_fetchers.c',
 )
