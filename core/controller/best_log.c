@@ -99,17 +99,41 @@ static bool led_last(const struct tally *t, const struct log_answer *a)
     return a->broker == t->last_leader && !is_lost(t->b, a->broker);
 }
 
+static bool has_epoch(const struct log_answer *a, leader_epoch epoch)
+{
+    for (int32_t i = 0; i < a->epochs_count; i++)
+        if (a->epochs[i].epoch == epoch)
+            return true;
+    return false;
+}
+
+// Whether the partition went on along the branch on which `a` leaves `older` at `fork`. Any log on that
+// branch can show it.
+static bool is_branch_taken(const struct tally *t, const struct log_answer *a, const struct log_answer *older,
+                            log_offset fork)
+{
+    for (int32_t i = 0; i < t->survey->answers_count; i++) {
+        const struct log_answer *witness = &t->survey->answers[i];
+        leader_epoch last = log_answer_last_epoch(witness);
+        bool is_on_branch = witness == a || (!witness->unreadable && !is_foreign(t->b, witness->broker) &&
+                                             last > log_answer_last_epoch(older) && has_epoch(a, last));
+        if (is_on_branch && (led_last(t, witness) || witness->high_watermark > fork))
+            return true;
+    }
+    return false;
+}
+
 // A leader that writes nothing leaves no epoch in the logs, yet it commits the records that it has. So the
 // highest epoch can belong to a deposed leader's uncommitted records, and must not win then.
 static bool is_superseded(const struct tally *t, const struct log_answer *a)
 {
-    for (int32_t i = 0; i < t->survey->answers_count && !led_last(t, a); i++) {
+    for (int32_t i = 0; i < t->survey->answers_count; i++) {
         const struct log_answer *other = &t->survey->answers[i];
         if (other->unreadable || log_answer_last_epoch(other) >= log_answer_last_epoch(a) ||
             is_foreign(t->b, other->broker))
             continue;
         log_offset fork = divergence(a, other);
-        if (fork < other->end && a->high_watermark <= fork &&
+        if (fork < other->end && !is_branch_taken(t, a, other, fork) &&
             (led_last(t, other) || other->high_watermark > fork))
             return true;
     }
