@@ -6,9 +6,10 @@
 #include "core/base/mem.h"
 #include "storage/small_file.h"
 
-#define BORROW_STEP 64 // descriptors
-#define EVICT_TRIES 16 // files in use that an eviction passes before it gives up
-#define IDLE_STEP 64   // files that file_cache_close_idle looks at under one hold of the lock
+#define BORROW_STEP 64    // descriptors
+#define EVICT_TRIES 16    // files in use that an eviction passes before it gives up
+#define IDLE_STEP 64      // files that file_cache_close_idle looks at under one hold of the lock
+#define STARVED_REVIEWS 2 // one may have seen only a burst
 
 struct file_cache {
     struct mutex lock;      // around everything below
@@ -18,6 +19,8 @@ struct file_cache {
     unsigned files_max;     // most of them, with `borrowed`
     unsigned borrowed;      // from the lender
     unsigned reopened;      // displaced slots since the last review
+    bool refused;           // since then, an open has found no descriptor and no file to close
+    unsigned starved;       // reviews in a row that found `refused`
     struct file_lender lender;
 };
 
@@ -148,11 +151,21 @@ unsigned file_cache_review(struct file_cache *c)
     mutex_lock(&c->lock);
     unsigned reopened = c->reopened;
     c->reopened = 0;
+    c->starved = c->refused ? c->starved + 1 : 0;
+    c->refused = false;
     renew_loan(c);
     mutex_unlock(&c->lock);
     while (trim(c))
         continue;
     return reopened;
+}
+
+bool file_cache_is_starved(struct file_cache *c)
+{
+    mutex_lock(&c->lock);
+    bool is_starved = c->starved >= STARVED_REVIEWS;
+    mutex_unlock(&c->lock);
+    return is_starved;
 }
 
 // Turns the list once, which keeps its order.
@@ -220,6 +233,7 @@ static bool shed(struct file_cache *c)
         return false;
     mutex_lock(&c->lock);
     struct vfs_file *oldest = evict_oldest(c);
+    c->refused |= oldest == NULL;
     mutex_unlock(&c->lock);
     if (oldest)
         vfs_file_unref(oldest);

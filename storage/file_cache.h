@@ -38,6 +38,8 @@ void file_cache_borrow_from(struct file_cache *c, struct file_lender lender); //
 // Gives back the borrowed descriptors that are unused or that the lender needs. Returns how many files were
 // opened again since the last call, after they had been closed to make room. May block.
 unsigned file_cache_review(struct file_cache *c);
+// Whether opens have kept failing for want of descriptors, up to the last review.
+bool file_cache_is_starved(struct file_cache *c);
 // Closes the files that nobody has asked for since the last call. May block.
 void file_cache_close_idle(struct file_cache *c);
 

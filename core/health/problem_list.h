@@ -72,6 +72,9 @@ PROBLEM(LOG_DIR_MISSING, "log_dir_missing", CRITICAL, "disks",
     "a log directory of broker {node} is gone or not mounted", "{count} log directories are gone or not mounted",
     "mount its disk or put it back before the broker restarts, which would take the path for a new disk; "
     "'kraft-admin log-dirs --broker {node}' shows what it held")
+PROBLEM(OUT_OF_DESCRIPTORS, "out_of_descriptors", CRITICAL, "brokers",
+    "broker {node} has no file descriptors left for its logs", "{count} brokers have no file descriptors left for their logs",
+    "raise its limit of open files (LimitNOFILE, ulimit -n), or that of the machine (fs.file-max)")
 PROBLEM(LOG_DIR_FULL, "log_dir_full", CRITICAL, "disks",
     "a disk of broker {node} is full", "{count} disks are full",
     "free space on it or enlarge it; 'kraft-admin log-dirs --broker {node}' shows what it holds")

@@ -147,6 +147,9 @@ void problems_of_broker(struct problems *list, struct broker *b, const struct im
     file_watch_list(b->replicas, add_deleted_files, &(struct file_examination){list, image, b->settings.id});
     examine_found_files(list, b);
     examine_directories(list, b);
+    if (replica_manager_lacks_descriptors(b->replicas))
+        problems_add(list, PROBLEM_OUT_OF_DESCRIPTORS, OF_NODE(b->settings.id),
+                     "reads, writes or syncs fail");
     examine_access(list, b, image);
     problems_of_setup(list, b->tls, b->start_check, b->settings.id, node_wall(b->node));
     long long lead_seconds = replica_retention_clock_lead_ms(b->replicas) / 1000;

@@ -164,6 +164,11 @@ struct log_dir *replica_manager_dir(const struct replica_manager *m, unsigned in
     return m->dirs[index].dir;
 }
 
+bool replica_manager_lacks_descriptors(const struct replica_manager *m)
+{
+    return file_cache_is_starved(m->files);
+}
+
 bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index)
 {
     return m->dirs[index].dir != NULL && !log_dir_is_offline(m->dirs[index].dir);

@@ -45,6 +45,7 @@ uint64_t replica_manager_dir_backlog(const struct replica_manager *m, unsigned i
 unsigned replica_manager_dirs(const struct replica_manager *m); // log directories
 struct log_dir *replica_manager_dir(const struct replica_manager *m,
                                     unsigned index); // NULL: could not be opened
+bool replica_manager_lacks_descriptors(const struct replica_manager *m);
 bool replica_manager_dir_is_online(const struct replica_manager *m, unsigned index);
 bool replica_manager_dir_is_cordoned(const struct replica_manager *m, unsigned index);
 const char *replica_manager_dir_path(const struct replica_manager *m, unsigned index); // as clients name it

@@ -3,7 +3,9 @@
 import json
 import os
 import re
+import resource
 import shutil
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import guarded
@@ -54,6 +56,24 @@ def shorter_copies_in_the_place_of_an_open_segment(cluster, operator, tmp_path):
     operator.sees(node)
     assert '.found.cutoff.1' in operator.follows()
     assert segment.read_bytes() == records
+
+
+@case('out_of_descriptors')
+def limit_of_open_files_lowered_under_a_running_broker(cluster, operator):
+    node = cluster.single()
+    replicated.Brokers([node]).create_topic('t', [[1]], {'internal.segment.bytes': 1024})
+    pid = node.process.pid
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    with wire.Client(node.port) as client, ThreadPoolExecutor() as pool:
+        assert client.produce('t', wire.batch([bytes(600)]))[0] == wire.NONE
+        seen = pool.submit(operator.sees, node)
+        while not wait([seen], 0.2).done:  # in between, health can connect
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+            client.produce('t', wire.batch([bytes(600)]))
+            resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+        seen.result()
+        operator.follows()
+        assert client.produce('t', wire.batch())[0] == wire.NONE
 
 
 @case('journal_damaged', slow=False)
