@@ -436,6 +436,9 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
             share_leader_create(&s->broker);
         }
     }
+    if (err == 0 && c->is_broker && is_log_dir(c, c->metadata_log_dir) && !server_metadata_log_dir(s))
+        err = err_set(msg, ERR_IO, "the log directory %s cannot be used, and it holds the metadata log",
+                      c->metadata_log_dir);
     if (err == 0 && c->is_controller) {
         s->pool_raft = pool_create(s->node, POOL_RAFT_LOG);
         s->controller_loop = node_loop_create(s->node, "controller");

@@ -399,6 +399,7 @@ static void follower_clock(void *data, time_ms wall)
 struct metadata_entry {
     bool found, clean;
     bool set_aside; // a copy that the broker itself has given up
+    bool has_replicas;
 };
 
 static int find_metadata(void *data, const struct log_dir_entry *e)
@@ -406,34 +407,29 @@ static int find_metadata(void *data, const struct log_dir_entry *e)
     struct metadata_entry *m = data;
     if (e->kind == LOG_DIR_PARTITION && strcmp(e->topic, "__cluster_metadata") == 0) {
         m->found = true;
-        m->clean = e->clean;
+        m->clean = e->clean && e->from_manifest; // a start that failed early has not recovered it
+    } else if (e->kind == LOG_DIR_PARTITION) {
+        m->has_replicas = true;
     }
     if (e->kind == LOG_DIR_STRAY && strcmp(e->topic, "__cluster_metadata") == 0)
         m->set_aside = true;
     return 0;
 }
 
-// Its index in log.dirs; -1 if the metadata log has a directory of its own.
-static int metadata_dir_index(const struct server *s)
+struct log_dir *server_metadata_log_dir(struct server *s)
 {
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
         if (strcmp(s->config->log_dirs[i], s->config->metadata_log_dir) == 0)
-            return (int)i;
-    return -1;
+            return replica_manager_dir(s->broker.replicas, i);
+    return NULL;
 }
 
-// A log directory is never opened for the metadata alone: closing it would erase the notes of its partitions.
 static void open_metadata_dir(struct server *s)
 {
     struct errmsg msg = {.text = ""};
-    int index = metadata_dir_index(s);
-    if (index >= 0) {
-        s->metadata_dir = replica_manager_dir(s->broker.replicas, (unsigned)index);
-        if (!s->metadata_dir)
-            node_stop(s->node, "the log directory %s cannot be used, and it holds the metadata log",
-                      s->config->metadata_log_dir);
+    s->metadata_dir = server_metadata_log_dir(s);
+    if (s->metadata_dir)
         return;
-    }
     s->metadata_files = file_cache_new(METADATA_FILES_MAX);
     struct log_dir_options o = {.fs = s->opts.fs,
                                 .path = s->config->metadata_log_dir,
@@ -472,11 +468,13 @@ struct metadata_follower_opts server_follower_opts(struct server *s)
 static void start_follower(struct server *s)
 {
     struct errmsg msg = {.text = ""};
-    struct metadata_entry m = {false, false, false};
+    struct metadata_entry m = {0};
     open_metadata_dir(s);
     if (log_dir_list(s->metadata_dir, find_metadata, &m, &msg) != 0)
         node_stop(s->node, "the metadata directory cannot be listed: %s", msg.text);
-    if (s->metadata_dir_owned)
+    // Replicas that are left from its time in log.dirs stay unopened, so no manifest may claim to list all
+    // logs.
+    if (s->metadata_dir_owned && !m.has_replicas)
         log_dir_loaded(s->metadata_dir);
     struct metadata_follower_opts o = server_follower_opts(s);
     if (!m.found && !m.set_aside)

@@ -77,7 +77,7 @@ int replica_manager_open(struct broker_env *env, struct replica_manager **out, s
     env->remote = create_remote_cache(m);
     int err = replica_dirs_open(m, msg);
     if (err != 0) {
-        (void)replica_manager_close(m, -1, NULL);
+        (void)replica_manager_close(m, LOG_DIR_SAME_EPOCH, NULL);
         return err;
     }
     start_writers(m);

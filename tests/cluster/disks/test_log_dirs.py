@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A broker with several log directories: moves between them, cordons, and a disk that fails and is repaired."""
 import contextlib
+import fcntl
 import glob
 import json
 import os
@@ -226,6 +227,40 @@ def test_a_broker_that_started_without_one_directory_stops_when_the_other_fails(
         client.produce('t', wire.batch())
     assert node.process.wait(30) == 1
     assert 'every log directory is offline' in node.log_tail()
+
+
+def test_a_failed_start_keeps_the_clean_mark_of_the_other_directory(cluster):
+    a, b = (os.path.join(cluster.root, name) for name in 'ab')
+    node = cluster.single(extra={'log.dirs': f'{a},{b}'})
+    node.stop()
+
+    def marked_epoch(directory):
+        with open(os.path.join(directory, '.kafka_cleanshutdown')) as mark:
+            return json.load(mark)['brokerEpoch']
+
+    epoch = marked_epoch(a)
+    with open(os.path.join(b, '.lock'), 'w') as lock:
+        fcntl.lockf(lock, fcntl.LOCK_EX)
+        node.start(wait=False)
+        assert node.process.wait(30) == 1
+    assert marked_epoch(a) == epoch >= 0
+    os.mkdir(os.path.join(a, '.kraft-lost-logs'))
+    node.start(wait=False)
+    assert node.process.wait(30) == 1 and 'it holds the metadata log' in node.log_tail()
+    assert marked_epoch(b) == epoch
+
+
+def test_a_log_directory_that_was_used_only_for_the_metadata_in_between_holds_no_copies(cluster, disks):
+    brokers = disks.add_broker(cluster)
+    node = brokers[2]
+    brokers.create_topic('t', [[2, 1]])
+    brokers.produce('t', wire.batch())
+    for log_dirs in (f'{node.data}-new', f'{node.data}-new,{node.data}'):
+        node.stop()
+        node.extra |= {'log.dirs': log_dirs, 'metadata.log.dir': node.data}
+        node.format(cluster.cluster_id, '--no-initial-controllers', '--ignore-formatted')
+        node.start()
+    assert 'copied in' not in node.log_tail(1000)
 
 
 def test_a_truncation_during_a_move_reaches_the_copy(cluster, disks):
