@@ -107,13 +107,25 @@ static bool is_worth_checking(struct segment_reader *r, uint64_t limit, unsigned
            (batch_scan_peek(&r->scan, following) && batch_base_offset(following) == batch_next_offset(b));
 }
 
+// Whether the file's last batch claims offsets that the log cannot have reached: it has not grown since its
+// end was noted, or the damaged bytes are too few for the records in between.
+static bool overshoots(const struct segment_reader *r, uint64_t bad, const struct batch_run *run)
+{
+    if (r->end >= 0 || run->next <= r->vouched)
+        return false;
+    return r->all_synced || (!may_have_gaps(r) && run->first > r->vouched &&
+                             (uint64_t)(run->first - r->next) > run->pos - bad);
+}
+
 // No checksum covers the base offset of a run's only batch. The next header must not lie in front of it.
-static bool is_out_of_order(struct segment_reader *r, const struct batch_run *run)
+static bool is_out_of_order(struct segment_reader *r, uint64_t bad, const struct batch_run *run)
 {
     uint8_t b[BATCH_HEADER_BYTES];
     r->scan.pos = run->pos;
     if (!batch_scan_peek(&r->scan, b) || batch_size(b) != run->end - run->pos)
         return false;
+    if (run->end == r->scan.end)
+        return overshoots(r, bad, run);
     r->scan.pos = run->end;
     return batch_scan_peek(&r->scan, b) && batch_base_offset(b) > r->next &&
            batch_base_offset(b) < run->first;
@@ -137,7 +149,7 @@ struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, 
         struct batch_run run = follow_run(r, header, limit, RUN_BYTES_MAX, may_have_gaps(r));
         misses += run.end == run.pos;
         pos = run.end + (run.end == run.pos);
-        if (run.end == run.pos || run.first == r->next || is_out_of_order(r, &run))
+        if (run.end == run.pos || run.first == r->next || is_out_of_order(r, bad, &run))
             continue;
         bool is_first = best.end == 0;
         run.after_one_bit = is_first && is_one_bit(r, bad, from, &run);

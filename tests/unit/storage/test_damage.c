@@ -185,6 +185,23 @@ static void damage_in_the_last_batch_does_not_span_offsets_that_were_never_flush
     replica_fini(&r);
 }
 
+static void a_raised_base_offset_behind_damage_does_not_move_the_log_end(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        bool flushed = i & 1, known = i & 2;
+        struct replica r;
+        replica_init(&r, NULL, flushed);
+        flip(&r, BATCHES - 2, 70, 1);
+        if (known)
+            (void)check_all(&r, UINT64_MAX);
+        go_down(&r, KILLED);
+        flip(&r, BATCHES - 1, 4, 2);
+        come_up(&r, KILLED);
+        assert_in_range(plog_end_offset(r.locks.log), END - 2 * RECORDS, END);
+        replica_fini(&r);
+    }
+}
+
 static void a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss(void **state)
 {
     for (int rc = ERR_IO, call = 1; rc != 0; call++) {
@@ -693,6 +710,7 @@ TEST_GROUP("damage")
         cmocka_unit_test(recovery_keeps_unflushed_records_behind_one_flipped_bit),
         cmocka_unit_test(recovery_keeps_flushed_records_behind_damage_that_follows_a_gap),
         cmocka_unit_test(damage_in_the_last_batch_does_not_span_offsets_that_were_never_flushed),
+        cmocka_unit_test(a_raised_base_offset_behind_damage_does_not_move_the_log_end),
         cmocka_unit_test(a_failed_recovery_of_a_shortened_log_does_not_hide_the_loss),
         cmocka_unit_test(a_flipped_offset_behind_a_damaged_batch_is_not_believed),
         cmocka_unit_test(missing_and_shortened_segments_are_damage_even_in_a_compacted_log),
