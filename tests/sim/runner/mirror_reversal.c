@@ -4,8 +4,9 @@
 // Once both halves are stored it asks for nothing, so the sites must end the switch by themselves.
 #include "tests/sim/runner/mirror_operator.h"
 
-#define DEADLINE_MS 4000 // of the first attempt; each further one gets as much more
-#define BUSY_ATTEMPTS 2  // after which the source's writers rest, in case the throttle is too low for them
+#define DEADLINE_MS 4000      // of the first attempt; each further one gets as much more
+#define DEADLINE_MS_MAX 24000 // a switch that cannot end otherwise must do so within the time to settle
+#define BUSY_ATTEMPTS 2 // after which the source's writers rest, in case the throttle is too low for them
 
 struct mirror_switch operator_switch_of(const struct sim *s)
 {
@@ -28,6 +29,8 @@ static void begin_attempt(struct operator_state *o)
     r->last_id = operator_switch_of(o->copy).kind == SWITCH_TAKE ? operator_switch_of(o->copy).id : -1;
     r->told = r->forces_source = false;
     m->deadline_ms = (int32_t)(DEADLINE_MS * ++r->attempts);
+    if (m->deadline_ms > DEADLINE_MS_MAX)
+        m->deadline_ms = DEADLINE_MS_MAX;
     memcpy(m->name[o->source->site], m->name[o->copy->site], sizeof m->name[0]);
     if (!m->copying)
         return;
