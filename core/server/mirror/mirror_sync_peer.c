@@ -3,6 +3,7 @@
 //
 // Any broker of the source may answer, from an image that is not the newest. So nothing here proves that the
 // source has not gone further.
+#include "core/group/pattern.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
 #include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync_priv.h"
@@ -140,13 +141,22 @@ static bool may_adopt_from_here(const struct sync_task *t, const mirror_report *
            (m->source_cluster_id.len == 0 || is_of_this_cluster(t, m->source_cluster_id));
 }
 
+static bool excludes_all_promoting(const struct sync_task *t, const mirror_report *m)
+{
+    struct slice text = mirror_report_setting(m, MIRROR_EXCLUDE);
+    struct pattern *exclude = text.len > 0 ? pattern_compile_utf8(text, &(struct errmsg){""}) : NULL;
+    bool all = exclude != NULL;
+    for (size_t i = 0; all && i < t->round.topics_count; i++)
+        all = !sync__is_promoting(t, t->round.topics[i]) || sync__matches(exclude, t->round.topics[i]->name);
+    pattern_free(exclude);
+    return all;
+}
+
 // Even if it has not found any of the topics yet.
 static bool will_fence(const struct sync_task *t, const mirror_report *m)
 {
-    struct slice exclude = mirror_report_setting(m, MIRROR_EXCLUDE);
     return may_adopt_from_here(t, m) && m->source_cluster_id.len > 0 &&
-           slice_equal_str(m->state, mirror_state_name(MIRROR_MIRRORING)) &&
-           (exclude.len == 0 || slice_equal(exclude, t->round.mirror.exclude));
+           slice_equal_str(m->state, mirror_state_name(MIRROR_MIRRORING)) && !excludes_all_promoting(t, m);
 }
 
 static void take_mirrors(struct sync_task *t, void *data, const void *response, int16_t version)

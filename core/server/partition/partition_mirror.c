@@ -478,6 +478,14 @@ static struct written_fork find_fork(struct partition *p)
         .offset = fork, .keeps_tail = fork > role->cut_offset && last >= 0 && last < role->cut_epoch};
 }
 
+// The discard will set such a tail aside, and nothing could tell the drill's records from it.
+static bool drill_has_tail(struct partition *p)
+{
+    const struct partition_mirror *m = p->mirror;
+    return m->role.drill && !m->role.discards && m->forked && plog_is_loaded(p->log) &&
+           find_fork(p).keeps_tail;
+}
+
 int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct written_fork *fork, time_ms now,
                           struct errmsg *why)
 {
@@ -513,7 +521,9 @@ enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_m
     case MIRROR_MODE_COPY:
         return is_marker ? MIRROR_IGNORE : MIRROR_REFUSE;
     case MIRROR_MODE_PROMOTED:
-        return has_fork_locked(p) ? MIRROR_ADMIT : MIRROR_LATER;
+        if (!has_fork_locked(p))
+            return MIRROR_LATER;
+        return !is_marker && drill_has_tail(p) ? MIRROR_REFUSE : MIRROR_ADMIT;
     default:
         return MIRROR_ADMIT;
     }
@@ -600,6 +610,12 @@ static void fill_status(struct partition *p, time_ms now, struct mirror_status *
     if (out->phase == progress->phase ||
         (m->role.mode == MIRROR_MODE_PROMOTED && progress->phase == MIRROR_PHASE_RETRYING))
         (void)snprintf(out->reason, sizeof out->reason, "%s", progress->reason);
+    if (m->role.mode == MIRROR_MODE_PROMOTED && drill_has_tail(p)) {
+        out->phase = MIRROR_PHASE_PROMOTING;
+        (void)snprintf(out->reason, sizeof out->reason,
+                       "it takes no writes of a drill while it has the tail of a failback; run 'kraft-admin "
+                       "mirror discard'");
+    }
 }
 
 bool partition_mirror_status(struct partition *p, time_ms now, struct mirror_status *out)

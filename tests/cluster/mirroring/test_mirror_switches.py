@@ -3,6 +3,7 @@
 import contextlib
 import itertools
 import json
+import socket
 import struct
 import subprocess
 import threading
@@ -232,6 +233,21 @@ def test_a_failback_stops_if_the_tier_starts_beyond_the_fork(east, west):
     assert 'uploaded' in east.wait_partition('expired', 'expired', state='stopped')['reason']
 
 
+@pytest.mark.slow
+def test_a_drill_writes_nothing_behind_a_tail_that_cannot_be_cut(east, west):
+    east.create_topic('uncut', [[1]], {'remote.storage.enable': 'true', 'internal.segment.bytes': 1024, 'local.retention.bytes': 1})
+    west.mirror('uncut', east)
+    west.promote('uncut', '--force')
+    east.write('uncut', *[b'v' * 600] * 4)
+    with wire.Client(east[1].port) as client:
+        until('local retention', lambda: remote_wire.list_offset(client, 'uncut', remote_wire.LOCAL_START).offset >= 3)
+        west.admin('mirror', 'reverse', 'uncut', check=False)
+        east.wait_partition('uncut', 'uncut', state='stopped')
+        assert east.admin('mirror', 'drill', 'uncut', '--wait', '1', check=False).returncode == 1
+        until('the reason', lambda: 'no writes of a drill' in str(east.status('uncut')))
+        assert client.produce('uncut', wire.batch())[0] == wire.POLICY_VIOLATION
+
+
 def test_a_switch_and_back_leaves_what_only_the_standby_has_kept(east, west):
     east.create_topic('archive', [[1]])
     east.write('archive', b'old')
@@ -259,6 +275,21 @@ def test_a_switch_waits_for_every_topic_to_be_read_only_at_the_source(east, west
     west.promote('fence')
     west.write('fence', b'v')
     wait_equal(west, east, 'fence')
+
+
+@pytest.mark.slow
+def test_a_promotion_waits_for_a_fence_that_is_announced_but_late(east, west):
+    west.admin('mirror', 'create', 'soon', '--source', east[1].address, '--topics', 'soon')
+    east.admin('mirror', 'create', 'soon', '--source', west[1].address, '--topics', 'soon', '--failback', '--exclude', 'unrelated')
+    until('the contact', lambda: east.status('soon').get('source_cluster_id'))
+    with socket.create_server(('127.0.0.1', 0)) as silent:
+        east.admin('mirror', 'alter', 'soon', '--source', f'127.0.0.1:{silent.getsockname()[1]}')
+        east.create_topic('soon', [[1]])
+        west.wait_partition('soon', 'soon', state='copying')
+        west.admin('mirror', 'promote', 'soon', '--wait', '0', '--quiet-for', '0', check=False)
+        until('the wait', lambda: 'soon-0 is not read-only' in str(west.status('soon')['problems']))
+        east.admin('mirror', 'alter', 'soon', '--exclude', 'so.*')
+        west.promote('soon')
 
 
 def test_each_switch_forgets_the_producers_of_the_other_site(east, west):
