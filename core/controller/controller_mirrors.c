@@ -188,10 +188,12 @@ static struct refusal begin_switch(struct controller *c, const request *in, int6
         return NO_REFUSAL;
     }
     // The request to end a drill can arrive late or twice, after the promotion that followed it.
-    if (s.kind == SWITCH_DISCARD && !in->forced && covers_real_promotion(c, &m, &s))
-        return controller__refuse(
-            c, KE_POLICY_VIOLATION,
-            "Mirror '" SLICE_FMT "' has promoted these topics for good, not for a drill.", SLICE_ARG(m.name));
+    if (s.kind == SWITCH_DISCARD && in->shown_version != m.version && covers_real_promotion(c, &m, &s))
+        return controller__refuse(c, KE_POLICY_VIOLATION,
+                                  "Mirror '" SLICE_FMT
+                                  "' has changed since the command began, and has promoted some of these "
+                                  "topics for good. See 'kraft-admin mirror status'.",
+                                  SLICE_ARG(m.name));
     // A promotion that 0.3.0 has begun gives way to the switch that is to finish it.
     if (old.id < 0 && m.state == MIRROR_DRAINING && s.kind == SWITCH_TAKE)
         m.state = MIRROR_MIRRORING;

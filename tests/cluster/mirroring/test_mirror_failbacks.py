@@ -305,6 +305,10 @@ def test_a_batch_that_spans_the_fork_is_replayed_whole(west, tmp_path):
     tail.write_bytes(wire.batch([b'a', b'b', b'c']))
     west.admin('replay', '--topic', 'spans', tail)
     assert west.values('spans') == ['a', 'b', 'c']
+    tail = tmp_path / f'{0:020}.committed-1-from-0-fork-2.cutoff'
+    tail.write_bytes(wire.batch([b'shared']) + (1).to_bytes(8, 'big') + wire.batch([b'd', b'e'])[8:])
+    west.admin('replay', '--topic', 'spans', tail)
+    assert west.values('spans')[3:] == ['d', 'e']
 
 
 @pytest.mark.slow
@@ -321,7 +325,10 @@ def test_status_lists_what_was_trimmed_here_before_a_cut(east, west):
 
 @pytest.mark.slow
 def test_a_late_answer_to_the_discard_of_a_drill_takes_back_no_real_promotion(east, west):
+    east.create_topic('dawdle-forced', [[1]])
     mirrored(east, west, 'dawdle')
+    west.promote('dawdle', '--force', '--topics', 'dawdle-forced')
+    until('two writable sites', lambda: 'dawdle-forced' in str(west.status('dawdle')['problems']))
     west.admin('mirror', 'drill', 'dawdle')
     with Terminal(kraft.tool('kraft-admin'), 'mirror', 'discard', 'dawdle', '--force', '-b', west[1].address) as terminal:
         terminal.expect('Continue?')

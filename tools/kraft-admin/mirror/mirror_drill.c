@@ -201,14 +201,6 @@ static const char *until_copying(struct admin *a, const mirror_report *m, void *
     return mirror_first_failing(a, part, is_copy);
 }
 
-static bool has_real_promotion(const mirror_report *m)
-{
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (!is_in_drill(t))
-            return true;
-    return false;
-}
-
 static int carry_out(struct admin *a, const mirror_report *m, struct mirror_selection *chosen,
                      int64_t limit_ms)
 {
@@ -218,7 +210,7 @@ static int carry_out(struct admin *a, const mirror_report *m, struct mirror_sele
     int64_t id;
     int status = mirror_begin(
         a, name, takes_all_drills ? &(struct mirror_selection){0} : chosen,
-        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .forced = has_real_promotion(m)}, &id);
+        &(struct kp_alter_mirror_request){.action = MIRROR_DISCARD, .shown_version = m->version}, &id);
     if (status != ADMIN_OK)
         return status;
     if (mirror_wait_for_switch(a, name, limit_ms > REWIND_MS_MIN ? limit_ms : REWIND_MS_MIN,

@@ -83,7 +83,7 @@ int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
         if (i == 0 && is_tail) {
             t->fork = name.fork;
             t->start = name.begin > name.fork ? name.begin : 0;
-            t->had_earlier = name.begin > 0;
+            t->doubtful = name.begin > 0 ? -1 : name.offset;
             t->lacks_head = name.offset > name.begin || t->start > 0;
         }
     }
@@ -105,7 +105,7 @@ log_offset replay_tail_first_missing(const struct replay_tail *t, const struct b
     log_offset decided = batch_files_decided_at(files, at);
     bool was_open = batch_is_transactional(at->batch) && (decided < 0 || decided >= t->fork);
     // The copy ended between two batches, so one that spans the fork has taken the offsets of lost records.
-    bool spans = t->had_earlier && batch_last_offset(at->batch) >= t->fork;
+    bool spans = batch_base_offset(at->batch) > t->doubtful && batch_last_offset(at->batch) >= t->fork;
     return was_open || spans ? 0 : t->fork;
 }
 

@@ -12,7 +12,7 @@
 struct replay_tail {
     log_offset fork;     // -1: the files are no tail
     log_offset start;    // of their log, if it had passed the fork; else 0
-    bool had_earlier;    // their log is known to have started below the fork
+    log_offset doubtful; // the batch at this offset may begin with deleted records; -1 none
     bool lacks_head;     // they begin later than the tail does
     time_ms promoted_at; // by the topic's first marker from the fork on; -1 unknown
     bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp

@@ -41,7 +41,7 @@ static int stop(void **state)
     return 0;
 }
 
-static int request(enum mirror_action action, const char *topic, bool forced)
+static int request(enum mirror_action action, const char *topic, int64_t shown_version)
 {
     struct kp_alter_mirror_request_setting settings[] = {
         {.name = SLICE_LIT(MIRROR_SOURCE), .value = SLICE_LIT("peer:1")},
@@ -57,7 +57,7 @@ static int request(enum mirror_action action, const char *topic, bool forced)
                                                .limit_ms = LIMIT_MS,
                                                .quiet_ms = 1,
                                                .switch_id = 77,
-                                               .forced = forced,
+                                               .shown_version = shown_version,
                                                .source_cluster_id = PEER};
     struct kp_alter_mirror_response out;
     controller_alter_mirror(cluster_op(k), &in, &out, &k->records);
@@ -67,7 +67,14 @@ static int request(enum mirror_action action, const char *topic, bool forced)
 
 static int alter(enum mirror_action action, const char *topic)
 {
-    return request(action, topic, false);
+    return request(action, topic, 0);
+}
+
+static int64_t version_now(void)
+{
+    struct mirror m;
+    assert_true(mirror_find(k->img, NAME, &m));
+    return m.version;
 }
 
 static int commit(struct kp_commit_mirror_request in)
@@ -271,7 +278,7 @@ static void a_late_discard_leaves_a_real_promotion_alone(void **state)
 static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void **state)
 {
     promoted_copy("t", 5);
-    assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
+    assert_int_equal(request(MIRROR_DISCARD, "t", version_now()), KE_NONE);
     report_cut("t");
     assert_int_equal(alter(MIRROR_FORCE, NULL), KE_NONE);
     struct uuid id = report_tail("t", 9);
@@ -283,7 +290,7 @@ static void a_leader_that_has_missed_the_cut_shares_only_what_lies_below_it(void
 static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void **state)
 {
     promoted_copy("t", 5);
-    assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
+    assert_int_equal(request(MIRROR_DISCARD, "t", version_now()), KE_NONE);
     report_cut("t");
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
     struct uuid id = report_tail("t", 9);
@@ -295,7 +302,7 @@ static void a_discard_keeps_the_tail_that_the_leader_of_the_drill_still_has(void
 static void no_drill_begins_over_a_tail_that_is_still_in_the_log(void **state)
 {
     promoted_copy("t", 5);
-    assert_int_equal(request(MIRROR_DISCARD, "t", true), KE_NONE);
+    assert_int_equal(request(MIRROR_DISCARD, "t", version_now()), KE_NONE);
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_POLICY_VIOLATION);
     report_cut("t");
     assert_int_equal(alter(MIRROR_DRILL, NULL), KE_NONE);
