@@ -34,6 +34,7 @@
 
 struct lane;
 struct batch {
+    uint64_t ordinal;         // in its lane
     struct batch *next;       // in the lane
     struct lane *lane;        // whose
     uint8_t *bytes;           // record batch
@@ -50,13 +51,14 @@ struct batch {
     bool unknown;             // an attempt may have been carried out
 };
 struct lane {
-    struct lane *next;          // of the producer, in order of making
-    struct client *client;      // whose
-    struct uuid topic_id;       // which
-    char topic[32];             // its name
-    int32_t partition;          // of it
-    uint64_t next_number;       // of records
-    int32_t next_sequence;      // idempotent
+    struct lane *next;     // of the producer, in order of making
+    struct client *client; // whose
+    struct uuid topic_id;  // which
+    char topic[32];        // its name
+    int32_t partition;     // of it
+    uint64_t next_number;  // of records
+    int32_t next_sequence; // idempotent
+    uint64_t batches_made;
     int16_t epoch;              // producer epoch of this lane
     bool must_raise;            // the lane's sequences begin anew as soon as nothing is under way
     bool has_acked;             // a batch of `epoch` was answered with success, by `acked_disk`
@@ -478,8 +480,9 @@ static void pump(struct lane *l)
     }
     // A broker takes any first sequence of a producer that it does not know: none may overtake the head then.
     unsigned most = l->careful ? 1 : LANE_IN_FLIGHT_MAX;
+    // It also remembers only so many batches, and the head may still wait at a former leader.
     for (struct batch *b = l->first; b && l->sent_count < most; b = b->next)
-        if (!b->sent)
+        if (!b->sent && b->ordinal - l->first->ordinal < LANE_IN_FLIGHT_MAX)
             send_batch(b, (unsigned)leader);
 }
 
@@ -567,6 +570,7 @@ static void produce(struct client *c, struct lane *l)
     build(c, b);
     l->next_number += b->count;
     l->next_sequence += (int32_t)b->count;
+    b->ordinal = l->batches_made++;
     if (l->last)
         l->last->next = b;
     else
