@@ -166,7 +166,7 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
 {
     bool told = r->purged_below >= 0;
     if (at->empty || at->skips) {
-        at->began = now;
+        at->began = now - r->age_ms;
         at->purge_known = true;
         at->purge_count = r->purge_count;
         return false;
@@ -222,7 +222,7 @@ static enum mirror_step on_records(struct mirror_position *at, const struct mirr
 struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirror_response *r, time_ms now,
                                    struct errmsg *why)
 {
-    struct mirror_move move = {.records = r->records, .restart = -1};
+    struct mirror_move move = {.records = r->records, .restart = -1, .age_ms = r->age_ms};
     if (r->error == KE_OFFSET_OUT_OF_RANGE)
         move.step = MIRROR_STEP_ASK_START;
     else if (r->error != KE_NONE)
@@ -239,7 +239,7 @@ struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirr
     at->source_start = r->log_start;
     if (at->marked_at == 0) {
         at->mark = r->high_watermark;
-        at->marked_at = now;
+        at->marked_at = now - r->age_ms;
     }
     return move;
 }
@@ -272,7 +272,7 @@ void mirror_appended(struct mirror_position *at, const struct mirror_move *move,
         at->marked_at = 0;
     }
     if (mirror_is_caught_up(at)) {
-        at->whole_at = now;
+        at->whole_at = now - move->age_ms;
         at->began = 0;
     }
 }

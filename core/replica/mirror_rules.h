@@ -50,6 +50,7 @@ struct mirror_response {
     log_offset purged_below; // storage/log/log_purge.h; -1 unless the source is Kraft and tells
     uint32_t purge_count;
     int64_t delete_retention_ms; // the source's, if it tells
+    int64_t age_ms;              // since the request; the source may have read its log that long ago
 };
 
 enum mirror_step {
@@ -62,6 +63,7 @@ enum mirror_step {
 };
 
 struct mirror_move {
+    int64_t age_ms; // of the response
     enum mirror_step step;
     struct slice records; // whole, verified batches inside the response
     log_offset restart;   // first empty the log and let it begin here; -1 no

@@ -150,6 +150,11 @@ static void build(struct broker_request *call, void *request, struct arena *aren
 
 // ---- the response
 
+static int64_t age_ms(const struct source_fetcher *f)
+{
+    return (int64_t)(node_now(loop_of(f)) - f->sent) / 1000;
+}
+
 static void read_partition(struct source_fetcher *f,
                            const struct kp_fetch_response_fetchable_topic_response *t,
                            const struct kp_fetch_response_partition_data *p)
@@ -165,7 +170,8 @@ static void read_partition(struct source_fetcher *f,
                                 .high_watermark = p->high_watermark,
                                 .log_start = p->log_start_offset,
                                 .records = p->records.bytes,
-                                .purged_below = -1};
+                                .purged_below = -1,
+                                .age_ms = age_ms(f)};
     struct kp_purged purged = kp_tag_get_purged(&p->unknown_tags);
     if (purged.has_retention) {
         r.purged_below = purged.below;
@@ -227,7 +233,7 @@ static void done(struct broker_request *call, const struct broker_response *resp
     for (int32_t t = 0; t < r->responses_count; t++)
         for (int32_t i = 0; i < r->responses[t].partitions_count; i++)
             read_partition(f, &r->responses[t], &r->responses[t].partitions[i]);
-    f->answered = mirror__now(f->source->service);
+    f->answered = mirror__now(f->source->service) - age_ms(f);
     if (f->overdue || was_held_back)
         set_overdue(f, false);
     advance(f);

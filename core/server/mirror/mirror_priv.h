@@ -94,7 +94,7 @@ struct source_fetcher {
     bool session_broken; // a member has gone since the last request
     int32_t bytes_max;   // of a response
     mono_us sent;
-    time_ms answered;          // when the source last answered
+    time_ms answered;          // when the last fetch that got a response was sent
     bool overdue;              // it is silent for longer than a long poll
     struct node_timer pause;   // for the throttle or the disk tasks
     bool held_back;            // the throttle has kept it from asking for as long

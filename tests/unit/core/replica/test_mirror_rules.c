@@ -178,6 +178,24 @@ static void a_beginning_by_a_clock_that_was_ahead_excuses_no_purge(void **state)
                      MIRROR_STEP_STOP);
 }
 
+static void a_response_that_was_long_on_its_way_excuses_no_purge(void **state)
+{
+    for (int i = 0; i < 4; i++) {
+        bool is_late = i & 1, is_kraft = i & 2;
+        struct answer s;
+        struct mirror_position at = {.empty = true, .checked = true, .delete_retention_ms = RETENTION_MS};
+        ANSWER(&s, 0)->age_ms = RETENTION_MS - !is_late;
+        s.response.high_watermark = is_kraft ? 100 : 3;
+        struct mirror_move move = mirror_on_fetch(&at, &s.response, NOW, &s.why);
+        mirror_appended(&at, &move, NOW);
+        ANSWER(&s, 20, 23)->purged_below = is_kraft ? 20 : -1;
+        s.response.purge_count = 1;
+        s.response.delete_retention_ms = RETENTION_MS;
+        assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step,
+                         is_late ? MIRROR_STEP_STOP : MIRROR_STEP_APPEND);
+    }
+}
+
 static void a_shorter_source_stops_the_copy_only_if_it_stays_so(void **state)
 {
     struct errmsg why;
@@ -226,6 +244,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(a_skip_to_a_batch_that_spans_the_end_of_the_copy_is_a_divergence),
         cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
+        cmocka_unit_test(a_response_that_was_long_on_its_way_excuses_no_purge),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
         cmocka_unit_test(a_deposed_leader_that_stays_shorter_does_not_stop_the_copy),
         cmocka_unit_test(old_message_formats_stop_the_copy),
