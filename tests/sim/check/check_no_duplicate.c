@@ -38,6 +38,20 @@ static bool is_idempotent(const struct sim *s, int client)
            s->plan->clients[client].kind == PLAN_IDEMPOTENT_PRODUCER;
 }
 
+// A replica that is made after a trim cannot know the producers of the deleted records, as in Kafka. So the
+// source may store a retry of one, which a copy that keeps everything then has twice.
+static bool was_deleted_at_source(const struct sim *s, const struct ledger_partition *p, log_offset offset)
+{
+    struct sim_ledger *l = s->plan->mirror && s->plan->keeps ? sim_checks_ledger(s->peer->checks) : NULL;
+    for (size_t i = 0; l && i < sim_ledger_count(l); i++) {
+        const struct ledger_partition *source = sim_ledger_at(l, i);
+        if (source->partition == p->partition && strcmp(source->topic, p->topic) == 0 &&
+            source->trimmed > offset)
+            return true;
+    }
+    return false;
+}
+
 static void check_client(struct once *o, const struct ledger_partition *p, int client)
 {
     uint64_t last = 0;
@@ -52,7 +66,8 @@ static void check_client(struct once *o, const struct ledger_partition *p, int c
             continue;
         MUST(s->number < o->cap);
         uint64_t behind_first = o->numbers[s->number];
-        if (behind_first > 0 && behind_first <= fork && !(p->slots[behind_first - 1].flags & SLOT_ACKED))
+        if (behind_first > 0 && !(p->slots[behind_first - 1].flags & SLOT_ACKED) &&
+            (behind_first <= fork || was_deleted_at_source(o->sim, p, (log_offset)behind_first - 1)))
             last = s->number;
         else if (behind_first > 0)
             sim_fail(o->sim, NAME, "%s-%d: client %d's number %llu stands at offset %llu and at %zu",
