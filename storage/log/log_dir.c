@@ -364,7 +364,7 @@ static int note_manifest(void *data, const struct manifest_entry *e)
     s->recovery = e->recovery;
     s->size = e->size;
     s->last_epoch = e->last_epoch;
-    s->stamp = e->stamp;
+    s->stamp = d->used_by_others ? LOG_STAMP_UNKNOWN : e->stamp; // this start has removed `checksums`
     s->first = e->first;
     return 0;
 }

@@ -17,6 +17,7 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/replica.h"
+#include "tests/sim/mirror.h"
 #include "tests/sim/runner/runner.h"
 
 #define STALE_MS 2500 // age of a stale file
@@ -371,6 +372,9 @@ static const char *inflict(struct run *r, struct run_damage *d)
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
+    if (r->sim.mirror && strstr(d->path, "/checksums"))
+        r->sim.mirror->may_adopt |=
+            how == PLAN_DAMAGE_DELETE || how == PLAN_DAMAGE_STALE || how == PLAN_DAMAGE_FOREIGN;
     if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
         replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
                            d->node->id, DAMAGE_OLD_DISK);

@@ -157,6 +157,9 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
                      n->text);
         run_node_of(r, n->node)->journal_unreported = false;
     }
+    if (r->sim.mirror && !r->sim.mirror->may_adopt && strstr(n->text, "adopted a log that was copied in"))
+        sim_fail(&r->sim, "crash-is-no-loss", "nothing was restored, and n%u says: %s", n->node->index,
+                 n->text);
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
     r->copy_looked_lost |= (restored && strstr(n->text, "differs from what the last process wrote")) ||

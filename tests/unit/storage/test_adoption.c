@@ -12,6 +12,7 @@
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_unreported.h"
+#include "storage/log/log_impl.h"
 #include "storage/log/log_witness.h"
 #include "storage/repair/log_check.h"
 #include "storage/small_file.h"
@@ -586,6 +587,26 @@ static void so_may_a_log_directory_that_is_taken_over(void **state)
     }
 }
 
+static void a_checkpoint_without_its_checksum_makes_no_log_a_copy(void **state)
+{
+    struct broker b;
+    struct plog_recovery report;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    stop(&b, STOPPED);
+    assert_int_equal(
+        small_file_write(fs_of(&b), "/data/cleaner-offset-checkpoint", SLICE_LIT("0\n1\nt 0 0\n"), NULL), 0);
+    store_open_dir(&b.store);
+    b.log = store_reopen(&b.store, "t", true, &report); // it stays idle
+    (void)log_witness_start(b.store.dir);
+    log_dir_loaded(b.store.dir);
+    log_dir__touch(b.store.dir, false);
+    stop(&b, KILLED);
+    start(&b);
+    assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+    end(&b);
+}
+
 static void rolled_differently(struct broker *b)
 {
     write_as(b, 0, 32, 1, 1, 16);
@@ -786,6 +807,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(records_of_a_lower_epoch_behind_a_copy_survive_a_kill),
         cmocka_unit_test(a_copy_of_the_same_size_is_known_by_its_epoch),
         cmocka_unit_test(kafkas_copy_may_have_gaps_and_falling_epochs),
+        cmocka_unit_test(a_checkpoint_without_its_checksum_makes_no_log_a_copy),
         cmocka_unit_test(so_may_a_log_directory_that_is_taken_over),
         cmocka_unit_test(segments_that_overlap_give_each_record_once),
         cmocka_unit_test(an_empty_segment_inside_another_is_removed),
