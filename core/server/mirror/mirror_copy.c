@@ -93,6 +93,7 @@ void copy__stop(struct copy *c, const char *reason)
 {
     log_error(c->service->broker->log, "mirror", "stopped copying a partition",
               "mirror=%s log=%s-%d reason=\"%s\"", c->source->name, c->topic, c->key.index, reason);
+    mem_free(c->stop);
     c->stop = slice_dup_str(slice_of(reason, strnlen(reason, MIRROR_REASON_BYTES_MAX)));
     c->owes = true;
     copy__idle(c, MIRROR_PHASE_STOPPED);
@@ -278,7 +279,9 @@ static void finish_task(struct copy *c, const struct copy_task *t)
         c->fork = t->fork;
         c->opened = c->owes = true;
         mirror__report_soon(c->service);
-        if (c->source)
+        if (c->stop)
+            copy__idle(c, MIRROR_PHASE_STOPPED);
+        else if (c->source)
             locate(c);
         else
             copy__idle(c, MIRROR_PHASE_PROMOTED);

@@ -248,7 +248,10 @@ static void review_partition(struct mirror_service *s, const struct image_topic 
     c->at.copied = copied > state.copied ? copied : state.copied;
     if (source && state.stop.len > 0 && !c->stop) {
         c->stop = slice_dup_str(state.stop);
-        copy__idle(c, MIRROR_PHASE_STOPPED);
+        if (state.cut_epoch >= 0 && state.cut_done && !c->opened) // this replica may have missed the cut
+            copy__open(c);
+        else
+            copy__idle(c, MIRROR_PHASE_STOPPED);
     } else if (source && source->paused && !c->stop) {
         copy__idle(c, MIRROR_PHASE_PAUSED);
     } else if (c->state == COPY_IDLE && !c->stop && c->fork.offset < 0) {
