@@ -214,6 +214,17 @@ static log_offset lower(log_offset a, log_offset b)
     return a < b ? a : b;
 }
 
+// The clients commit numbers that may lie beyond the log. Each promotion limits them for good.
+static void limit_promises(void *state, struct sim_node *n, unsigned what)
+{
+    struct offsets *x = state;
+    struct mirror_pair p;
+    for (partition_id i = 0; x->sim->mirror && (what & CHANGED_IMAGE) && i < PLAN_TXN_PARTITIONS; i++)
+        if (mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, i, &p) && p.state.mode == MIRROR_MODE_PROMOTED &&
+            !p.state.drill && p.state.fork_offset >= 0)
+            x->promised[i] = lower(x->promised[i], p.state.fork_offset);
+}
+
 static void check_offset(const struct offsets *x, const struct mirror_pair *p)
 {
     struct sim *s = x->sim;
@@ -251,6 +262,7 @@ const struct sim_checker check_mirrored_offsets = {
     .name = FOLLOW,
     .what = "a copy's groups have the source's offsets, but none beyond its end, and keep them if planned",
     .make = make_offsets,
+    .changed = limit_promises,
     .note = note_offsets,
     .peer_note = note_peer_offsets,
     .at_end = offsets_at_end,
