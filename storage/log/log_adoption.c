@@ -141,6 +141,9 @@ bool plog__is_copied_in_below_start(const struct partition_log *log)
     const struct log_loaded *l = log->loaded;
     if (log->no_producers || log->size == 0)
         return false;
+    if (log->notes.exact && l->checksums.found && !is_other_list(log) &&
+        l->count < l->checksums.recorded.count && lists_every_segment(log))
+        return false; // its own files, of which the last ones are gone
     return (log->notes.exact && plog_end_offset(log) < log->notes.end) ||
            (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
             plog_end_offset(log) < plog__load(&log->recovery_on_disk));

@@ -25,15 +25,15 @@ struct sim_mirror {
     bool was_forced;             // some promotion was
     bool was_unfenced;           // some planned one had a writable source
     bool was_overruled;          // either of the two, and not only for a drill
-    bool may_adopt; // damage has deleted or replaced a `checksums` file, which is a sign of a restored copy
-    int64_t switch_id;      // for the next request
-    int32_t deadline_ms;    // the same
-    bool by_topic;          // the same: it covers only SIM_FIRST_WAVE
-    unsigned cuts[2];       // partitions that failbacks have cut on each site
-    uint64_t aborted_ms[2]; // when a discard last aborted a transaction there; 0 never
-    bool finished;          // the writers have
-    bool caught_up;         // and the copies have their records
-    uint32_t transactions;  // begun so far on both sites
+    bool may_adopt;              // damage has left a sign of a restored copy
+    int64_t switch_id;           // for the next request
+    int32_t deadline_ms;         // the same
+    bool by_topic;               // the same: it covers only SIM_FIRST_WAVE
+    unsigned cuts[2];            // partitions that failbacks have cut on each site
+    uint64_t aborted_ms[2];      // when a discard last aborted a transaction there; 0 never
+    bool finished;               // the writers have
+    bool caught_up;              // and the copies have their records
+    uint32_t transactions;       // begun so far on both sites
 };
 
 static inline bool sim_is_copying(const struct sim *s)

@@ -346,6 +346,16 @@ static void spoil_block(struct run *r, const struct run_damage *d, size_t pos)
         (void)vfs_faulty_overwrite(disk, d->path, pos, slice_of(block, sizeof block));
 }
 
+// Two signs of docs/internals/adoption.md: `checksums` is gone or another one, or a log ends below its start.
+static bool looks_like_a_restore(const struct run_damage *d, bool is_segment)
+{
+    int64_t how = d->event->a;
+    if (is_segment)
+        return how == PLAN_DAMAGE_CUT || how == PLAN_DAMAGE_STALE;
+    return strstr(d->path, "/checksums") &&
+           (how == PLAN_DAMAGE_DELETE || how == PLAN_DAMAGE_STALE || how == PLAN_DAMAGE_FOREIGN);
+}
+
 static const char *inflict(struct run *r, struct run_damage *d)
 {
     struct vfs_faulty *disk = world_host_disk(d->node->host);
@@ -372,9 +382,8 @@ static const char *inflict(struct run *r, struct run_damage *d)
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
-    if (r->sim.mirror && strstr(d->path, "/checksums"))
-        r->sim.mirror->may_adopt |=
-            how == PLAN_DAMAGE_DELETE || how == PLAN_DAMAGE_STALE || how == PLAN_DAMAGE_FOREIGN;
+    if (r->sim.mirror)
+        r->sim.mirror->may_adopt |= looks_like_a_restore(d, is_segment);
     if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
         replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
                            d->node->id, DAMAGE_OLD_DISK);

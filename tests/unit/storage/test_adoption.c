@@ -768,6 +768,21 @@ static void the_loss_of_checksums_alone_undoes_no_trim(void **state)
 }
 
 // A log is not loaded at a clean start, so its note has no epoch at first.
+static void the_loss_of_the_last_segment_undoes_no_trim(void **state)
+{
+    struct broker b;
+    begin(&b);
+    write_up_to(&b, 25, 1);
+    plog_set_high_watermark(b.log, 25);
+    assert_int_equal(plog_advance_start(b.log, 23, NULL), 0);
+    stop(&b, STOPPED);
+    remove_file(&b, segment_name(20, ".log"));
+    start(&b);
+    assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+    assert_int_equal(plog_start_offset(b.log), 23);
+    end(&b);
+}
+
 static void a_kill_between_the_first_write_and_its_note_is_no_loss(void **state)
 {
     struct broker b;
@@ -818,6 +833,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_copy_that_overwrites_a_longer_segment_leaves_a_hole),
         cmocka_unit_test(a_removed_segment_is_noticed_whatever_else_is_gone),
         cmocka_unit_test(the_loss_of_checksums_alone_undoes_no_trim),
+        cmocka_unit_test(the_loss_of_the_last_segment_undoes_no_trim),
         cmocka_unit_test(a_kill_between_the_first_write_and_its_note_is_no_loss)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
