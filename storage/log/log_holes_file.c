@@ -192,6 +192,10 @@ static int find_stored(struct partition_log *log, struct errmsg *msg)
     int rc = plog__read_file(log, LOG_DAMAGE_NAME, &data, &len, msg);
     if (rc)
         return rc;
+    struct slice text = slice_of(data, len);
+    for (struct batch_hole h; read_line(&text, &h);)
+        if (h.to > log->loaded->stored.to)
+            log->loaded->stored = h;
     bool tail;
     for (unsigned i = 0; i < log->loaded->count && rc == 0; i++) {
         if (!names_segment(slice_of(data, len), log, i, &tail))

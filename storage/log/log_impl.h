@@ -84,6 +84,7 @@ struct log_loaded {
     log_offset epoch_limit;      // see log_epochs.c; 0 none
     log_offset epoch_limit_told; // the leader's, for the next append; 0 none
     struct batch_hole patched;   // stays stored until the side files have its batches
+    struct batch_hole stored;    // the last of the stored holes, as the load has read it
     bool holes_unstored;         // the last attempt to store the holes has failed
     atomic_uint marks_changed;   // removals and unsynced limits, which change how a start loads the log
     unsigned marks_synced;       // of those

@@ -15,6 +15,8 @@ void plog__reader_configure(struct segment_reader *r, const struct partition_log
     const struct checksums_segment *line =
         r->synced >= 0 ? checksums_find(&l->checksums.recorded, l->segments[i]->base) : NULL;
     r->all_synced = line && line->size == l->segments[i]->size && line->end <= r->synced;
+    if (!line)
+        r->stored = l->stored;
     segment_reader_use_history(r, &l->epochs, l->history_below);
 }
 

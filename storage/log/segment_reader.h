@@ -43,6 +43,7 @@ struct segment_reader {
     bool closed;               // `vouched` is the next segment's base, and bounds a compacted log too
     log_offset synced;         // while a log is loaded, its recovery point; else -1
     bool all_synced;           // meanwhile: the file is known to have been synced at its present size
+    struct batch_hole stored;  // meanwhile, if `checksums` is of no help: the last stored hole
     leader_epoch epoch_behind; // of the first batch of the next segment; -1 not known
     uint64_t unindexed_from;   // from this position on, each batch is an extent
     bool reread;               // read the known holes too

@@ -208,7 +208,9 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
             run = rest;
             continue;
         }
-        bool is_damage = rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced;
+        bool was_damaged = run.first >= r->stored.from && run.first < r->stored.to; // and was synced then
+        bool is_damage =
+            rest.end > 0 ? run.next < r->synced || rest.first <= r->synced : r->all_synced || was_damaged;
         bool is_one_batch =
             rest.after_one_bit || (rest.end == 0 && first_candidate(r, run.end, run.next, limit) == limit);
         if (!is_damage && rest.end > 0)

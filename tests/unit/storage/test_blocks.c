@@ -241,6 +241,10 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
         assert_int_equal(plog_damage_list(r.locks.log, &damage, 1), 1);
         assert_int_equal(damage.from, 0);
         assert_int_equal(damage.to, 4);
+        go_down(&r, KILLED); // a power failure can tear `checksums`
+        vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_LIT(""));
+        start(&r, AFTER_FLUSH);
+        assert_true(plog_end_offset(r.locks.log) == 0 || only_damage(&r).from == 0);
         replica_fini(&r);
     }
 }
