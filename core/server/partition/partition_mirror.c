@@ -302,6 +302,34 @@ static int find_half_emptied(struct partition *p, struct errmsg *why)
                : err_set(why, ERR_IO, "the local log's directory cannot be listed");
 }
 
+// *batch is by mem_alloc, and empty if the local log has nothing below `end`. Releases the lock meanwhile.
+static int read_batch_before_locked(struct partition *p, log_offset end, struct slice *batch,
+                                    struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    *batch = SLICE_NULL;
+    struct plog_read_args args = {.offset = end - 1, .bound = p->state.log_end, .min_one = true};
+    int err =
+        partition_local_start_locked(p) < end ? plog_read_verified(p->log, &args, &p->lock, batch, why) : 0;
+    if (err == ERR_CORRUPT && p->log != NULL)
+        partition_suspect_locked(p, end - 1, end);
+    return err;
+}
+
+// A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
+static int await_repair_locked(struct partition *p, leader_epoch epoch, const struct mirrored_partition *role,
+                               struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    struct slice last;
+    bool is_damaged = read_batch_before_locked(p, role->cut_offset, &last, why) == ERR_CORRUPT;
+    mem_free((void *)(uintptr_t)last.data);
+    int err = check_locked(p, epoch, role->mode, why);
+    if (err == 0 && is_damaged && (p->damage.ranges == 0 || partition_expects_repair_locked(p)))
+        return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
+    return err;
+}
+
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
 // anew. During a drill there was none.
 static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
@@ -320,6 +348,9 @@ static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, stru
                        "delete the topic here to copy it anew",
                        (long long)role.cut_offset);
     bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
+    err = whole ? 0 : await_repair_locked(p, epoch, &role, why);
+    if (err != 0)
+        return err;
     struct plog_keep keep = {
         .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
     name_cut(&role, &keep);
@@ -349,13 +380,8 @@ static int read_last_locked(struct partition *p, struct mirror_position *at, tim
     at->empty = p->state.log_start == at->log_end;
     at->fresh = at->log_end == 0;
     at->cut = p->mirror->role.cut_offset;
-    struct slice last = SLICE_NULL;
-    struct plog_read_args args = {.offset = at->log_end - 1, .bound = at->log_end, .min_one = true};
-    int err = partition_local_start_locked(p) < at->log_end
-                  ? plog_read_verified(p->log, &args, &p->lock, &last, why)
-                  : 0;
-    if (err == ERR_CORRUPT && p->log != NULL)
-        partition_suspect_locked(p, args.offset, args.bound);
+    struct slice last;
+    int err = read_batch_before_locked(p, at->log_end, &last, why);
     mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
     mem_free((void *)(uintptr_t)last.data);
     return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
