@@ -52,6 +52,8 @@ static void look_for_causes(struct run *r)
         if (!stops_clients(f))
             continue;
         r->stops_all |= f->subject.topic.len == 0 || f->count > PROBLEM_DETAILS_MAX;
+        r->stops_all |= f->type == &problem_types[PROBLEM_MIRROR_WRITABLE_NOWHERE] &&
+                        strstr(f->detail, PLAN_TXN_TOPIC_NAME);
         stopped = arena_printf(&arena, "%s, %s", stopped, f->detail);
     }
     r->stops_all |= strstr(stopped, ", __") || strstr(stopped, ", " PLAN_TXN_TOPIC_NAME "-") ||
@@ -102,6 +104,18 @@ static bool may_hang_unlisted(struct run *r, const struct sim_note *n)
            world_now(r->sim.world) < p->replicas.led_since + STUCK_US;
 }
 
+// A copy refuses its writers, also while the operator still waits for the other partitions of a failback.
+static bool needs_a_copy(struct run *r, const struct sim_note *n)
+{
+    struct mirror_pair p;
+    for (partition_id i = 0; r->sim.mirror && strcmp(n->text, "end a transaction") == 0 &&
+                             mirror_pair_named(&r->sim, PLAN_TXN_TOPIC_NAME, i, &p);
+         i++)
+        if (p.state.mode == MIRROR_MODE_COPY)
+            return true;
+    return false;
+}
+
 void run_truth_waiting(struct run *r, const struct sim_note *n)
 {
     mono_us now = world_now(r->sim.world);
@@ -114,7 +128,7 @@ void run_truth_waiting(struct run *r, const struct sim_note *n)
     bool has_library =
         n->client >= 0 && (uint32_t)n->client < p->clients_count && p->clients[n->client].library;
     mono_us timeout_us = has_library ? plan_request_timeout_ms(p->clients[n->client].library) * 1000ULL : 0;
-    *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition));
+    *n->explained = r->stops_all || (n->topic && is_stopped(r, n->topic, n->partition)) || needs_a_copy(r, n);
     if (*n->explained || now < n->asked_us + timeout_us + STUCK_US || may_hang_unlisted(r, n))
         return;
     char partition[48] = "";
