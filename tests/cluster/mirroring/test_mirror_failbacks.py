@@ -348,3 +348,21 @@ def test_deleting_a_mirror_warns_of_an_old_source_that_may_still_be_fenced(east,
         west[1].stop()
         west[1].start()
         assert 'it stays read-only' in west.admin('mirror', 'delete', 'unheard').stderr
+
+
+@pytest.mark.slow
+def test_a_reversal_leaves_no_topic_writable_twice_that_the_old_source_has_copied_anew(east, west):
+    east.create_topic('reborn-b', [[1]])
+    mirrored(east, west, 'reborn')
+    west.promote('reborn', '--force')
+    east.admin('topics', 'delete', 'reborn')
+    east.mirror('reborn', west, '--failback')
+    wait_equal(west, east, 'reborn')
+    east.promote('reborn', '--force')
+    east.write('reborn', b'tail')
+    done = west.admin('mirror', 'reverse', 'reborn', check=False)
+    assert done.returncode == 1 and 'mirror discard reborn --force --topics reborn' in done.stderr
+    until('the discard', lambda: east.admin('mirror', 'discard', 'reborn', '--force', '--topics', 'reborn', check=False).returncode == 0)
+    west.admin('mirror', 'reverse', 'reborn')
+    assert east.try_to_write('reborn') == east.try_to_write('reborn-b') == wire.POLICY_VIOLATION
+    assert east.values('reborn') == ['both']

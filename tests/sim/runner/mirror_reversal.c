@@ -132,10 +132,23 @@ static bool leave_as_it_was(struct operator_state *o)
     return true;
 }
 
+// Whether the plan of a reversal here refuses, because the other site has promoted its copy of a topic that
+// is no copy of it.
+static bool is_refused(struct sim *s)
+{
+    struct mirror_pair own;
+    for (struct mirror_pair p = {.sim = s->peer}; mirror_pair_next(&p);)
+        if (p.newest && p.source && p.origin.promoted &&
+            !(mirror_pair_named(s, p.source->topic, 0, &own) && own.source))
+            return true;
+    return false;
+}
+
 // Where both sites were promoted, either may win.
 static void try_again(struct operator_state *o)
 {
-    if (operator_state_of(o->source) == MIRROR_PROMOTED && peer_has_all(o->copy, true) && o->step->id % 2) {
+    if (operator_state_of(o->source) == MIRROR_PROMOTED && peer_has_all(o->copy, true) &&
+        !is_refused(o->source) && (o->step->id % 2 || is_refused(o->copy))) {
         o->copy = o->source;
         o->source = o->copy->peer;
         o->shared.copy = (int)o->copy->site;

@@ -381,21 +381,25 @@ static bool follows(const struct planner *p, const mirror_topic_report *copy)
            mirror_sum_of_topic(back).waiting == 0;
 }
 
-// Whether a mirror of either cluster looks after the source's topic. `own` has its name here, or is NULL.
-static bool is_shared(const mirrors_report *here, const mirrors_report *there, const listed_topic *listed,
-                      const listed_topic *own)
+static bool has_copy(const mirrors_report *here, const listed_topic *listed)
 {
     for (const mirror_report *m = here->mirrors; m < here->mirrors + here->mirrors_count; m++)
         for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
             if (slice_equal(t->name, listed->name) &&
                 (uuid_equal(t->source_topic_id, listed->topic_id) || !mirror_report_is_promoted(m, t)))
                 return true;
-    for (const mirror_report *m = there->mirrors; m < there->mirrors + there->mirrors_count; m++)
-        for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-            if (uuid_equal(t->topic_id, listed->topic_id))
-                return !mirror_report_is_promoted(m, t) ||
-                       (own && uuid_equal(t->source_topic_id, own->topic_id));
     return false;
+}
+
+// The source's mirror that has made the topic, and in *copy what it reports of it; NULL if there is none.
+static const mirror_report *find_maker(const mirrors_report *there, const listed_topic *listed,
+                                       const mirror_topic_report **copy)
+{
+    for (const mirror_report *m = there->mirrors; m < there->mirrors + there->mirrors_count; m++)
+        for (*copy = m->topics; *copy < m->topics + m->topics_count; ++*copy)
+            if (uuid_equal((*copy)->topic_id, listed->topic_id))
+                return m;
+    return NULL;
 }
 
 // A matching topic that has no copy here would stay writable at the source.
@@ -407,12 +411,23 @@ static int plan_unshared(struct planner *p, const struct kp_metadata_response *a
         return status;
     for (const listed_topic *t = all->topics; t < all->topics + all->topics_count; t++) {
         const listed_topic *own = find_own(p, t->name);
-        if (t->is_internal || is_shared(&here, &there, t, own) ||
+        const mirror_topic_report *back = NULL;
+        const mirror_report *maker = find_maker(&there, t, &back);
+        bool is_copy = maker && (!mirror_report_is_promoted(maker, back) ||
+                                 slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL)));
+        bool is_chosen = !args_flag(&p->here->args, "topics") || mirror_find_topic(p->ours, t->name);
+        if (t->is_internal || !is_chosen || is_copy || has_copy(&here, t) ||
             !mirror_matches(mirror_report_setting(p->ours, MIRROR_TOPICS), t->name) ||
             mirror_matches(mirror_report_setting(p->ours, MIRROR_EXCLUDE), t->name))
             continue;
         const char *way = "or leave it out with 'kraft-admin mirror alter --exclude'";
-        if (own)
+        if (own && maker && uuid_equal(back->source_topic_id, own->topic_id))
+            say(p, "obstacles",
+                "the source has copied topic " SLICE_FMT
+                " from here, and promoted it. Run 'kraft-admin mirror discard " SLICE_FMT
+                " --force --topics " SLICE_FMT "' there, %s",
+                SLICE_ARG(t->name), SLICE_ARG(maker->name), SLICE_ARG(t->name), way);
+        else if (own)
             say(p, "obstacles",
                 "each cluster has its own topic " SLICE_FMT
                 ". Save the source's records and delete it there, %s",
@@ -440,7 +455,7 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     int status = admin_metadata(source, NULL, &all);
     if (status == ADMIN_OK)
         status = admin_metadata(here, NULL, &p.own);
-    if (status == ADMIN_OK && !args_flag(&here->args, "topics"))
+    if (status == ADMIN_OK)
         status = plan_unshared(&p, &all);
     for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
         const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
