@@ -26,6 +26,7 @@ struct damage_state {
     bool in_repair;        // the repairer has the partition
     bool no_good_copy;     // its last attempt found none
     bool has_shrunk;       // but patched something, so the next one may get further
+    bool awaits_source;    // or missed a replica that has not been away for long
 
     struct given_up_range *given_up; // as the metadata has them; owned
     int32_t given_up_count;

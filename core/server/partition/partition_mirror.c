@@ -17,6 +17,7 @@
 #include "storage/log/log_aside.h"
 #include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/log_visit.h"
 #include "storage/repair/log_verify.h"
 
 struct partition_mirror {
@@ -311,9 +312,16 @@ static int read_batch_before_locked(struct partition *p, log_offset end, struct 
     struct plog_read_args args = {.offset = end - 1, .bound = p->state.log_end, .min_one = true};
     int err =
         partition_local_start_locked(p) < end ? plog_read_verified(p->log, &args, &p->lock, batch, why) : 0;
-    if (err == ERR_CORRUPT && p->log != NULL)
+    if ((err == ERR_CORRUPT || err == ERR_IO) && p->log != NULL)
         partition_suspect_locked(p, end - 1, end);
     return err;
+}
+
+// Also for a while if the replica that may have a good copy is away.
+static bool may_be_repaired_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return partition_expects_repair_locked(p) || p->damage.awaits_source;
 }
 
 // A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
@@ -322,12 +330,17 @@ static int await_repair_locked(struct partition *p, leader_epoch epoch, const st
 {
     MUST_HOLD(&p->lock);
     struct slice last;
-    bool is_damaged = read_batch_before_locked(p, role->cut_offset, &last, why) == ERR_CORRUPT;
+    bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
     mem_free((void *)(uintptr_t)last.data);
     int err = check_locked(p, epoch, role->mode, why);
-    if (err == 0 && is_damaged && (p->damage.ranges == 0 || partition_expects_repair_locked(p)))
-        return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
-    return err;
+    if (err != 0 || is_readable)
+        return err;
+    struct plog_damage d;
+    bool is_known = partition_next_damage_locked(p, role->cut_offset - 1, &d) &&
+                    (d.from < role->cut_offset || plog_may_be_compacted(p->log));
+    if (is_known && !may_be_repaired_locked(p))
+        return 0;
+    return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
 }
 
 // Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
@@ -464,7 +477,7 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
                        struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    if (plog_damage_hides_producers(p->log) && partition_expects_repair_locked(p))
+    if (plog_damage_hides_producers(p->log) && may_be_repaired_locked(p))
         return err_set(why, ERR_AGAIN, "the open transactions are not known until the log is repaired");
     int err = fork == p->state.log_end ? write_marker_locked(p, MARKER_FORK_PRODUCER, 0, now, wl, why) : 0;
     while (err == 0) {

@@ -119,6 +119,8 @@ static struct repair_command finish(struct repair_attempt *a)
         a->history->wait_until = 0;
     else if (failed)
         log_failure_locked(a);
+    p->damage.awaits_source = !whole && a->awaits_source &&
+                              (a->history->wait_until == 0 || repair__now(a) < a->history->wait_until);
     partition_wake_watches_locked(p, 0, true, &wl);
     mutex_unlock(&p->lock);
     wake_list_send(&wl);
