@@ -135,15 +135,30 @@ bool plog__is_declared_a_copy(const struct partition_log *log, const struct log_
     return files->has_restored && !log->no_producers && log->size > 0 && log->adoption.kind != PLOG_COPIED_IN;
 }
 
+// Whether these are the log's own files, of which the last ones are gone or empty.
+static bool has_lost_last_segments(const struct partition_log *log)
+{
+    const struct log_loaded *l = log->loaded;
+    unsigned whole = 0;
+    for (unsigned i = 0; i < l->count; i++) {
+        const struct checksums_segment *line = line_of(log, l->segments[i]);
+        if (line && line->size == l->segments[i]->size)
+            whole++;
+        else if (l->segments[i]->size > 0)
+            return false;
+    }
+    return log->notes.exact && l->checksums.found && !is_other_list(log) &&
+           whole < l->checksums.recorded.count;
+}
+
 // A power failure can leave such a log too, but not a complete one that ends below its recovery point.
 bool plog__is_copied_in_below_start(const struct partition_log *log)
 {
     const struct log_loaded *l = log->loaded;
     if (log->no_producers || log->size == 0)
         return false;
-    if (log->notes.exact && l->checksums.found && !is_other_list(log) &&
-        l->count < l->checksums.recorded.count && lists_every_segment(log))
-        return false; // its own files, of which the last ones are gone
+    if (has_lost_last_segments(log))
+        return false;
     return (log->notes.exact && plog_end_offset(log) < log->notes.end) ||
            (l->checksums.recorded.count == l->count && lists_every_segment(log) &&
             plog_end_offset(log) < plog__load(&log->recovery_on_disk));

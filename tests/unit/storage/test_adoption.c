@@ -770,17 +770,20 @@ static void the_loss_of_checksums_alone_undoes_no_trim(void **state)
 // A log is not loaded at a clean start, so its note has no epoch at first.
 static void the_loss_of_the_last_segment_undoes_no_trim(void **state)
 {
-    struct broker b;
-    begin(&b);
-    write_up_to(&b, 25, 1);
-    plog_set_high_watermark(b.log, 25);
-    assert_int_equal(plog_advance_start(b.log, 23, NULL), 0);
-    stop(&b, STOPPED);
-    remove_file(&b, segment_name(20, ".log"));
-    start(&b);
-    assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
-    assert_int_equal(plog_start_offset(b.log), 23);
-    end(&b);
+    for (int emptied = 0; emptied < 2; emptied++) {
+        struct broker b;
+        begin(&b);
+        write_up_to(&b, 25, 1);
+        plog_set_high_watermark(b.log, 25);
+        assert_int_equal(plog_advance_start(b.log, 23, NULL), 0);
+        stop(&b, STOPPED);
+        vfs_faulty_replace(b.store.disk, path_of(segment_name(20, ".log")),
+                           emptied ? SLICE_LIT("") : SLICE_NULL);
+        start(&b);
+        assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+        assert_int_equal(plog_start_offset(b.log), 23);
+        end(&b);
+    }
 }
 
 static void a_kill_between_the_first_write_and_its_note_is_no_loss(void **state)
