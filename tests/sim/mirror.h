@@ -25,7 +25,8 @@ struct sim_mirror {
     bool was_forced;             // some promotion was
     bool was_unfenced;           // some planned one had a writable source
     bool was_overruled;          // either of the two, and not only for a drill
-    bool may_adopt;              // damage has left a sign of a restored copy
+    bool has_adopted;            // a broker has taken a damaged log for a restored copy
+    bool failing_back;           // the operator is in a step that makes copies of a site's topics
     int64_t switch_id;           // for the next request
     int32_t deadline_ms;         // the same
     bool by_topic;               // the same: it covers only SIM_FIRST_WAVE

@@ -76,7 +76,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
         sim_fail(x->sim, NAME, "the next block of producer ids begins at %lld, and began at %lld before",
                  (long long)next, (long long)x->next);
     // A copy's producers may lead into the other site's range, until the next block is given out.
-    if (x->sim->mirror && !x->sim->mirror->may_adopt && (what & CHANGED_IMAGE) &&
+    if (x->sim->mirror && !x->sim->mirror->has_adopted && (what & CHANGED_IMAGE) &&
         mirror_pair_next(&(struct mirror_pair){.sim = x->sim}) &&
         (producer_range_start(next) ==
              producer_range_start(image_next_producer_id(sim_committed(x->sim->peer))) ||

@@ -17,7 +17,6 @@
 #include "tests/sim/check/reference.h"
 #include "tests/sim/cluster/format.h"
 #include "tests/sim/cluster/replica.h"
-#include "tests/sim/mirror.h"
 #include "tests/sim/runner/runner.h"
 
 #define STALE_MS 2500 // age of a stale file
@@ -382,8 +381,7 @@ static const char *inflict(struct run *r, struct run_damage *d)
         return "no other replica has these batches";
     sim_trace(&r->sim, "damage", "n%u %s: kind %d at byte %zu of %zu, offsets %lld to %lld", d->node->index,
               d->path, (int)how, from, file.len, (long long)d->first, (long long)d->last);
-    if (r->sim.mirror)
-        r->sim.mirror->may_adopt |= looks_like_a_restore(d, is_segment);
+    run_node_of(r, d->node)->may_adopt |= looks_like_a_restore(d, is_segment);
     if (is_segment && d->event->b != PLAN_DAMAGE_RUNNING) // the log may end earlier now
         replica_set_damage(&d->partition->replicas, sim_reference_image(sim_checks_reference(r->sim.checks)),
                            d->node->id, DAMAGE_OLD_DISK);

@@ -197,6 +197,7 @@ static void begin_goal(struct operator_state *o)
     o->since_ms = run_now_ms(o->sites[0]);
     o->asked_ms[0] = o->asked_ms[1] = 0;
     sim_trace(&o->sites[0]->sim, "mirror", "step %u, goal %d", o->step->id, *o->goal);
+    m->failing_back = *o->goal == GOAL_CUT || *o->goal == GOAL_DELETED || *o->goal == GOAL_REVERSED;
     if (*o->goal == GOAL_CREATED)
         (void)snprintf(m->name[o->source->site], sizeof m->name[0], "dr%u", ++o->mirrors % 1000);
     if (*o->goal == GOAL_PROMOTED) {

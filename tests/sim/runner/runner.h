@@ -58,6 +58,7 @@ struct run_node {
     uint64_t restart;           // number of the restart that is due; an older one does nothing
     uint64_t call_down_ms;      // how long it stays down when it dies at a call
     uint64_t start_calls;       // its next start loses power at this disk call; 0: it does not
+    bool may_adopt;             // damage has left a sign of a restored copy
     bool journal_unreported;    // it has a damaged journal, and has not said so
     uint64_t stop_down_ms;      // how long after an orderly stop
     int64_t jumped_ms;          // sum of its clock jumps

@@ -107,10 +107,10 @@ static bool may_hang_unlisted(struct run *r, const struct sim_note *n)
 // A copy refuses its writers, also while the operator still waits for the other partitions of a failback.
 static bool needs_a_copy(struct run *r, const struct sim_note *n)
 {
+    if (!r->sim.mirror || !r->sim.mirror->failing_back || strcmp(n->text, "end a transaction") != 0)
+        return false;
     struct mirror_pair p;
-    for (partition_id i = 0; r->sim.mirror && strcmp(n->text, "end a transaction") == 0 &&
-                             mirror_pair_named(&r->sim, PLAN_TXN_TOPIC_NAME, i, &p);
-         i++)
+    for (partition_id i = 0; mirror_pair_named(&r->sim, PLAN_TXN_TOPIC_NAME, i, &p); i++)
         if (p.state.mode == MIRROR_MODE_COPY)
             return true;
     return false;
@@ -171,9 +171,12 @@ void run_truth_logged(struct run *r, const struct sim_note *n)
                      n->text);
         run_node_of(r, n->node)->journal_unreported = false;
     }
-    if (r->sim.mirror && !r->sim.mirror->may_adopt && strstr(n->text, "adopted a log that was copied in"))
-        sim_fail(&r->sim, "crash-is-no-loss", "nothing was restored, and n%u says: %s", n->node->index,
-                 n->text);
+    if (r->sim.mirror && strstr(n->text, "adopted a log that was copied in")) {
+        r->sim.mirror->has_adopted = true;
+        if (!run_node_of(r, n->node)->may_adopt)
+            sim_fail(&r->sim, "crash-is-no-loss", "nothing was restored, and n%u says: %s", n->node->index,
+                     n->text);
+    }
     bool restored = r->sim.counts[PLAN_COPY] > 0 && (strstr(n->text, "topic=" PLAN_COPY_TOPIC_NAME " ") ||
                                                      strstr(n->text, PLAN_COPY_TOPIC_NAME "-0"));
     r->copy_looked_lost |= (restored && strstr(n->text, "differs from what the last process wrote")) ||
