@@ -59,6 +59,7 @@ struct lane {
     uint64_t next_number;  // of records
     int32_t next_sequence; // idempotent
     uint64_t batches_made;
+    leader_epoch seen_epoch;    // the highest; it outlives a Metadata response that lacks the topic
     int16_t epoch;              // producer epoch of this lane
     bool must_raise;            // the lane's sequences begin anew as soon as nothing is under way
     bool has_acked;             // a batch of `epoch` was answered with success, by `acked_disk`
@@ -458,6 +459,10 @@ static void pump(struct lane *l)
     bool gone = topics_of_id(&c->topics, l->topic_id) == NULL;
     leader_epoch epoch = -1;
     int leader = topics_leader(&c->topics, l->topic_id, l->partition, &epoch);
+    if (epoch < l->seen_epoch)
+        leader = -1;
+    else
+        l->seen_epoch = epoch;
     if (c->plan.library && l->first && epoch > l->first->asked_epoch && !library_waits_for_new_leader(c))
         l->retry_ms = 0;
     uint64_t patience = gone ? GONE_MS : leader < 0 ? LEADERLESS_MS : DELIVERY_MS;
