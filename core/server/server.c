@@ -368,6 +368,14 @@ static int refuse_foreign_data(struct server *s, struct errmsg *msg)
     return err;
 }
 
+// A voter needs only the directory's lock.
+static bool has_failed_metadata_dir(struct server *s)
+{
+    const struct log_dir *d = server_metadata_log_dir(s);
+    return d ? log_dir_is_offline(d) && !s->config->is_controller
+             : is_log_dir(s->config, s->config->metadata_log_dir);
+}
+
 // A metadata directory that no log_dir locks is locked here.
 static int lock_metadata_dir(struct server *s, struct errmsg *msg)
 {
@@ -436,7 +444,7 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
             share_leader_create(&s->broker);
         }
     }
-    if (err == 0 && c->is_broker && is_log_dir(c, c->metadata_log_dir) && !server_metadata_log_dir(s))
+    if (err == 0 && c->is_broker && has_failed_metadata_dir(s))
         err = err_set(msg, ERR_IO, "the log directory %s cannot be used, and it holds the metadata log",
                       c->metadata_log_dir);
     if (err == 0 && c->is_controller) {

@@ -336,6 +336,7 @@ static int encode_fetch(struct channel_request *r, int16_t version, struct arena
 }
 
 #define APPEND_BATCHES_MAX 256 // of one call to the log
+#define WAIT_LOG_US 10000000
 
 // Appends the gathered batches and replays them. False: no space or no descriptor, to be tried again.
 static bool append_run(struct metadata_follower *mf, const struct slice *batches, unsigned count)
@@ -347,10 +348,11 @@ static bool append_run(struct metadata_follower *mf, const struct slice *batches
         err = plog_append(mf->plog, batches, count, PLOG_AS_FOLLOWER | PLOG_NO_PRODUCERS,
                           node_wall(mf->opts.node), &result, &msg);
     if (err == ERR_NOSPACE || err == ERR_BUSY) {
-        log_error(mf->opts.log, "metadata",
-                  err == ERR_BUSY ? "no file descriptor for the metadata log, waiting"
-                                  : "no space for the metadata log, waiting",
-                  "dir=%s", log_dir_path(mf->opts.dir));
+        if (log_limit_allow(&mf->waits, node_clock(mf->opts.node), WAIT_LOG_US, 1, NULL))
+            log_error(mf->opts.log, "metadata",
+                      err == ERR_BUSY ? "no file descriptor for the metadata log, waiting"
+                                      : "no space for the metadata log, waiting",
+                      "dir=%s", log_dir_path(mf->opts.dir));
         return false;
     }
     if (err != 0)

@@ -56,6 +56,7 @@ struct metadata_follower {
     uint64_t bytes_since_snapshot;      // replayed since the last snapshot, at the start too
     bool writing;                       // a snapshot of our own is being written
     uint64_t apply_errors;              // records that did not replay (Kafka's metadata-apply-error-count)
+    struct log_limit waits;             // lines about a full disk or a lack of descriptors
 };
 
 void metadata_follower__replay(struct metadata_follower *mf, struct slice bytes);
