@@ -89,7 +89,8 @@ static void cut(struct failbacks *f, const struct mirror_pair *pair)
     for (size_t i = 0; is_copied_anew && i < p->count; i++)
         p->slots[i].epoch = -1;
     // These were deleted here, and a promotion by force gives their offsets to others if it comes first.
-    while (p->trimmed > from && p->count > 0)
+    // A log that is cut at its start, inside a batch, copies that batch again.
+    while (p->trimmed >= from && p->count > 0)
         p->slots[--p->count] = (struct ledger_slot){0};
     p->loss_epoch = epoch;
     p->surely_deleted = 0;
