@@ -236,6 +236,10 @@ static void check_offset(const struct offsets *x, const struct mirror_pair *p)
     // What was committed here stays, if the source has only a copy of an older offset.
     bool agrees =
         own == lower(source, end) || (!only_copied && own > source && source <= p->state.cut_offset);
+    // So does one that was set back to a cut below the source's fork.
+    struct mirror_pair back;
+    agrees |= own == p->state.cut_offset && own < source &&
+              mirror_pair_named(s->peer, p->copy->topic, i, &back) && source <= back.state.fork_offset;
     // A drill's client that commits after the discard cannot be told from a reader of the copy.
     if (follows && own != x->on_copy[i] && ((own > end && only_copied) || (source > 0 && !agrees)))
         sim_fail(s, FOLLOW, "%s-%d ends at %lld; the group is at %lld here and at %lld at the source",
