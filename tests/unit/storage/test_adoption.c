@@ -12,7 +12,6 @@
 #include "storage/log/log_dir_losses.h"
 #include "storage/log/log_impl.h"
 #include "storage/log/log_unreported.h"
-#include "storage/log/log_impl.h"
 #include "storage/log/log_witness.h"
 #include "storage/repair/log_check.h"
 #include "storage/small_file.h"
