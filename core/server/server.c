@@ -301,6 +301,8 @@ static void fill_broker(struct server *s, uint64_t machine_bytes)
                                            .log_dirs = c->log_dirs,
                                            .log_dir_ids = s->log_dir_ids,
                                            .log_dirs_count = c->log_dirs_count,
+                                           .metadata_log_dir = c->metadata_log_dir,
+                                           .is_controller = c->is_controller,
                                            .auto_create_topics = c->auto_create_topics,
                                            .num_partitions = c->num_partitions,
                                            .default_replication_factor = c->replication_factor,
@@ -366,14 +368,6 @@ static int refuse_foreign_data(struct server *s, struct errmsg *msg)
     for (uint32_t i = 0; err == 0 && c->is_broker && i < c->log_dirs_count; i++)
         err = log_foreign_check(s->opts.fs, c->log_dirs[i], msg);
     return err;
-}
-
-// A voter needs only the directory's lock.
-static bool has_failed_metadata_dir(struct server *s)
-{
-    const struct log_dir *d = server_metadata_log_dir(s);
-    return d ? log_dir_is_offline(d) && !s->config->is_controller
-             : is_log_dir(s->config, s->config->metadata_log_dir);
 }
 
 // A metadata directory that no log_dir locks is locked here.
@@ -444,9 +438,6 @@ int server_create(const struct server_opts *opts, struct server **out, struct er
             share_leader_create(&s->broker);
         }
     }
-    if (err == 0 && c->is_broker && has_failed_metadata_dir(s))
-        err = err_set(msg, ERR_IO, "the log directory %s cannot be used, and it holds the metadata log",
-                      c->metadata_log_dir);
     if (err == 0 && c->is_controller) {
         s->pool_raft = pool_create(s->node, POOL_RAFT_LOG);
         s->controller_loop = node_loop_create(s->node, "controller");

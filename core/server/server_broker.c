@@ -416,7 +416,7 @@ static int find_metadata(void *data, const struct log_dir_entry *e)
     return 0;
 }
 
-struct log_dir *server_metadata_log_dir(struct server *s)
+static struct log_dir *find_log_dir(struct server *s)
 {
     for (uint32_t i = 0; i < s->config->log_dirs_count; i++)
         if (strcmp(s->config->log_dirs[i], s->config->metadata_log_dir) == 0)
@@ -427,7 +427,7 @@ struct log_dir *server_metadata_log_dir(struct server *s)
 static void open_metadata_dir(struct server *s)
 {
     struct errmsg msg = {.text = ""};
-    s->metadata_dir = server_metadata_log_dir(s);
+    s->metadata_dir = find_log_dir(s);
     if (s->metadata_dir)
         return;
     s->metadata_files = file_cache_new(METADATA_FILES_MAX);

@@ -262,8 +262,6 @@ void server_controller_stop(struct server *s);                        // then `s
 void server_broker_follow(struct server *s, node_id active);          // on the broker loop
 void server_broker_image(struct server *s, struct image *image);      // on the broker loop
 struct metadata_follower_opts server_follower_opts(struct server *s); // opens the channel `metadata`
-// The one of log.dirs that holds the metadata log; NULL if none does, or it could not be opened.
-struct log_dir *server_metadata_log_dir(struct server *s);
 const struct broker_ops *server_broker_ops(void);
 broker_epoch server_previous_epoch(struct server *s); // of the last clean stop; -1 none
 void server_teach_controllers(struct controller_channel *channel, const struct image *image);

@@ -37,6 +37,8 @@ struct broker_settings {
     const char *const *log_dirs;          // log.dirs, absolute
     const struct uuid *log_dir_ids;       // directory.id of each
     unsigned log_dirs_count;              // number of them
+    const char *metadata_log_dir;         // metadata.log.dir; NULL none
+    bool is_controller;                   // the node has that role too
     bool auto_create_topics;              // auto.create.topics.enable
     int32_t num_partitions;               // num.partitions
     int16_t default_replication_factor;   // default.replication.factor

@@ -100,6 +100,19 @@ static int open_dir(struct replica_manager *m, unsigned i, struct errmsg *msg)
     return 0;
 }
 
+// The node cannot run without the directory of its metadata log. A voter needs only its lock.
+static int check_metadata_dir(const struct replica_manager *m, struct errmsg *msg)
+{
+    const struct broker_settings *s = m->env->settings;
+    for (unsigned i = 0; s->metadata_log_dir && i < m->dirs_count; i++) {
+        bool is_usable = s->is_controller ? m->dirs[i].dir != NULL : replica_manager_dir_is_online(m, i);
+        if (!is_usable && strcmp(s->log_dirs[i], s->metadata_log_dir) == 0)
+            return err_set(msg, ERR_IO, "the log directory %s cannot be used, and it holds the metadata log",
+                           s->log_dirs[i]);
+    }
+    return 0;
+}
+
 int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
 {
     const struct broker_settings *s = m->env->settings;
@@ -135,10 +148,11 @@ int replica_dirs_open(struct replica_manager *m, struct errmsg *msg)
         }
     }
     mem_free(outcomes);
-    for (unsigned i = 0; i < m->dirs_count && online > 0; i++) {
+    int err = online > 0 ? check_metadata_dir(m, msg) : first_error;
+    for (unsigned i = 0; i < m->dirs_count && err == 0; i++) {
         if (m->dirs[i].dir != NULL && log_dir_is_offline(m->dirs[i].dir)) {
             report_offline(m->env, m->dirs[i].dir);
         }
     }
-    return online > 0 ? 0 : first_error;
+    return err;
 }
