@@ -107,7 +107,9 @@ static int check_metadata_dir(const struct replica_manager *m, struct errmsg *ms
     for (unsigned i = 0; s->metadata_log_dir && i < m->dirs_count; i++) {
         bool is_usable = s->is_controller ? m->dirs[i].dir != NULL : replica_manager_dir_is_online(m, i);
         if (!is_usable && strcmp(s->log_dirs[i], s->metadata_log_dir) == 0)
-            return err_set(msg, ERR_IO, "the log directory %s cannot be used, and it holds the metadata log",
+            return err_set(msg, ERR_IO,
+                           "the log directory %s cannot be used, and it holds the metadata log; remove the "
+                           "cause that is logged above",
                            s->log_dirs[i]);
     }
     return 0;

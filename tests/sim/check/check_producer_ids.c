@@ -75,7 +75,7 @@ static void changed(void *state, struct sim_node *n, unsigned what)
     if (next < x->next)
         sim_fail(x->sim, NAME, "the next block of producer ids begins at %lld, and began at %lld before",
                  (long long)next, (long long)x->next);
-    // A copy's producers may lead into the other site's range, until the next block is given out.
+    // An adopted log's producers may lead into the other site's range, so an adoption ends this check.
     if (x->sim->mirror && !x->sim->mirror->has_adopted && (what & CHANGED_IMAGE) &&
         mirror_pair_next(&(struct mirror_pair){.sim = x->sim}) &&
         (producer_range_start(next) ==

@@ -485,7 +485,7 @@ static void pump(struct lane *l)
     }
     // A broker takes any first sequence of a producer that it does not know: none may overtake the head then.
     unsigned most = l->careful ? 1 : LANE_IN_FLIGHT_MAX;
-    // It also remembers only so many batches, and the head may still wait at a former leader.
+    // A broker remembers only that many batches, and the head may still wait at a former leader.
     for (struct batch *b = l->first; b && l->sent_count < most; b = b->next)
         if (!b->sent && b->ordinal - l->first->ordinal < LANE_IN_FLIGHT_MAX)
             send_batch(b, (unsigned)leader);
