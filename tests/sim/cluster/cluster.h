@@ -51,7 +51,6 @@ struct sim_node {
     int create_error;             // of the last start; why in create_message
     struct errmsg create_message;
     struct log_sink log;    // sends NOTE_LOG
-    uint64_t stopped_at_ms; // when the server reported the end of its work
     uint64_t down_since_ms; // when it went down
     // What follows is the cluster's own.
     struct strbuf properties; // server.properties

@@ -8,8 +8,7 @@
 #include "tests/sim/cluster/cluster_priv.h"
 #include "tests/sim/cluster/store.h"
 
-#define CLOSE_US 50000     // between the end of the server's work and its files' being closed
-#define JOBS_WAIT_MS 10000 // node_shutdown waits this long for pool jobs
+#define CLOSE_US 50000 // between the end of the server's work and its files' being closed
 
 static uint64_t now_ms(const struct sim_node *n)
 {
@@ -37,8 +36,8 @@ static void finish_stop(void *data)
 {
     struct sim_node *n = data;
     if (!n->server || !n->stopped)
-        return; // it died on the way
-    if (world_host_jobs(n->host) > 0 && now_ms(n) < n->stopped_at_ms + JOBS_WAIT_MS) {
+        return;                         // it died on the way
+    if (world_host_jobs(n->host) > 0) { // node_shutdown joins the pools
         world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, finish_stop, n);
         return;
     }
@@ -55,7 +54,6 @@ static void on_stopped(void *data)
 {
     struct sim_node *n = data;
     n->stopped = true;
-    n->stopped_at_ms = now_ms(n);
     world_at(n->sim->world, world_now(n->sim->world) + CLOSE_US, finish_stop, n);
 }
 
