@@ -12,6 +12,7 @@ server_sources += files(
   'partition_isr.c',
   'partition_loss.c',
   'partition_mirror.c',
+  'partition_mirror_cut.c',
   'partition_outages.c',
   'partition_query.c',
   'partition_read.c',

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The leader's work on a mirrored log: the cut of a failback, appends, and the fork of a promotion.
+// The leader's work on a mirrored log: appends, and the fork of a promotion.
 //
 // The metadata names an epoch for the cut and one for the fork. Every leader compares its own log with them,
 // so neither depends on how far an earlier leader has come.
@@ -12,22 +12,11 @@
 #include "core/replica/mirror_rules.h"
 #include "core/server/partition/partition_damage.h"
 #include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_mirror_priv.h"
 #include "core/server/partition/partition_tier.h"
 #include "core/server/partition/traffic.h"
-#include "storage/log/log_aside.h"
-#include "storage/log/log_keep.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_visit.h"
 #include "storage/repair/log_verify.h"
-
-struct partition_mirror {
-    struct mirrored_partition role; // without its stop
-    bool forked;                    // the log has had the whole fork since this replica began to lead
-    struct mirror_progress progress;
-    int64_t copied_bytes;
-    unsigned aborted_count;
-    struct plog_aborted aborted[]; // room for MIRROR_TRANSACTIONS_MAX once there is one
-};
 
 const char *mirror_phase_name(enum mirror_phase phase)
 {
@@ -58,14 +47,14 @@ void partition_mirror_resign_locked(struct partition *p)
     p->mirror->progress = (struct mirror_progress){.phase = MIRROR_PHASE_CHECKING, .source_end = -1};
 }
 
-// Where the records of `epoch` and later ones begin, or the log start if that has passed them.
-static log_offset start_of_epoch(struct partition *p, leader_epoch epoch)
+log_offset partition_mirror__start_of_epoch(struct partition *p, leader_epoch epoch)
 {
     log_offset start = plog_start_after_epoch(p->log, epoch - 1);
     return start >= 0 && start < p->state.log_end ? start : p->state.log_end;
 }
 
-static int check_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode, struct errmsg *why)
+int partition_mirror__check_locked(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
+                                   struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
     int16_t error = partition_check_locked(p, epoch, true);
@@ -75,13 +64,13 @@ static int check_locked(struct partition *p, leader_epoch epoch, enum mirror_mod
                             : err_set(why, ERR_NOTLEADER, "the local replica: %s", kafka_error_name(error));
 }
 
-// Takes both locks, also if it fails.
-static int begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode, struct errmsg *why)
+int partition_mirror__begin(struct partition *p, leader_epoch epoch, enum mirror_mode mode,
+                            struct errmsg *why)
 {
     int16_t error = partition_load(p);
     mutex_lock(&p->io_lock);
     mutex_lock(&p->lock);
-    int err = check_locked(p, epoch, mode, why);
+    int err = partition_mirror__check_locked(p, epoch, mode, why);
     return err == 0 && error != KE_NONE ? err_set(why, ERR_IO, "the local log cannot be loaded") : err;
 }
 
@@ -96,7 +85,7 @@ static int unlock(struct partition *p, int err, struct wake_list *wl)
     return err;
 }
 
-static int end(struct partition *p, int err, struct wake_list *wl)
+int partition_mirror__end(struct partition *p, int err, struct wake_list *wl)
 {
     mutex_unlock(&p->io_lock);
     return unlock(p, err, wl);
@@ -141,7 +130,7 @@ static int append_in_steps(struct partition *p, struct slice rest, time_ms now, 
     while (err == 0 && rest.len > 0) {
         err = plog_prepare_append(p->log, rest.data, now, &p->lock, why);
         if (err == 0 || err == ERR_NOSPACE)
-            err = check_locked(p, epoch, mode, why);
+            err = partition_mirror__check_locked(p, epoch, mode, why);
         if (err != 0)
             break;
         size_t len = plog_ready_bytes(p->log, rest, now);
@@ -154,7 +143,7 @@ static int append_in_steps(struct partition *p, struct slice rest, time_ms now, 
 }
 
 // The log was cut or emptied. Whoever waits for it must look again, and followers find that they diverge.
-static void adopt_log_locked(struct partition *p, time_ms now, struct wake_list *wl)
+void partition_mirror__adopt_log_locked(struct partition *p, time_ms now, struct wake_list *wl)
 {
     MUST_HOLD(&p->lock);
     log_offset log_end = plog_end_offset(p->log);
@@ -187,7 +176,7 @@ int partition_mirror_try_append(struct partition *p, leader_epoch epoch, log_off
     if (!dir || log_dir_is_offline(dir)) // a thread that is stuck on that disk may hold the lock
         return err_set(why, ERR_OFFLINE, "%s", err_text(ERR_OFFLINE));
     mutex_lock(&p->lock);
-    int err = check_locked(p, epoch, MIRROR_MODE_COPY, why);
+    int err = partition_mirror__check_locked(p, epoch, MIRROR_MODE_COPY, why);
     err = err ? err : check_end_locked(p, log_end, why);
     if (err == 0)
         err = plog_ready_bytes(p->log, batches, now) < batches.len ? ERR_AGAIN
@@ -199,14 +188,14 @@ int partition_mirror_append(struct partition *p, leader_epoch epoch, log_offset 
                             const struct mirror_move *move, time_ms now, struct errmsg *why)
 {
     struct wake_list wl = {.count = 0};
-    int err = begin(p, epoch, MIRROR_MODE_COPY, why);
+    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_COPY, why);
     err = err ? err : check_end_locked(p, log_end, why);
     if (err == 0 && move->restart >= 0) {
         MUST(p->state.log_start == log_end);
         err = plog_truncate_fully(p->log, move->restart, why);
-        adopt_log_locked(p, now, &wl);
+        partition_mirror__adopt_log_locked(p, now, &wl);
     }
-    return end(p, err ? err : append_in_steps(p, move->records, now, &wl, why), &wl);
+    return partition_mirror__end(p, err ? err : append_in_steps(p, move->records, now, &wl, why), &wl);
 }
 
 bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_offset start)
@@ -214,7 +203,7 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
     struct wake_list wl = {.count = 0};
     mutex_lock(&p->lock);
     log_offset to = start < p->state.high_watermark ? start : p->state.high_watermark;
-    if (to > p->state.log_start && check_locked(p, epoch, MIRROR_MODE_COPY, NULL) == 0 &&
+    if (to > p->state.log_start && partition_mirror__check_locked(p, epoch, MIRROR_MODE_COPY, NULL) == 0 &&
         plog_is_loaded(p->log) && partition_advance_start_locked(p, to) == 0) {
         (void)partition_state_log_start(&p->state, to);
         partition_wake_watches_locked(p, 0, true, &wl);
@@ -225,44 +214,7 @@ bool partition_mirror_follow_start(struct partition *p, leader_epoch epoch, log_
     return done;
 }
 
-// ---- the cut
-
-// Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
-// of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
-static bool is_cut_due(struct partition *p)
-{
-    const struct mirrored_partition *role = &p->mirror->role;
-    log_offset end = p->state.log_end;
-    if (role->cut_epoch < 0 || end <= role->cut_offset || start_of_epoch(p, role->cut_epoch) < end)
-        return false;
-    return end > p->state.log_start || !role->cut_done;
-}
-
-// The writes of a drill are the first to go when space is short.
-static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
-{
-    if (role->discards)
-        keep->reason = ASIDE_REPLACED;
-    else
-        keep->reason = role->recopies ? ASIDE_RECOPIED : ASIDE_TAIL;
-    keep->fork = role->cut_offset;
-}
-
-static const char *describe_cut(const struct mirrored_partition *role)
-{
-    if (role->discards)
-        return "cut the writes of a drill off the log";
-    return role->recopies ? "emptied the log to copy it anew" : "cut the log for a failback";
-}
-
-bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
-{
-    MUST_HOLD(&p->lock);
-    bool cuts = is_cut_due(p) && (keep->restart || keep->offset <= p->mirror->role.cut_offset);
-    if (cuts)
-        name_cut(&p->mirror->role, keep);
-    return cuts;
-}
+// ---- the fork
 
 // Until then only the start of the fork's epoch tells where it is, and that rises with the log start.
 static bool fork_is_unstored(const struct partition *p)
@@ -275,158 +227,13 @@ bool partition_mirror_is_unsettled_locked(struct partition *p)
     MUST_HOLD(&p->lock);
     return p->mirror->role.drill || fork_is_unstored(p) ||
            (p->mirror->role.mode == MIRROR_MODE_COPY && p->log != NULL && plog_is_loaded(p->log) &&
-            is_cut_due(p));
+            partition_mirror__is_cut_due(p));
 }
-
-bool partition_mirror_holds_readers_locked(struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    const struct partition_mirror *m = p->mirror;
-    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
-        m->progress.phase == MIRROR_PHASE_STOPPED)
-        return false;
-    return plog_is_loaded(p->log) ? is_cut_due(p) : !m->role.cut_done;
-}
-
-// A compacted log is emptied from its end, so a crash can leave one that ends at the cut and still lacks what
-// compaction removed for the sake of its tail. The tail's files, which come first, give it away.
-static int find_half_emptied(struct partition *p, struct errmsg *why)
-{
-    const struct mirrored_partition *role = &p->mirror->role;
-    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->discards ||
-        !p->rules->log->cleanup_compact || p->state.log_start == p->state.log_end ||
-        start_of_epoch(p, role->cut_epoch) < p->state.log_end)
-        return ERR_NOTFOUND;
-    int err = log_aside_find_tail(p->log, role->cut_offset);
-    return err == 0 || err == ERR_NOTFOUND
-               ? err
-               : err_set(why, ERR_IO, "the local log's directory cannot be listed");
-}
-
-// *batch is by mem_alloc, and empty if the local log has nothing below `end`. Releases the lock meanwhile.
-static int read_batch_before_locked(struct partition *p, log_offset end, struct slice *batch,
-                                    struct errmsg *why)
-{
-    MUST_HOLD(&p->lock);
-    *batch = SLICE_NULL;
-    struct plog_read_args args = {.offset = end - 1, .bound = p->state.log_end, .min_one = true};
-    int err =
-        partition_local_start_locked(p) < end ? plog_read_verified(p->log, &args, &p->lock, batch, why) : 0;
-    if ((err == ERR_CORRUPT || err == ERR_IO) && p->log != NULL)
-        partition_suspect_locked(p, end - 1, end);
-    return err;
-}
-
-// Also for a while if the replica that may have a good copy is away.
-static bool may_be_repaired_locked(const struct partition *p)
-{
-    MUST_HOLD(&p->lock);
-    return partition_expects_repair_locked(p) || p->damage.awaits_source;
-}
-
-// A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
-static int await_repair_locked(struct partition *p, leader_epoch epoch, const struct mirrored_partition *role,
-                               struct errmsg *why)
-{
-    MUST_HOLD(&p->lock);
-    struct slice last;
-    bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
-    mem_free((void *)(uintptr_t)last.data);
-    int err = check_locked(p, epoch, role->mode, why);
-    if (err != 0 || is_readable)
-        return err;
-    struct plog_damage d;
-    bool is_known = partition_next_damage_locked(p, role->cut_offset - 1, &d) &&
-                    (d.from < role->cut_offset || plog_may_be_compacted(p->log));
-    if (is_known && !may_be_repaired_locked(p))
-        return 0;
-    return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
-}
-
-// Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
-// anew. During a drill there was none.
-static int cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
-                      struct errmsg *why)
-{
-    MUST_HOLD(&p->lock);
-    int err = is_cut_due(p) ? 0 : find_half_emptied(p, why);
-    if (err != 0)
-        return err == ERR_NOTFOUND ? 0 : err;
-    const struct mirrored_partition role = p->mirror->role;
-    log_offset old_end = start_of_epoch(p, role.cut_epoch);
-    const struct remote_head *head = partition_head_locked(p);
-    if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
-        return err_set(why, ERR_STATE,
-                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
-                       "delete the topic here to copy it anew",
-                       (long long)role.cut_offset);
-    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
-    err = whole ? 0 : await_repair_locked(p, epoch, &role, why);
-    if (err != 0)
-        return err;
-    struct plog_keep keep = {
-        .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
-    name_cut(&role, &keep);
-    err = plog_keep_begin(p->log, &keep, why);
-    mutex_unlock(&p->lock);
-    if (err == 0)
-        err = plog_keep_run(&keep, why);
-    mutex_lock(&p->lock);
-    err = err ? err : check_locked(p, epoch, role.mode, why);
-    if (err == 0)
-        err = plog_keep_cut(p->log, &keep, why);
-    if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
-        adopt_log_locked(p, now, wl);
-    if (err == 0 && p->env != NULL)
-        log_warn(p->env->log, "mirror", describe_cut(&role), "log=%s-%d fork=%lld old_end=%lld new_end=%lld",
-                 plog_topic(p->log), p->index, (long long)role.cut_offset, (long long)old_end,
-                 (long long)p->state.log_end);
-    partition_report_kept_locked(p, &keep);
-    plog_keep_fini(&keep);
-    return err == ERR_STATE ? ERR_AGAIN : err;
-}
-
-static int read_last_locked(struct partition *p, struct mirror_position *at, time_ms now, struct errmsg *why)
-{
-    MUST_HOLD(&p->lock);
-    at->log_end = at->from = p->state.log_end;
-    at->empty = p->state.log_start == at->log_end;
-    at->fresh = at->log_end == 0;
-    at->cut = p->mirror->role.cut_offset;
-    struct slice last;
-    int err = read_batch_before_locked(p, at->log_end, &last, why);
-    mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
-    mem_free((void *)(uintptr_t)last.data);
-    return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
-}
-
-// At startup, a log that ends below its checkpoint would be reported as lost.
-static int end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl)
-{
-    struct log_dir *cut_in = was_cut ? partition_log_dir(p) : NULL;
-    bool is_empty = p->state.log_start == p->state.log_end;
-    err = end(p, err, wl);
-    if (cut_in != NULL)
-        (void)(is_empty ? log_dir_checkpoint_emptied(cut_in, NULL) : log_dir_checkpoint_hw(cut_in, NULL));
-    return err;
-}
-
-int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
-                          struct errmsg *why)
-{
-    struct wake_list wl = {.count = 0};
-    int err = begin(p, epoch, MIRROR_MODE_COPY, why);
-    log_offset before = p->state.log_end;
-    err = err ? err : cut_locked(p, epoch, now, &wl, why);
-    bool was_cut = p->state.log_end < before;
-    return end_after_cut(p, was_cut, err ? err : read_last_locked(p, at, now, why), &wl);
-}
-
-// ---- the fork
 
 static log_offset fork_offset_of(struct partition *p)
 {
-    log_offset own = start_of_epoch(p, p->mirror->role.fork_epoch), known = p->mirror->role.fork_offset;
+    log_offset own = partition_mirror__start_of_epoch(p, p->mirror->role.fork_epoch),
+               known = p->mirror->role.fork_offset;
     return own <= p->state.log_start && known >= 0 && known < own ? known : own;
 }
 
@@ -477,7 +284,7 @@ static int fork_locked(struct partition *p, log_offset fork, time_ms now, struct
                        struct errmsg *why)
 {
     MUST_HOLD(&p->lock);
-    if (plog_damage_hides_producers(p->log) && may_be_repaired_locked(p))
+    if (plog_damage_hides_producers(p->log) && partition_mirror__may_be_repaired_locked(p))
         return err_set(why, ERR_AGAIN, "the open transactions are not known until the log is repaired");
     int err = fork == p->state.log_end ? write_marker_locked(p, MARKER_FORK_PRODUCER, 0, now, wl, why) : 0;
     while (err == 0) {
@@ -500,11 +307,11 @@ static int cut_before_fork_locked(struct partition *p, leader_epoch epoch, time_
     MUST_HOLD(&p->lock);
     const struct mirrored_partition *role = &p->mirror->role;
     if (role->fork_offset >= 0 || p->state.log_start == p->state.log_end ||
-        start_of_epoch(p, role->fork_epoch) < p->state.log_end)
+        partition_mirror__start_of_epoch(p, role->fork_epoch) < p->state.log_end)
         return 0;
     if (p->rules->log->cleanup_compact && !role->discards && !role->recopies && !role->drill)
         return 0;
-    int err = cut_locked(p, epoch, now, wl, why);
+    int err = partition_mirror__cut_locked(p, epoch, now, wl, why);
     return err == ERR_STATE || err == ERR_NOSPACE ? 0 : err;
 }
 
@@ -529,7 +336,7 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
                           struct errmsg *why)
 {
     struct wake_list wl = {.count = 0};
-    int err = begin(p, epoch, MIRROR_MODE_PROMOTED, why);
+    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_PROMOTED, why);
     if (err == 0 && epoch < p->mirror->role.fork_epoch)
         err = err_set(why, ERR_NOTLEADER, "the epoch of the promotion has not begun");
     log_offset before = p->state.log_end;
@@ -546,7 +353,7 @@ int partition_mirror_fork(struct partition *p, leader_epoch epoch, struct writte
         err = err_set(why, ERR_AGAIN,
                       "it takes writes, but its last copied records are not committed; start its other "
                       "replicas, or lower min.insync.replicas");
-    return end_after_cut(p, was_cut, err, &wl);
+    return partition_mirror__end_after_cut(p, was_cut, err, &wl);
 }
 
 // ---- for clients

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cut of a mirrored log: what a failback, a discard or a recopy sets aside before the copy goes on.
+#include "core/base/mem.h"
+#include "core/replica/mirror_rules.h"
+#include "core/server/partition/partition_damage.h"
+#include "core/server/partition/partition_follow.h"
+#include "core/server/partition/partition_mirror_priv.h"
+#include "core/server/partition/partition_tier.h"
+#include "storage/log/log_aside.h"
+#include "storage/log/log_keep.h"
+#include "storage/log/log_visit.h"
+#include "storage/repair/log_verify.h"
+
+// Whether the log ends in older epochs beyond the cut, or starts beyond a cut that was never made. A record
+// of a later epoch shows that it was made, wherever gaps or the log start let that epoch begin.
+bool partition_mirror__is_cut_due(struct partition *p)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    log_offset end = p->state.log_end;
+    if (role->cut_epoch < 0 || end <= role->cut_offset ||
+        partition_mirror__start_of_epoch(p, role->cut_epoch) < end)
+        return false;
+    return end > p->state.log_start || !role->cut_done;
+}
+
+// The writes of a drill are the first to go when space is short.
+static void name_cut(const struct mirrored_partition *role, struct plog_keep *keep)
+{
+    if (role->discards)
+        keep->reason = ASIDE_REPLACED;
+    else
+        keep->reason = role->recopies ? ASIDE_RECOPIED : ASIDE_TAIL;
+    keep->fork = role->cut_offset;
+}
+
+static const char *describe_cut(const struct mirrored_partition *role)
+{
+    if (role->discards)
+        return "cut the writes of a drill off the log";
+    return role->recopies ? "emptied the log to copy it anew" : "cut the log for a failback";
+}
+
+bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep)
+{
+    MUST_HOLD(&p->lock);
+    bool cuts =
+        partition_mirror__is_cut_due(p) && (keep->restart || keep->offset <= p->mirror->role.cut_offset);
+    if (cuts)
+        name_cut(&p->mirror->role, keep);
+    return cuts;
+}
+
+bool partition_mirror_holds_readers_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    const struct partition_mirror *m = p->mirror;
+    if (m->role.mode != MIRROR_MODE_COPY || m->role.cut_epoch < 0 ||
+        m->progress.phase == MIRROR_PHASE_STOPPED)
+        return false;
+    return plog_is_loaded(p->log) ? partition_mirror__is_cut_due(p) : !m->role.cut_done;
+}
+
+// A compacted log is emptied from its end, so a crash can leave one that ends at the cut and still lacks what
+// compaction removed for the sake of its tail. The tail's files, which come first, give it away.
+static int find_half_emptied(struct partition *p, struct errmsg *why)
+{
+    const struct mirrored_partition *role = &p->mirror->role;
+    if (role->mode != MIRROR_MODE_COPY || role->cut_epoch < 0 || role->discards ||
+        !p->rules->log->cleanup_compact || p->state.log_start == p->state.log_end ||
+        partition_mirror__start_of_epoch(p, role->cut_epoch) < p->state.log_end)
+        return ERR_NOTFOUND;
+    int err = log_aside_find_tail(p->log, role->cut_offset);
+    return err == 0 || err == ERR_NOTFOUND
+               ? err
+               : err_set(why, ERR_IO, "the local log's directory cannot be listed");
+}
+
+// *batch is by mem_alloc, and empty if the local log has nothing below `end`. Releases the lock meanwhile.
+static int read_batch_before_locked(struct partition *p, log_offset end, struct slice *batch,
+                                    struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    *batch = SLICE_NULL;
+    struct plog_read_args args = {.offset = end - 1, .bound = p->state.log_end, .min_one = true};
+    int err =
+        partition_local_start_locked(p) < end ? plog_read_verified(p->log, &args, &p->lock, batch, why) : 0;
+    if ((err == ERR_CORRUPT || err == ERR_IO) && p->log != NULL)
+        partition_suspect_locked(p, end - 1, end);
+    return err;
+}
+
+// Also for a while if the replica that may have a good copy is away.
+bool partition_mirror__may_be_repaired_locked(const struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return partition_expects_repair_locked(p) || p->damage.awaits_source;
+}
+
+// A log cannot end in damage, so the cut would take that too, and the followers' good copies with it.
+static int await_repair_locked(struct partition *p, leader_epoch epoch, const struct mirrored_partition *role,
+                               struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    struct slice last;
+    bool is_readable = read_batch_before_locked(p, role->cut_offset, &last, why) == 0;
+    mem_free((void *)(uintptr_t)last.data);
+    int err = partition_mirror__check_locked(p, epoch, role->mode, why);
+    if (err != 0 || is_readable)
+        return err;
+    struct plog_damage d;
+    bool is_known = partition_next_damage_locked(p, role->cut_offset - 1, &d) &&
+                    (d.from < role->cut_offset || plog_may_be_compacted(p->log));
+    if (is_known && !partition_mirror__may_be_repaired_locked(p))
+        return 0;
+    return err_set(why, ERR_AGAIN, "the records in front of the cut must be repaired first");
+}
+
+// Compaction may have removed records below the cut for the sake of those above it, so such a log is copied
+// anew. During a drill there was none.
+int partition_mirror__cut_locked(struct partition *p, leader_epoch epoch, time_ms now, struct wake_list *wl,
+                                 struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    int err = partition_mirror__is_cut_due(p) ? 0 : find_half_emptied(p, why);
+    if (err != 0)
+        return err == ERR_NOTFOUND ? 0 : err;
+    const struct mirrored_partition role = p->mirror->role;
+    log_offset old_end = partition_mirror__start_of_epoch(p, role.cut_epoch);
+    const struct remote_head *head = partition_head_locked(p);
+    if (head != NULL && head->end > role.cut_offset) // even without objects, it would raise the log start
+        return err_set(why, ERR_STATE,
+                       "records from offset %lld on, which the source lacks, were uploaded; save them, and "
+                       "delete the topic here to copy it anew",
+                       (long long)role.cut_offset);
+    bool whole = (p->rules->log->cleanup_compact && !role.discards) || role.cut_offset < p->state.log_start;
+    err = whole ? 0 : await_repair_locked(p, epoch, &role, why);
+    if (err != 0)
+        return err;
+    struct plog_keep keep = {
+        .now = now, .offset = whole ? 0 : role.cut_offset, .restart = whole, .needs_room = !role.discards};
+    name_cut(&role, &keep);
+    err = plog_keep_begin(p->log, &keep, why);
+    mutex_unlock(&p->lock);
+    if (err == 0)
+        err = plog_keep_run(&keep, why);
+    mutex_lock(&p->lock);
+    err = err ? err : partition_mirror__check_locked(p, epoch, role.mode, why);
+    if (err == 0)
+        err = plog_keep_cut(p->log, &keep, why);
+    if (p->log != NULL && plog_end_offset(p->log) < p->state.log_end)
+        partition_mirror__adopt_log_locked(p, now, wl);
+    if (err == 0 && p->env != NULL)
+        log_warn(p->env->log, "mirror", describe_cut(&role), "log=%s-%d fork=%lld old_end=%lld new_end=%lld",
+                 plog_topic(p->log), p->index, (long long)role.cut_offset, (long long)old_end,
+                 (long long)p->state.log_end);
+    partition_report_kept_locked(p, &keep);
+    plog_keep_fini(&keep);
+    return err == ERR_STATE ? ERR_AGAIN : err;
+}
+
+static int read_last_locked(struct partition *p, struct mirror_position *at, time_ms now, struct errmsg *why)
+{
+    MUST_HOLD(&p->lock);
+    at->log_end = at->from = p->state.log_end;
+    at->empty = p->state.log_start == at->log_end;
+    at->fresh = at->log_end == 0;
+    at->cut = p->mirror->role.cut_offset;
+    struct slice last;
+    int err = read_batch_before_locked(p, at->log_end, &last, why);
+    mirror_position_set_last(at, last.len > 0 ? last.data : NULL, now);
+    mem_free((void *)(uintptr_t)last.data);
+    return err == 0 ? 0 : err_set(why, ERR_IO, "the last local batch cannot be read");
+}
+
+// At startup, a log that ends below its checkpoint would be reported as lost.
+int partition_mirror__end_after_cut(struct partition *p, bool was_cut, int err, struct wake_list *wl)
+{
+    struct log_dir *cut_in = was_cut ? partition_log_dir(p) : NULL;
+    bool is_empty = p->state.log_start == p->state.log_end;
+    err = partition_mirror__end(p, err, wl);
+    if (cut_in != NULL)
+        (void)(is_empty ? log_dir_checkpoint_emptied(cut_in, NULL) : log_dir_checkpoint_hw(cut_in, NULL));
+    return err;
+}
+
+int partition_mirror_open(struct partition *p, leader_epoch epoch, struct mirror_position *at, time_ms now,
+                          struct errmsg *why)
+{
+    struct wake_list wl = {.count = 0};
+    int err = partition_mirror__begin(p, epoch, MIRROR_MODE_COPY, why);
+    log_offset before = p->state.log_end;
+    err = err ? err : partition_mirror__cut_locked(p, epoch, now, &wl, why);
+    bool was_cut = p->state.log_end < before;
+    return partition_mirror__end_after_cut(p, was_cut, err ? err : read_last_locked(p, at, now, why), &wl);
+}
