@@ -19,6 +19,8 @@ void checksums_format(const struct checksums *c, struct strbuf *out)
         char id[UUID_TEXT_BYTES];
         uuid_format(c->topic_id, id);
         strbuf_printf(out, " %s", id);
+        for (unsigned i = 0; i < c->history.count; i++)
+            strbuf_printf(out, " %d %lld", c->history.list[i].epoch, (long long)c->history.list[i].start);
     }
     strbuf_printf(out, "\n");
     for (unsigned i = 0; i < c->count; i++) {
@@ -53,6 +55,10 @@ static bool parse(struct checksums *c, struct slice text)
     struct slice id;
     if (text_word(&line, &id))
         (void)uuid_parse(id, &c->topic_id);
+    int64_t epoch, first;
+    while (text_word_number(&line, &epoch) && text_word_number(&line, &first) && epoch >= 0 &&
+           epoch <= INT32_MAX)
+        (void)epoch_cache_assign(&c->history, (leader_epoch)epoch, first);
     c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
     while (text_line(&rest, &line)) {
         struct slice words = line, word;
@@ -73,9 +79,15 @@ bool checksums_parse(struct checksums *out, struct slice text)
     *out = (struct checksums){0};
     if (parse(out, text))
         return true;
-    mem_free(out->segments);
-    *out = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
+    checksums_fini(out);
     return false;
+}
+
+void checksums_fini(struct checksums *c)
+{
+    mem_free(c->segments);
+    epoch_cache_fini(&c->history);
+    *c = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
 }
 
 static int by_base(const void *a, const void *b)

@@ -2,11 +2,12 @@
 // The `checksums` file of a partition: what Kraft knows about files whose Kafka format has no checksum.
 //
 //   kraft-checksums 1
-//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID]]             a log start above the first base, or 0; since 0.4
+//   EPOCHS-CRC PURGED-BELOW [START [TOPIC-ID [EPOCH FIRST-OFFSET]...]]
 //   BASE END SIZE INDEX-CRC TIMEINDEX-CRC TXNINDEX-CRC     one line per segment, by base offset
 //   end CRC                                                of all bytes before this line
 //
 // Numbers are decimal. A checksum of -1 is not known; an absent .txnindex has the checksum 0.
+// What is in brackets came with 0.4. START is a log start above the first base, or 0.
 #ifndef KRAFT_STORAGE_CHECKSUMS_H
 #define KRAFT_STORAGE_CHECKSUMS_H
 
@@ -14,6 +15,7 @@
 #include "core/base/strbuf.h"
 #include "core/base/types.h"
 #include "core/base/uuid.h"
+#include "storage/format/epoch_cache.h"
 
 #define CHECKSUMS_NAME "checksums"
 #define CHECKSUM_UNKNOWN (-1)
@@ -34,11 +36,13 @@ struct checksums {
     unsigned count;                     // of them
     log_offset start;                   // -1: the file does not say
     struct uuid topic_id;               // tells whose a copy is; zero: the file does not say
+    struct epoch_cache history;         // a spare copy of the leader epochs that have records
 };
 
 void checksums_format(const struct checksums *c, struct strbuf *out); // initializes `out`
 // False if the text is damaged; `out` then has no segments and knows nothing.
 bool checksums_parse(struct checksums *out, struct slice text);
+void checksums_fini(struct checksums *c); // leaves one that knows nothing
 // The line of the segment with this base offset, or NULL.
 const struct checksums_segment *checksums_find(const struct checksums *c, log_offset base);
 

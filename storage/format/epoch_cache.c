@@ -45,6 +45,13 @@ bool epoch_cache_assign(struct epoch_cache *c, leader_epoch epoch, log_offset st
     return true;
 }
 
+void epoch_cache_copy(struct epoch_cache *c, const struct epoch_cache *from)
+{
+    epoch_cache_clear(c);
+    for (unsigned i = 0; i < from->count; i++)
+        (void)epoch_cache_assign(c, from->list[i].epoch, from->list[i].start);
+}
+
 static void remove_at(struct epoch_cache *c, unsigned i)
 {
     memmove(c->list + i, c->list + i + 1, (c->count - i - 1) * sizeof(*c->list));

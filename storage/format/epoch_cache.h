@@ -25,6 +25,7 @@ struct epoch_cache {
 void epoch_cache_init(struct epoch_cache *c);
 void epoch_cache_fini(struct epoch_cache *c);
 void epoch_cache_clear(struct epoch_cache *c);
+void epoch_cache_copy(struct epoch_cache *c, const struct epoch_cache *from); // replaces the entries of `c`
 // Begins an epoch at `start`. Later entries that this one contradicts (epoch or start not below) are removed,
 // as Kafka does; nothing happens if the last entry's epoch is this one already. True if something changed.
 bool epoch_cache_assign(struct epoch_cache *c, leader_epoch epoch, log_offset start);

@@ -131,8 +131,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
     if (rc == 0 && !l->checksums.found && l->producers && l->producers_saved == plog_end_offset(log))
         rc = plog__write_recent_batches(log, l->producers, msg);
     bool can_wait = untouched && names == l->names_changed && has_only_grown(log);
-    mem_free(l->checksums.recorded.segments);
-    l->checksums.recorded = (struct checksums){.epochs = CHECKSUM_UNKNOWN};
+    checksums_fini(&l->checksums.recorded);
     if (rc || can_wait)
         return rc;
     // A closed segment that is listed and then lost is repaired by its epochs, which no batch would show.
@@ -143,9 +142,14 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
 void plog__checksums_format(const struct partition_log *log, struct strbuf *text)
 {
     const struct log_loaded *l = log->loaded;
-    struct checksums c = {
-        l->checksums.epochs, l->purge.below, mem_calloc(l->count, sizeof *c.segments), l->count, -1,
-        log->topic_id};
+    struct checksums c = {.epochs = l->checksums.epochs,
+                          .purged_below = l->purge.below,
+                          .segments = mem_calloc(l->count, sizeof *c.segments),
+                          .count = l->count,
+                          .start = -1,
+                          .topic_id = log->topic_id};
+    epoch_cache_copy(&c.history, &l->epochs);
+    epoch_cache_truncate_end(&c.history, plog_end_offset(log));
     if (l->count && plog_start_offset(log) > l->segments[0]->base)
         c.start = plog_start_offset(log);
     for (unsigned i = 0; i < l->count; i++) {
@@ -164,7 +168,7 @@ void plog__checksums_format(const struct partition_log *log, struct strbuf *text
         strbuf_fini(text);
         checksums_format(&c, text);
     }
-    mem_free(c.segments);
+    checksums_fini(&c);
 }
 
 static int replace_or_remove(struct partition_log *log, struct slice text, struct mutex *lock,

@@ -15,7 +15,7 @@ struct mutex;
 struct segment_place;
 
 struct log_checksums {
-    struct checksums recorded; // as loaded; the segments are freed when the load ends
+    struct checksums recorded; // as loaded; freed when the load ends
     bool found;                // the log was loaded with a valid file
     int64_t epochs;            // checksum of leader-epoch-checkpoint as it was last read or written
     int64_t written;           // checksum of this file's text

@@ -266,6 +266,8 @@ int plog__load_epochs(struct partition_log *log, struct errmsg *msg)
         return rc ? err_set(msg, rc, "%s", why.text) : 0;
     // A damaged file must not be trusted at the next load either, and a mended one is mended again.
     l->checksums.epochs = mended ? (uint32_t)recorded : 0;
+    if (l->epochs.count == 0) // no batch would show the epochs of a damaged range
+        epoch_cache_copy(&l->epochs, &l->checksums.recorded.history);
     rc = plog__rebuild_epochs(log, upto, msg);
     log->changed |= l->epochs.dirty;
     return rc;

@@ -74,10 +74,7 @@ int plog_future_extend(struct partition_log *future, struct slice batches, log_o
 
 void plog_future_copy_state(struct partition_log *future, const struct partition_log *source)
 {
-    const struct epoch_cache *epochs = &source->loaded->epochs;
-    epoch_cache_clear(&future->loaded->epochs);
-    for (unsigned i = 0; i < epochs->count; i++)
-        (void)epoch_cache_assign(&future->loaded->epochs, epochs->list[i].epoch, epochs->list[i].start);
+    epoch_cache_copy(&future->loaded->epochs, &source->loaded->epochs);
     if (source->loaded->epoch_limit > future->loaded->epoch_limit) // it applies even if it cannot be stored
         (void)plog__epoch_limit_set(future, source->loaded->epoch_limit, NULL);
     plog__prefix_copy(future, source);

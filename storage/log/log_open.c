@@ -61,7 +61,7 @@ void plog__unload(struct partition_log *log)
     txn_index_fini(&l->aborted);
     mem_free(l->snapshots);
     mem_free(l->stale);
-    mem_free(l->checksums.recorded.segments);
+    checksums_fini(&l->checksums.recorded);
     mem_free(l->iov);
     log_journal__drop_kept(log);
     mem_free(l->compaction_failure);

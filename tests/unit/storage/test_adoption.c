@@ -445,7 +445,7 @@ static void an_older_release_undoes_no_trim(void **state)
     checksums_format(&listed, &text);
     assert_int_equal(small_file_write(fs_of(&b), path_of(CHECKSUMS_NAME), strbuf_slice(&text), NULL), 0);
     strbuf_fini(&text);
-    mem_free(listed.segments);
+    checksums_fini(&listed);
     start(&b);
     assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
     assert_serves(&b, 13, 25, 12);

@@ -338,6 +338,30 @@ static void a_flipped_epoch_is_corrected_where_no_batch_can_be_read(void **state
     }
 }
 
+static void a_lost_epoch_file_is_restored_where_no_batch_can_be_read(void **state)
+{
+    const struct slice remains[] = {SLICE_NULL, SLICE_LIT(""), SLICE_LIT("garbage")};
+    for (size_t i = 0; i < sizeof remains / sizeof *remains; i++) {
+        struct world w;
+        world_init(&w, false);
+        w.epoch = 4;
+        write_as(&w, IDEMPOTENT);
+        stop(&w, false);
+        vfs_faulty_replace(w.store.disk, DIR "/leader-epoch-checkpoint", remains[i]);
+        assert_int_equal(
+            vfs_faulty_corrupt(w.store.disk, DIR "/00000000000000000000.log", BATCH_HEADER_BYTES, 0xff), 0);
+        for (int starts = 0; starts < 2; starts++) {
+            start(&w);
+            assert_true(plog_is_damaged(w.log));
+            assert_int_equal(plog_epoch_of(w.log, 0), 4);
+            plog_drop(w.log);
+            store_drop_dir(&w.store);
+        }
+        w.log = NULL;
+        world_fini(&w);
+    }
+}
+
 static void a_recovery_stores_the_epochs_of_the_segments_that_it_lists(void **state)
 {
     struct world w;
@@ -778,6 +802,7 @@ TEST_GROUP("side_files")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_stop),
         cmocka_unit_test(no_fault_in_a_side_file_changes_an_answer_after_a_kill),
+        cmocka_unit_test(a_lost_epoch_file_is_restored_where_no_batch_can_be_read),
         cmocka_unit_test(a_flipped_epoch_is_corrected_where_no_batch_can_be_read),
         cmocka_unit_test(a_recovery_stores_the_epochs_of_the_segments_that_it_lists),
         cmocka_unit_test(damaged_epochs_are_rebuilt_without_their_checksum),
