@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // Formats and parses the `checksums` file.
 #include "storage/format/checksums.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include "core/base/mem.h"
 #include "core/record/crc32c.h"
 #include "storage/format/text_scan.h"
 
 #define FIRST_LINE "kraft-checksums 1"
+#define LAST_LINE "end %u\n"
 #define LINE_BYTES_MIN 12 // six digits and their separators
 
 void checksums_format(const struct checksums *c, struct strbuf *out)
@@ -29,7 +31,7 @@ void checksums_format(const struct checksums *c, struct strbuf *out)
                       (unsigned long long)s->size, (long long)s->indexes[0], (long long)s->indexes[1],
                       (long long)s->indexes[2]);
     }
-    strbuf_printf(out, "end %u\n", crc32c(out->data, out->len));
+    strbuf_printf(out, LAST_LINE, crc32c(out->data, out->len));
 }
 
 static bool parse_segment(struct slice line, struct checksums_segment *s)
@@ -41,6 +43,14 @@ static bool parse_segment(struct slice line, struct checksums_segment *s)
         good = text_word_number(&line, &s->indexes[i]);
     s->size = (uint64_t)size;
     return good && s->base >= 0 && s->end >= s->base && size >= 0;
+}
+
+// Not a byte may differ: a valid file with another checksum of its own would count as that of a restored log.
+static bool ends_at(struct slice text, size_t len)
+{
+    char last[sizeof "end 4294967295\n"];
+    int last_len = snprintf(last, sizeof last, LAST_LINE, crc32c(text.data, len));
+    return slice_equal(slice_of(text.data + len, text.len - len), slice_of(last, (size_t)last_len));
 }
 
 static bool parse(struct checksums *c, struct slice text)
@@ -62,10 +72,8 @@ static bool parse(struct checksums *c, struct slice text)
     c->segments = mem_calloc(rest.len / LINE_BYTES_MIN + 1, sizeof *c->segments);
     while (text_line(&rest, &line)) {
         struct slice words = line, word;
-        int64_t crc;
         if (text_word(&words, &word) && slice_equal(word, SLICE_LIT("end")))
-            return text_word_number(&words, &crc) &&
-                   crc == crc32c(text.data, (size_t)(line.data - text.data));
+            return ends_at(text, (size_t)(line.data - text.data));
         struct checksums_segment s;
         if (!parse_segment(line, &s) || (c->count && s.base <= c->segments[c->count - 1].base))
             return false;

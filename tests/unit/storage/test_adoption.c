@@ -452,6 +452,23 @@ static void an_older_release_undoes_no_trim(void **state)
     end(&b);
 }
 
+static void a_list_that_has_lost_its_last_bytes_is_not_that_of_a_copy(void **state)
+{
+    for (size_t lost = 1; lost <= 3; lost++) {
+        struct broker b;
+        begin(&b);
+        write_up_to(&b, 25, 1);
+        delete_below(&b, 13);
+        stop(&b, STOPPED);
+        struct slice list = vfs_faulty_peek(b.store.disk, path_of(CHECKSUMS_NAME), false);
+        vfs_faulty_replace(b.store.disk, path_of(CHECKSUMS_NAME), slice_of(list.data, list.len - lost));
+        start(&b);
+        assert_int_equal(plog_adoption(b.log).kind, PLOG_NOT_ADOPTED);
+        assert_serves(&b, 13, 25, 12);
+        end(&b);
+    }
+}
+
 // ---- copies of other logs
 static void three_epochs(struct broker *b)
 {
@@ -820,6 +837,7 @@ TEST_GROUP("adoption")
         cmocka_unit_test(a_backup_that_was_not_looked_at_before_a_power_failure_is_adopted),
         cmocka_unit_test(a_log_that_has_started_over_lower_is_no_copy),
         cmocka_unit_test(an_older_release_undoes_no_trim),
+        cmocka_unit_test(a_list_that_has_lost_its_last_bytes_is_not_that_of_a_copy),
         cmocka_unit_test(a_longer_copy_takes_the_place_of_a_short_log_or_of_none),
         cmocka_unit_test(records_of_a_lower_epoch_behind_a_copy_survive_a_kill),
         cmocka_unit_test(a_copy_of_the_same_size_is_known_by_its_epoch),
