@@ -154,6 +154,8 @@ static struct refusal commit_topic(struct controller *c, const struct mirror *m,
         return controller__refuse(c, KE_INVALID_REQUEST, "Internal topics are not mirrored.");
     if (records->count >= RECORDS_MAX)
         return controller__refuse(c, KE_THROTTLING_QUOTA_EXCEEDED, "It waits for the next round.");
+    if (!uuid_is_zero(in->topic_id) && !(t && uuid_equal(topic_id(t), in->topic_id)))
+        return controller__refuse(c, KE_UNKNOWN_TOPIC_ID, "It has just been deleted here.");
     if (!t && !in->adopt)
         return in->partitions > 0 ? create(c, m, in, records)
                                   : controller__refuse(c, KE_INVALID_PARTITIONS, "It has no partitions.");

@@ -176,6 +176,7 @@ static void add_cuts(struct sync_task *t, const struct sync_topic *topic, int32_
                      struct kp_commit_mirror_request_topic *out)
 {
     *out = (struct kp_commit_mirror_request_topic){.name = topic->name,
+                                                   .topic_id = topic->local.id,
                                                    .source_topic_id = topic->local.source_id,
                                                    .partitions = topic->local.partitions};
     out->cuts = SYNC_ARRAY(&t->batch, out->cuts, topic->local.waiting);

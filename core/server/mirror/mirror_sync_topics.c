@@ -361,6 +361,7 @@ static void copy_batch(struct sync_task *t)
         struct topic_batch *batch = action == SYNC_ADOPT ? adopted : copied;
         batch->topics[batch->count++] = (struct kp_commit_mirror_request_topic){
             .name = topic->name,
+            .topic_id = topic->local.id,
             .source_topic_id = action == SYNC_FOLLOW ? topic->local.source_id : topic->source.id,
             .partitions = topic->local.partitions + more,
             .replicas = topic->source.replicas,

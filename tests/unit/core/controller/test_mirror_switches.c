@@ -176,6 +176,24 @@ static void promoted_copy(const char *name, log_offset fork)
     report_fork(name, 0, fork);
 }
 
+static void a_commit_for_a_deleted_topic_neither_revives_it_nor_fences_its_successor(void **state)
+{
+    struct kp_commit_mirror_request_topic late = {.name = SLICE_LIT("t"),
+                                                  .topic_id = uuid_number(1234),
+                                                  .source_topic_id = uuid_number(9),
+                                                  .partitions = 1};
+    struct kp_commit_mirror_request in = {.topics = &late, .topics_count = 1};
+    assert_int_equal(alter(MIRROR_GIVE, NULL), KE_NONE);
+    assert_int_equal(commit(in), KE_UNKNOWN_TOPIC_ID);
+    assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
+    late.adopt = true;
+    assert_int_equal(commit(in), KE_UNKNOWN_TOPIC_ID);
+    assert_int_equal(part("t", 0).mode, MIRROR_MODE_NONE);
+    late.topic_id = topic_id(image_topic_named(k->img, late.name));
+    assert_int_equal(commit(in), KE_NONE);
+    assert_int_equal(part("t", 0).mode, MIRROR_MODE_WAITING);
+}
+
 static void a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes(void **state)
 {
     assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
@@ -450,6 +468,7 @@ static void the_order_of_forks_outlasts_a_drill_and_promotions_without_a_copy(vo
 TEST_GROUP("mirror_switches")
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_commit_for_a_deleted_topic_neither_revives_it_nor_fences_its_successor),
         TEST(a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes),
         TEST(after_the_release_only_the_standby_or_force_ends_the_switch),
         TEST(an_undone_switch_gives_a_promoted_source_its_fork_back),
