@@ -108,6 +108,8 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
             continue;
         const struct image_topic *t;
         int16_t topic_error = find_topic(s, call, ACL_READ, asked->name, asked->topic_id, &t);
+        if (topic_error == KE_NONE && t && kp_tag_means_other_copy(&asked->unknown_tags, topic_id(t)))
+            topic_error = KE_UNKNOWN_TOPIC_OR_PARTITION;
         for (int32_t j = 0; j < asked->partitions_count; j++) {
             const commit_partition *p = &asked->partitions[j];
             int16_t error = partition_error(topic_error, t, p->partition_index);

@@ -61,3 +61,14 @@ bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *
 {
     return get_number(tags, KP_TAG_REPLACED_OFFSET, offset);
 }
+
+void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct arena *arena)
+{
+    kp_tag_add(tags, KP_TAG_COPY_ID, slice_of(id.b, sizeof id.b), arena);
+}
+
+bool kp_tag_means_other_copy(const struct kp_unknown_tags *tags, struct uuid id)
+{
+    struct slice meant = kp_tag_get(tags, KP_TAG_COPY_ID);
+    return !slice_is_null(meant) && !slice_equal(meant, slice_of(id.b, sizeof id.b));
+}

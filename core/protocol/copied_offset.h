@@ -28,6 +28,12 @@ int64_t kp_tag_get_commit_age(const struct kp_unknown_tags *tags);
 void kp_tag_add_replaced_offset(struct kp_unknown_tags *tags, log_offset offset, struct arena *arena);
 bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *offset);
 
+// Per topic of a mirror's OffsetCommit or AlterShareGroupOffsets: the 16 bytes of the id of the copy that it
+// means. Any other topic of that name counts as unknown.
+#define KP_TAG_COPY_ID 10035
+void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct arena *arena);
+bool kp_tag_means_other_copy(const struct kp_unknown_tags *tags, struct uuid id);
+
 // Per partition of an OffsetCommitValue that was committed in a drill; core/group/drill_offsets.c has the
 // layout.
 #define KP_TAG_BEFORE_DRILL 10034

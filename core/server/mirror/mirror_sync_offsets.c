@@ -229,6 +229,7 @@ static void build_commit(struct sync_task *t, void *data, void *request, int16_t
     for (int32_t i = 0; i < changes->count;) {
         struct kp_offset_commit_request_offset_commit_request_topic *to = &out->topics[out->topics_count++];
         to->name = changes->offsets[i].of->topic->name;
+        kp_tag_add_copy_id(&to->unknown_tags, changes->offsets[i].of->topic->id, arena);
         to->partitions_count = topic_run(changes, i);
         to->partitions = SYNC_ARRAY(arena, to->partitions, to->partitions_count);
         for (int32_t j = 0; j < to->partitions_count; j++, i++) {
@@ -265,6 +266,7 @@ static void build_share_commit(struct sync_task *t, void *data, void *request, i
         struct kp_alter_share_group_offsets_request_alter_share_group_offsets_request_topic *to =
             &out->topics[out->topics_count++];
         to->topic_name = changes->offsets[i].of->topic->name;
+        kp_tag_add_copy_id(&to->unknown_tags, changes->offsets[i].of->topic->id, arena);
         to->partitions_count = topic_run(changes, i);
         to->partitions = SYNC_ARRAY(arena, to->partitions, to->partitions_count);
         for (int32_t j = 0; j < to->partitions_count; j++, i++) {

@@ -325,7 +325,7 @@ int16_t commit(struct fixture *f, const struct client *c, const char *topic, par
     struct kp_offset_commit_request_offset_commit_request_partition p = {
         .partition_index = partition, .committed_offset = offset, .committed_metadata = SLICE_LIT("note")};
     struct kp_offset_commit_request_offset_commit_request_topic t = {
-        .name = slice_str(topic), .partitions = &p, .partitions_count = 1};
+        .name = slice_str(topic), .partitions = &p, .partitions_count = 1, .unknown_tags = f->topic_tags};
     struct kp_offset_commit_request in = {.group_id = GROUP,
                                           .generation_id_or_member_epoch = c ? c->epoch : -1,
                                           .member_id = c ? c->id : SLICE_LIT(""),

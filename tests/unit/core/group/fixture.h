@@ -32,6 +32,7 @@ struct fixture {
     struct image *image;         // the shard's
     struct strbuf log;           // batches written so far
     struct request_context ctx;
+    struct kp_unknown_tags topic_tags; // of the requests that write offsets
 };
 
 // A client of either protocol. The verbs update it from the answers, as a real client would.

@@ -178,7 +178,10 @@ struct exchange *alter_offset(struct share_fixture *sf, const char *topic, parti
     struct kp_alter_share_group_offsets_request_alter_share_group_offsets_request_partition p = {
         .partition_index = partition, .start_offset = start};
     struct kp_alter_share_group_offsets_request_alter_share_group_offsets_request_topic t = {
-        .topic_name = slice_str(topic), .partitions = MAKE(sf, p), .partitions_count = 1};
+        .topic_name = slice_str(topic),
+        .partitions = MAKE(sf, p),
+        .partitions_count = 1,
+        .unknown_tags = sf->f->topic_tags};
     struct kp_alter_share_group_offsets_request in = {
         .group_id = GROUP, .topics = MAKE(sf, t), .topics_count = 1};
     return submit(sf, run_alter, MAKE(sf, in), sizeof(struct kp_alter_share_group_offsets_response));

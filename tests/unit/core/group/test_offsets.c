@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Committed offsets: who may commit, and when offsets and groups go away.
+#include "core/protocol/copied_offset.h"
 #include "tests/unit/core/group/fixture.h"
 
 #include "core/group/summary.h"
@@ -23,6 +24,14 @@ static void only_current_members_commit_in_an_active_group(void **state)
     assert_int_equal(commit(f, &b, "t", 0, 9), KE_REBALANCE_IN_PROGRESS);
     reload(f, true);
     assert_int_equal(committed(f, "t", 0), 2);
+}
+
+static void a_copied_offset_is_only_for_the_topic_that_the_mirror_saw(void **state)
+{
+    struct fixture *f = *state;
+    kp_tag_add_copy_id(&f->topic_tags, uuid_number(77), &f->metadata.arena);
+    assert_int_equal(commit(f, NULL, "t", 0, 9), KE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(committed(f, "t", 0), -1);
 }
 
 static void refused_commits_create_nothing(void **state)
@@ -213,6 +222,7 @@ TEST_GROUP("offsets")
 {
     const struct CMUnitTest tests[] = {
         GROUP_TEST(only_current_members_commit_in_an_active_group),
+        GROUP_TEST(a_copied_offset_is_only_for_the_topic_that_the_mirror_saw),
         GROUP_TEST(refused_commits_create_nothing),
         GROUP_TEST(a_full_summary_counts_groups_instead_of_listing_them),
         GROUP_TEST(offsets_without_members_expire_one_by_one),

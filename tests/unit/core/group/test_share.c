@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Share groups in the group coordinator: membership, the life of their state, and administration.
 #include "core/group/share_group.h"
+#include "core/protocol/copied_offset.h"
 #include "tests/unit/core/group/share_fixture.h"
 #include "tests/unit/test_group.h"
 
@@ -326,6 +327,13 @@ static void a_partition_in_both_lists_keeps_its_state(void **state)
 
 // ---- administration
 
+static void a_copied_start_is_only_for_the_topic_that_the_mirror_saw(void **state)
+{
+    struct share_fixture *sf = *state;
+    kp_tag_add_copy_id(&sf->f->topic_tags, uuid_number(77), &sf->f->metadata.arena);
+    assert_int_equal(altered(alter_offset(sf, "t", 1, 40)), KE_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
 static void a_reset_needs_an_empty_group_and_keeps_it_empty(void **state)
 {
     struct share_fixture *sf = *state;
@@ -511,6 +519,7 @@ TEST_GROUP("share")
         SHARE_TEST(state_left_by_an_earlier_group_is_overtaken),
         SHARE_TEST(a_recreated_topic_is_a_new_one),
         SHARE_TEST(a_partition_in_both_lists_keeps_its_state),
+        SHARE_TEST(a_copied_start_is_only_for_the_topic_that_the_mirror_saw),
         SHARE_TEST(a_reset_needs_an_empty_group_and_keeps_it_empty),
         SHARE_TEST(a_reset_creates_the_group_and_outlasts_the_first_join),
         SHARE_TEST(a_failed_reset_is_reported_and_leaves_the_state),
