@@ -52,7 +52,7 @@ static bool exclude(struct sim *s, struct slice mirror, const char *topic)
     struct mirror_pair p;
     if (!mirror_find(sim_committed(s), mirror, &m) || !topic_at(s->peer, topic) ||
         (!topic_at(s, topic) && m.state != MIRROR_PROMOTED) ||
-        (mirror_pair_named(s, topic, 0, &p) && p.newest && !p.origin.promoted))
+        (mirror_pair_named(s, topic, 0, &p) && slice_equal(p.origin.mirror, mirror) && !p.origin.promoted))
         return false;
     char pattern[64];
     (void)snprintf(pattern, sizeof pattern, SLICE_FMT "%s%s", SLICE_ARG(m.exclude), m.exclude.len ? "|" : "",
