@@ -83,7 +83,8 @@ static inline bool kp_tag_has(const struct kp_unknown_tags *tags, uint32_t tag)
 
 // ---- Fetch ----
 
-// Request of a follower: its wall clock. The reader returns false if it is not told.
+// Request of a follower: its wall clock. Response to a mirror, per partition that has been purged: the
+// leader's. The reader returns false if it is not told.
 #define KP_TAG_WALL_CLOCK 10001
 void kp_tag_add_wall_clock(struct kp_unknown_tags *tags, time_ms now, struct arena *arena);
 bool kp_tag_get_wall_clock(const struct kp_unknown_tags *tags, time_ms *now);

@@ -174,7 +174,8 @@ static bool may_have_missed_purge(struct mirror_position *at, const struct mirro
     at->purge_known = at->purge_known && told && at->purge_count == r->purge_count;
     if (told)
         return at->log_end < r->purged_below && !at->purge_known &&
-               !is_recent(at->began, now, r->delete_retention_ms);
+               !(is_recent(at->began, now, r->delete_retention_ms) &&
+                 is_recent(at->began, later(now, r->source_now), r->delete_retention_ms));
     return compacted && !is_recent(at->began, now, at->delete_retention_ms) &&
            !is_recent(at->whole_at, now, at->delete_retention_ms);
 }

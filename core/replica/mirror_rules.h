@@ -50,6 +50,7 @@ struct mirror_response {
     log_offset purged_below; // storage/log/log_purge.h; -1 unless the source is Kraft and tells
     uint32_t purge_count;
     int64_t delete_retention_ms; // the source's, if it tells
+    time_ms source_now;          // by the clock that its purges go by; 0 if it does not tell
     int64_t age_ms;              // since the request; the source may have read its log that long ago
 };
 

@@ -177,6 +177,7 @@ static void read_partition(struct source_fetcher *f,
         r.purged_below = purged.below;
         r.purge_count = purged.count;
         r.delete_retention_ms = purged.delete_retention_ms;
+        (void)kp_tag_get_wall_clock(&p->unknown_tags, &r.source_now);
     }
     copy__take_records(c, &r);
 }

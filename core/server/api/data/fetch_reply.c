@@ -85,6 +85,8 @@ static void tell_purge(struct fetch_op *op, const struct partition_read *r, part
                                .count = r->purge.count,
                                .has_retention = asked,
                                .delete_retention_ms = r->delete_retention_ms};
+    if (asked && purged.below > 0)
+        kp_tag_add_wall_clock(&a->unknown_tags, node_wall(op->broker->node), &op->rq->arena);
     kp_tag_add_purged(&a->unknown_tags, purged, &op->rq->arena);
 }
 

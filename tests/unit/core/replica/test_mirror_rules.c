@@ -178,6 +178,20 @@ static void a_beginning_by_a_clock_that_was_ahead_excuses_no_purge(void **state)
                      MIRROR_STEP_STOP);
 }
 
+static void a_source_whose_clock_is_ahead_may_have_purged_early(void **state)
+{
+    for (int is_due = 0; is_due < 2; is_due++) {
+        struct answer s;
+        struct mirror_position at = copy(true);
+        at.began = NOW;
+        ANSWER(&s, 20, 23)->purged_below = 20;
+        s.response.delete_retention_ms = RETENTION_MS;
+        s.response.source_now = NOW + RETENTION_MS - !is_due;
+        assert_int_equal(mirror_on_fetch(&at, &s.response, NOW, &s.why).step,
+                         is_due ? MIRROR_STEP_STOP : MIRROR_STEP_APPEND);
+    }
+}
+
 static void a_response_that_was_long_on_its_way_excuses_no_purge(void **state)
 {
     for (int i = 0; i < 4; i++) {
@@ -244,6 +258,7 @@ TEST_GROUP("mirror_rules")
         cmocka_unit_test(a_skip_to_a_batch_that_spans_the_end_of_the_copy_is_a_divergence),
         cmocka_unit_test(a_skip_ends_with_the_leader_that_gave_its_start),
         cmocka_unit_test(a_gap_stops_a_copy_that_was_behind_for_the_delete_retention),
+        cmocka_unit_test(a_source_whose_clock_is_ahead_may_have_purged_early),
         cmocka_unit_test(a_response_that_was_long_on_its_way_excuses_no_purge),
         cmocka_unit_test(a_shorter_source_stops_the_copy_only_if_it_stays_so),
         cmocka_unit_test(a_deposed_leader_that_stays_shorter_does_not_stop_the_copy),
