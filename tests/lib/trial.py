@@ -188,6 +188,9 @@ class World:
         for s in self.controllers:
             folder = os.path.join(s.data, '__cluster_metadata-0')
             last = sorted(f for f in os.listdir(folder) if f.endswith('.log'))[-1]
+            if os.path.getsize(os.path.join(folder, last)) == 0:  # it has just rolled
+                ends.append(int(last.removesuffix('.log')) - 1)
+                continue
             out = subprocess.run([kraft.tool('kraft-dump'), 'log', os.path.join(folder, last)], capture_output=True, text=True).stdout
             ends.append(max(int(m) for m in re.findall(r'lastOffset: (\d+)', out)))
         dumps = [quorum.dump(s, '--at', str(min(ends))) for s in self.controllers]
