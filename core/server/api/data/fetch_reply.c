@@ -126,11 +126,11 @@ static void tell(struct fetch_op *op, struct fetch_slot *s, partition_answer *a,
             partition_usage_count_read(s->item->partition, (int64_t)r->range.len);
         }
     }
-    if (r->tells_purge && rq->version >= TAGS_FROM) {
-        tell_purge(op, r, a);
-    }
     if (r->epoch_limit > 0 && op->reader == READER_FOLLOWER && rq->version >= TAGS_FROM) {
         kp_tag_add_epoch_limit(&a->unknown_tags, r->epoch_limit, &rq->arena);
+    }
+    if (r->tells_purge && rq->version >= TAGS_FROM) {
+        tell_purge(op, r, a);
     }
     if (rq->loop->stats != NULL) {
         request_stats_error(rq, a->error_code);
