@@ -7,6 +7,7 @@
 #include "core/group/footprint.h"
 #include "core/group/offsets.h"
 #include "core/group/streams.h"
+#include "core/group/switched_offsets.h"
 #include "core/metadata/mirrors.h"
 #include "core/security/authorize.h"
 
@@ -108,7 +109,7 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
             continue;
         const struct image_topic *t;
         int16_t topic_error = find_topic(s, call, ACL_READ, asked->name, asked->topic_id, &t);
-        if (topic_error == KE_NONE && t && kp_tag_means_other_copy(&asked->unknown_tags, topic_id(t)))
+        if (topic_error == KE_NONE && t && switched_offsets_come_late(s->image, t, &asked->unknown_tags))
             topic_error = KE_UNKNOWN_TOPIC_OR_PARTITION;
         for (int32_t j = 0; j < asked->partitions_count; j++) {
             const commit_partition *p = &asked->partitions[j];

@@ -4,7 +4,7 @@
 // A change needs an empty group. It waits for the group's action, if there is one, and then for its own.
 #include "core/group/footprint.h"
 #include "core/group/share_group.h"
-#include "core/protocol/copied_offset.h"
+#include "core/group/switched_offsets.h"
 #include "core/security/authorize.h"
 
 #define STATE_FAILED "The share coordinator did not confirm the change; try again."
@@ -156,7 +156,7 @@ static void screen_topic(struct shard *s, struct shard_call *call, const asked_t
 {
     const struct image_topic *t;
     int16_t error = find_topic(s, call, in->topic_name, &t);
-    if (t && kp_tag_means_other_copy(&in->unknown_tags, topic_id(t)))
+    if (t && switched_offsets_come_late(s->image, t, &in->unknown_tags))
         t = NULL;
     *out = (altered_topic){.topic_name = in->topic_name,
                            .topic_id = t ? topic_id(t) : UUID_ZERO,

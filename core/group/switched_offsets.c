@@ -4,6 +4,16 @@
 
 #include "core/metadata/mirrors.h"
 
+bool switched_offsets_come_late(const struct image *image, const struct image_topic *t,
+                                const struct kp_unknown_tags *tags)
+{
+    struct uuid meant;
+    struct mirrored_topic copy;
+    if (!kp_tag_get_copy_id(tags, &meant))
+        return false;
+    return !uuid_equal(meant, topic_id(t)) || !mirrored_topic_of(image, meant, &copy) || copy.promoted;
+}
+
 // A client's commit after a promotion has no origin.
 static bool is_copy(const struct committed_offset *o)
 {

@@ -6,6 +6,11 @@
 
 #include "core/group/offsets.h"
 
+// Whether a mirror has sent this topic's offsets for a copy that has been deleted or promoted since. The
+// topic then counts as unknown.
+bool switched_offsets_come_late(const struct image *image, const struct image_topic *t,
+                                const struct kp_unknown_tags *tags);
+
 // To the fork of a promotion. A copy that was made anew, or has lost records, can end below the
 // offsets that a mirror has written for it.
 void switched_offsets_limit(struct group *g);

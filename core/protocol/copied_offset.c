@@ -67,8 +67,11 @@ void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct are
     kp_tag_add(tags, KP_TAG_COPY_ID, slice_of(id.b, sizeof id.b), arena);
 }
 
-bool kp_tag_means_other_copy(const struct kp_unknown_tags *tags, struct uuid id)
+bool kp_tag_get_copy_id(const struct kp_unknown_tags *tags, struct uuid *id)
 {
-    struct slice meant = kp_tag_get(tags, KP_TAG_COPY_ID);
-    return !slice_is_null(meant) && !slice_equal(meant, slice_of(id.b, sizeof id.b));
+    struct slice value = kp_tag_get(tags, KP_TAG_COPY_ID);
+    *id = UUID_ZERO;
+    if (value.len == sizeof id->b)
+        memcpy(id->b, value.data, sizeof id->b);
+    return !slice_is_null(value);
 }

@@ -29,10 +29,10 @@ void kp_tag_add_replaced_offset(struct kp_unknown_tags *tags, log_offset offset,
 bool kp_tag_get_replaced_offset(const struct kp_unknown_tags *tags, log_offset *offset);
 
 // Per topic of a mirror's OffsetCommit or AlterShareGroupOffsets: the 16 bytes of the id of the copy that it
-// means. Any other topic of that name counts as unknown.
+// means. The reader returns false for any other request.
 #define KP_TAG_COPY_ID 10035
 void kp_tag_add_copy_id(struct kp_unknown_tags *tags, struct uuid id, struct arena *arena);
-bool kp_tag_means_other_copy(const struct kp_unknown_tags *tags, struct uuid id);
+bool kp_tag_get_copy_id(const struct kp_unknown_tags *tags, struct uuid *id);
 
 // Per partition of an OffsetCommitValue that was committed in a drill; core/group/drill_offsets.c has the
 // layout.

@@ -5,6 +5,9 @@
 #include "core/base/mem.h"
 #include "core/group/embedded.h"
 #include "core/metadata/delta.h"
+#include "core/metadata/mirrors.h"
+#include "core/metadata/record_list.h"
+#include "core/protocol/copied_offset.h"
 #include "tests/sim/check/shard_model.h"
 
 // ---- the driver
@@ -120,6 +123,19 @@ void add_topic(struct fixture *f, const char *name, uint64_t id, int32_t partiti
     for (partition_id p = 0; p < partitions; p++)
         assert_int_equal(history_partition(&f->metadata, id, p, (int32_t[]){1}, 1), 0);
     publish(f);
+}
+
+void act_as_mirror(struct fixture *f, uint64_t meant, bool promoted)
+{
+    struct record_list records;
+    record_list_init(&records, &f->metadata.arena);
+    mirrored_topic_write(&records, uuid_number(1),
+                         &(struct mirrored_topic){.mirror = SLICE_LIT("dr"), .promoted = promoted});
+    history_record(&f->metadata, METADATA_CONFIG, 0)->config = records.items[0].body.config;
+    assert_int_equal(history_apply(&f->metadata), 0);
+    publish(f);
+    f->topic_tags = (struct kp_unknown_tags){0};
+    kp_tag_add_copy_id(&f->topic_tags, uuid_number(meant), &f->metadata.arena);
 }
 
 int fixture_setup(void **state)

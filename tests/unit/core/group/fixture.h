@@ -59,6 +59,8 @@ void advance(struct fixture *f, int64_t ms);
 void reload(struct fixture *f, bool compact); // a new coordinator takes over
 void publish(struct fixture *f);              // shows f->metadata to the shard
 void add_topic(struct fixture *f, const char *name, uint64_t id, int32_t partitions);
+// Makes the topic "t" a copy, and has further offsets come from a mirror that means the topic of this id.
+void act_as_mirror(struct fixture *f, uint64_t meant, bool promoted);
 struct shard_call *new_call(struct fixture *f, int16_t version);
 
 int16_t join(struct fixture *f, struct client *c);       // repeats after MEMBER_ID_REQUIRED

@@ -29,9 +29,19 @@ static void only_current_members_commit_in_an_active_group(void **state)
 static void a_copied_offset_is_only_for_the_topic_that_the_mirror_saw(void **state)
 {
     struct fixture *f = *state;
-    kp_tag_add_copy_id(&f->topic_tags, uuid_number(77), &f->metadata.arena);
+    act_as_mirror(f, 77, false);
     assert_int_equal(commit(f, NULL, "t", 0, 9), KE_UNKNOWN_TOPIC_OR_PARTITION);
     assert_int_equal(committed(f, "t", 0), -1);
+}
+
+static void a_copied_offset_that_arrives_after_the_promotion_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    act_as_mirror(f, 1, false);
+    assert_int_equal(commit(f, NULL, "t", 0, 9), KE_NONE);
+    act_as_mirror(f, 1, true);
+    assert_int_equal(commit(f, NULL, "t", 0, 3), KE_UNKNOWN_TOPIC_OR_PARTITION);
+    assert_int_equal(committed(f, "t", 0), 9);
 }
 
 static void refused_commits_create_nothing(void **state)
@@ -223,6 +233,7 @@ TEST_GROUP("offsets")
     const struct CMUnitTest tests[] = {
         GROUP_TEST(only_current_members_commit_in_an_active_group),
         GROUP_TEST(a_copied_offset_is_only_for_the_topic_that_the_mirror_saw),
+        GROUP_TEST(a_copied_offset_that_arrives_after_the_promotion_is_refused),
         GROUP_TEST(refused_commits_create_nothing),
         GROUP_TEST(a_full_summary_counts_groups_instead_of_listing_them),
         GROUP_TEST(offsets_without_members_expire_one_by_one),

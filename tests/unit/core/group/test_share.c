@@ -330,7 +330,14 @@ static void a_partition_in_both_lists_keeps_its_state(void **state)
 static void a_copied_start_is_only_for_the_topic_that_the_mirror_saw(void **state)
 {
     struct share_fixture *sf = *state;
-    kp_tag_add_copy_id(&sf->f->topic_tags, uuid_number(77), &sf->f->metadata.arena);
+    act_as_mirror(sf->f, 77, false);
+    assert_int_equal(altered(alter_offset(sf, "t", 1, 40)), KE_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+static void a_copied_start_that_arrives_after_the_promotion_is_refused(void **state)
+{
+    struct share_fixture *sf = *state;
+    act_as_mirror(sf->f, 1, true);
     assert_int_equal(altered(alter_offset(sf, "t", 1, 40)), KE_UNKNOWN_TOPIC_OR_PARTITION);
 }
 
@@ -520,6 +527,7 @@ TEST_GROUP("share")
         SHARE_TEST(a_recreated_topic_is_a_new_one),
         SHARE_TEST(a_partition_in_both_lists_keeps_its_state),
         SHARE_TEST(a_copied_start_is_only_for_the_topic_that_the_mirror_saw),
+        SHARE_TEST(a_copied_start_that_arrives_after_the_promotion_is_refused),
         SHARE_TEST(a_reset_needs_an_empty_group_and_keeps_it_empty),
         SHARE_TEST(a_reset_creates_the_group_and_outlasts_the_first_join),
         SHARE_TEST(a_failed_reset_is_reported_and_leaves_the_state),
