@@ -2,6 +2,7 @@
 // Validates new ACLs and finds those to delete.
 #include "core/controller/controller_acls.h"
 
+#include "core/controller/controller_copies.h"
 #include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lockout.h"
@@ -138,6 +139,8 @@ static struct refusal create_acl(struct controller *c, const struct kp_create_ac
                             .permission = in->permission_type};
     struct kp_access_control_entry_record r = acl_record_of(&acl);
     struct refusal no = validate(c, &acl);
+    if (no.code == KE_NONE)
+        no = copies__check_change(c, &in->unknown_tags);
     if (no.code != KE_NONE || each_candidate(c->image, &acl, is_same, &acl) || is_repeated(c, seen, &r))
         return no;
     r.id = new_id(c);
@@ -169,6 +172,9 @@ void controller_create_acls(struct controller *c, const struct kp_create_acls_re
         out->results[i].error_code = (int16_t)all.code;
         out->results[i].error_message = all.text;
     }
+    for (int32_t i = 0; i < in->creations_count; i++)
+        if (out->results[i].error_code == KE_NONE)
+            copies__store_change(c, &in->creations[i].unknown_tags, records);
 }
 
 // ---- delete
@@ -238,7 +244,9 @@ void controller_delete_acls(struct controller *c, const struct kp_delete_acls_re
     for (int32_t i = 0; i < in->filters_count; i++) {
         d.filter = ACL_FILTER_OF(&in->filters[i]);
         d.result = &out->filter_results[i];
-        struct refusal no = delete_matches(c, &d);
+        struct refusal no = copies__check_change(c, &in->filters[i].unknown_tags);
+        if (no.code == KE_NONE)
+            no = delete_matches(c, &d);
         d.result->error_code = (int16_t)no.code;
         d.result->error_message = no.text;
     }
@@ -248,4 +256,7 @@ void controller_delete_acls(struct controller *c, const struct kp_delete_acls_re
         if (out->filter_results[i].matching_acls_count > 0)
             out->filter_results[i] =
                 (filter_result){.error_code = (int16_t)all.code, .error_message = all.text};
+    for (int32_t i = 0; i < in->filters_count; i++)
+        if (out->filter_results[i].error_code == KE_NONE)
+            copies__store_change(c, &in->filters[i].unknown_tags, records);
 }

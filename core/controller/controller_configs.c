@@ -4,6 +4,7 @@
 #include "core/config/normalize.h"
 #include "core/config/resolve.h"
 #include "core/config/tier_config.h"
+#include "core/controller/controller_copies.h"
 #include "core/controller/controller_drills.h"
 #include "core/controller/controller_priv.h"
 #include "core/controller/lockout.h"
@@ -423,7 +424,7 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
             no = controller__refuse(c, KE_INVALID_REQUEST, "The resource is named twice in this request.");
         else if (configs > CONTROLLER_RECORDS_MAX)
             no = too_many(c);
-        else
+        else if ((no = copies__check_change(c, &r->unknown_tags)).code == KE_NONE)
             no = alter(c, r->resource_type, r->resource_name, r->configs, r->configs_count, replace, records);
         out->responses[i].error_code = (int16_t)no.code;
         out->responses[i].error_message = no.text;
@@ -441,6 +442,9 @@ static void alter_all(struct controller *c, const struct kp_incremental_alter_co
         out->responses[i].error_code = (int16_t)all.code;
         out->responses[i].error_message = all.text;
     }
+    for (int32_t i = 0; i < count; i++)
+        if (out->responses[i].error_code == KE_NONE)
+            copies__store_change(c, &in->resources[i].unknown_tags, records);
     if (in->validate_only)
         record_list_cut(records, 0);
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// CommitCopied and RecopyMirror, and the replicas and skipped ranges of copies.
+// CommitCopied and RecopyMirror, the changes that mirrors copy, and the replicas and skipped ranges of
+// copies.
 #include "core/controller/controller_copies.h"
 
 #include "core/controller/controller_mirrors.h"
@@ -7,11 +8,13 @@
 #include "core/controller/drain.h"
 #include "core/metadata/tier_heads.h"
 #include "core/metadata/copied.h"
+#include "core/protocol/copied_change.h"
 #include "core/protocol/gen/commit_copied_request.h"
 #include "core/protocol/gen/commit_copied_response.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/recopy_mirror_request.h"
 #include "core/protocol/gen/recopy_mirror_response.h"
+#include "core/security/authorize.h"
 
 #define CLUSTER_ID_BYTES_MAX 255
 #define RECOPIES_MAX (CONTROLLER_RECORDS_MAX / 5) // partitions of one request
@@ -40,16 +43,23 @@ void copies__count_skip(struct controller *c, const struct kp_commit_mirror_requ
 
 // ---- CommitCopied
 
+static struct copied_row row_in(const struct kp_commit_copied_request_row *r)
+{
+    return (struct copied_row){(enum copied_kind)r->kind, r->name, r->part, r->version, r->value};
+}
+
+static bool is_valid_row(struct copied_row row)
+{
+    return (unsigned)row.kind < COPIED_KINDS && row.version >= 0 && row.name.len <= COPIED_TEXT_BYTES_MAX &&
+           row.part.len <= COPIED_TEXT_BYTES_MAX && row.value.len <= COPIED_TEXT_BYTES_MAX;
+}
+
 static bool is_valid(const struct kp_commit_copied_request *in)
 {
     bool valid = in->cluster_id.len > 0 && in->cluster_id.len <= CLUSTER_ID_BYTES_MAX &&
                  in->rows_count <= CONTROLLER_RECORDS_MAX;
-    for (int32_t i = 0; valid && i < in->rows_count; i++) {
-        const struct kp_commit_copied_request_row *r = &in->rows[i];
-        valid = r->kind >= 0 && r->kind < COPIED_KINDS && r->version >= 0 &&
-                r->name.len <= COPIED_TEXT_BYTES_MAX && r->part.len <= COPIED_TEXT_BYTES_MAX &&
-                r->value.len <= COPIED_TEXT_BYTES_MAX;
-    }
+    for (int32_t i = 0; valid && i < in->rows_count; i++)
+        valid = is_valid_row(row_in(&in->rows[i]));
     return valid;
 }
 
@@ -59,14 +69,52 @@ void controller_commit_copied(struct controller *c, const struct kp_commit_copie
     struct refusal no = is_valid(in) ? controller__require(c, CAPABILITY_COPIED_STATE, KE_UNSUPPORTED_VERSION)
                                      : controller__refuse(c, KE_INVALID_REQUEST, "The rows are not valid.");
     for (int32_t i = 0; no.code == KE_NONE && i < in->rows_count; i++) {
-        const struct kp_commit_copied_request_row *r = &in->rows[i];
-        if (r->kind != COPIED_TOPIC || image_topic_named(c->image, r->name))
-            copied_write(
-                records, c->image, in->cluster_id,
-                &(struct copied_row){(enum copied_kind)r->kind, r->name, r->part, r->version, r->value});
+        struct copied_row row = row_in(&in->rows[i]);
+        if (row.kind != COPIED_TOPIC || image_topic_named(c->image, row.name))
+            copied_write(records, c->image, in->cluster_id, &row);
     }
     out->error_code = (int16_t)no.code;
     out->error_message = no.text;
+}
+
+// ---- changes of configs and ACLs
+
+static struct copied_row row_of(const struct copied_change *change)
+{
+    return (struct copied_row){(enum copied_kind)change->kind, change->name, SLICE_LIT(""), change->version,
+                               change->value};
+}
+
+struct refusal copies__check_change(struct controller *c, const struct kp_unknown_tags *tags)
+{
+    struct copied_change change;
+    struct mirror m;
+    if (!kp_tag_get_copied_change(tags, &change))
+        return NO_REFUSAL;
+    if (c->caller && !authorize(c->caller, ACL_CLUSTER_ACTION, ACL_CLUSTER, ACL_CLUSTER_NAME))
+        return controller__refuse(c, KE_CLUSTER_AUTHORIZATION_FAILED, "Only a broker can act for a mirror.");
+    struct copied_row row = row_of(&change);
+    if (!is_valid_row(row))
+        return controller__refuse(c, KE_INVALID_REQUEST, "The row is not valid.");
+    if (!mirror_find(c->image, change.mirror, &m) || m.version != change.mirror_version ||
+        !mirror_is_copying(&m) || m.source_cluster.len == 0)
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "The mirror has changed.");
+    if (row.version > 0 && copied_version(c->image, m.source_cluster, &row, c->arena) >= row.version)
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "It has been copied since.");
+    return NO_REFUSAL;
+}
+
+void copies__store_change(struct controller *c, const struct kp_unknown_tags *tags,
+                          struct record_list *records)
+{
+    struct copied_change change;
+    struct mirror m;
+    if (!kp_tag_get_copied_change(tags, &change) || change.version == 0 ||
+        !mirror_find(c->image, change.mirror, &m) ||
+        !release_cluster_can(c->image, CAPABILITY_COPIED_STATE, NULL))
+        return;
+    struct copied_row row = row_of(&change);
+    copied_write(records, c->image, m.source_cluster, &row);
 }
 
 // ---- RecopyMirror

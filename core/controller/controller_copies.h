@@ -10,6 +10,7 @@ struct kp_commit_copied_response;
 struct kp_commit_mirror_request_report;
 struct kp_recopy_mirror_request;
 struct kp_recopy_mirror_response;
+struct kp_unknown_tags;
 
 void controller_commit_copied(struct controller *c, const struct kp_commit_copied_request *in,
                               struct kp_commit_copied_response *out, struct record_list *records);
@@ -23,5 +24,12 @@ int16_t copies__replication_factor(const struct controller *c, int16_t setting, 
 // Counts the range that the leader of a mirrored partition has skipped, if it reports one.
 void copies__count_skip(struct controller *c, const struct kp_commit_mirror_request_report *report,
                         struct record_list *records);
+
+// A change that a mirror asks for can arrive late, or twice. So it is refused with INVALID_UPDATE_VERSION if
+// the mirror or its row has changed since the round, and else stored in one batch with that row. No later
+// round then takes it for a local change. Both do nothing for an item without KP_TAG_COPIED_CHANGE.
+struct refusal copies__check_change(struct controller *c, const struct kp_unknown_tags *tags);
+void copies__store_change(struct controller *c, const struct kp_unknown_tags *tags,
+                          struct record_list *records); // once it has been checked and made
 
 #endif

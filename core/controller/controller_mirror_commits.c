@@ -200,8 +200,12 @@ static void commit_topics(struct controller *c, const struct mirror *m, const re
     for (int32_t i = 0; i < in->topics_count; i++) {
         uint32_t before = records->count;
         bool is_new = !image_topic_named(c->image, in->topics[i].name);
-        struct refusal no = commit_topic(c, m, &in->topics[i], records);
-        if (no.code != KE_NONE && is_new)
+        struct refusal no = copies__check_change(c, &in->topics[i].unknown_tags);
+        if (no.code == KE_NONE)
+            no = commit_topic(c, m, &in->topics[i], records);
+        if (no.code == KE_NONE)
+            copies__store_change(c, &in->topics[i].unknown_tags, records);
+        else if (is_new)
             record_list_cut(records, before);
         out->results[out->results_count].error_code = (int16_t)no.code;
         out->results[out->results_count++].error_message = no.text;
@@ -216,7 +220,7 @@ static struct refusal commit(struct controller *c, const request *in, struct kp_
     struct mirror m;
     int step = in->promote ? SWITCH_APPLYING : in->switch_phase;
     if (!mirror_find(c->image, in->name, &m) || m.version != in->version ||
-        (step == 0 && m.state != MIRROR_MIRRORING && m.state != MIRROR_DRAINING))
+        (step == 0 && !mirror_is_copying(&m)))
         return controller__refuse(c, KE_INVALID_UPDATE_VERSION, "The mirror has changed.");
     if (in->reports_count > 0 || (step != 0 && in->topics_count > 0) ||
         in->source_cluster_id.len > MIRROR_CLUSTER_ID_BYTES_MAX)
@@ -232,6 +236,10 @@ static struct refusal commit(struct controller *c, const request *in, struct kp_
     if (in->source_cluster_id.len > 0 && !slice_equal(m.source_cluster, in->source_cluster_id))
         return controller__refuse(c, KE_INCONSISTENT_CLUSTER_ID,
                                   "The source's address leads to another cluster.");
+    struct mirror_switch s = mirror_switch_of(c->image, &m);
+    if (in->caught_up != 0 && in->caught_up != mirror_switch_digest(c->image, &m, &s))
+        return controller__refuse(c, KE_INVALID_UPDATE_VERSION,
+                                  "The mirror's topics have changed since they had caught up.");
     if (step != 0)
         return mirrors__advance(c, m, step, records);
     commit_topics(c, &m, in, out, records);

@@ -95,18 +95,34 @@ static void put(struct record_list *records, struct slice section, struct slice 
     r->value = value;
 }
 
+static struct slice section_of(const struct copied_row *row, struct arena *arena)
+{
+    return joined(arena, slice_str(prefixes[row->kind]), "", row->name);
+}
+
+static struct slice key_of(struct slice cluster, const struct copied_row *row, struct arena *arena)
+{
+    return joined(arena, cluster, row->part.len > 0 ? " " : "", row->part);
+}
+
+int64_t copied_version(const struct image *image, struct slice cluster, const struct copied_row *row,
+                       struct arena *arena)
+{
+    struct slice stored =
+        image_config_value(image, MIRROR_RESOURCE, section_of(row, arena), key_of(cluster, row, arena));
+    return take_count(&stored);
+}
+
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row)
 {
     struct arena *arena = records->arena;
-    struct slice section = joined(arena, slice_str(prefixes[row->kind]), "", row->name);
-    struct slice key = joined(arena, cluster, row->part.len > 0 ? " " : "", row->part);
-    struct slice stored = image_config_value(image, MIRROR_RESOURCE, section, key);
-    if (take_count(&stored) > row->version)
-        return;
+    struct slice section = section_of(row, arena), key = key_of(cluster, row, arena);
     struct slice version = slice_str(arena_printf(arena, "%" PRId64, row->version));
-    put(records, section, key,
-        slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value));
+    struct slice text = slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value);
+    struct slice stored = image_config_value(image, MIRROR_RESOURCE, section, key);
+    if (!slice_equal(stored, text) && take_count(&stored) <= row->version)
+        put(records, section, key, text);
 }
 
 bool copied_acl_is_revoked(const struct image *image, struct slice name, struct arena *arena)

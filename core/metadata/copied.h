@@ -28,7 +28,10 @@ struct copied_row {
 // Visits the rows about a cluster, whose slices point into the image. Costs all configs.
 void copied_each(const struct image *image, struct slice cluster,
                  void (*visit)(const struct copied_row *row, void *data), void *data);
-// Adds the record unless the image has a newer row. A null value deletes the row.
+// The version that the image has of this row; 0 if none.
+int64_t copied_version(const struct image *image, struct slice cluster, const struct copied_row *row,
+                       struct arena *arena);
+// Adds the record unless the image has this row or a newer one. A null value deletes the row.
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row);
 // Whether the source of a mirror has revoked the ACL of this name during a drill, which its row then says.

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "core/base/hash.h"
 #include "core/metadata/mirror_rows.h"
 
 #define ROW SLICE_LIT("#")
@@ -78,6 +79,18 @@ bool mirror_switch_covers(const struct mirror_switch *s, struct slice topic)
 {
     return s->topics_count == 0 ||
            bsearch(&topic, s->topics, (size_t)s->topics_count, sizeof *s->topics, compare_with_entry);
+}
+
+int64_t mirror_switch_digest(const struct image *image, const struct mirror *m, const struct mirror_switch *s)
+{
+    uint64_t sum = 1;
+    struct mirrored_topic origin;
+    for (const struct image_topic *t = NULL; (t = mirrored_topic_next(image, m->name, t, &origin));) {
+        struct uuid id = topic_id(t);
+        if (mirror_switch_covers(s, topic_name(t)))
+            sum += hash_pair(id.b, sizeof id.b, (uint64_t)topic_partition_count(t));
+    }
+    return (int64_t)sum;
 }
 
 int64_t mirror_switch_left_ms(const struct mirror_switch *s, time_ms now)

@@ -77,6 +77,9 @@ static inline bool mirror_switch_promotes_all(const struct mirror_switch *s) // 
     return s->topics_count == 0 && (s->kind <= SWITCH_FORCE || s->kind == SWITCH_TAKE);
 }
 bool mirror_switch_covers(const struct mirror_switch *s, struct slice topic);
+// Stands for the topics that the switch covers, with their ids and partition counts. Costs all topics.
+int64_t mirror_switch_digest(const struct image *image, const struct mirror *m,
+                             const struct mirror_switch *s);
 // Until the deadline; 0 after it. A clock that was set back as far counts as beyond it too.
 int64_t mirror_switch_left_ms(const struct mirror_switch *s, time_ms now);
 bool mirror_switch_can_be_undone(const struct mirror_switch *s); // by this cluster alone

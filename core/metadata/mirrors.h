@@ -86,6 +86,11 @@ struct mirror {
     const struct image_config *settings; // all that are set, as text; never NULL
 };
 
+static inline bool mirror_is_copying(const struct mirror *m)
+{
+    return m->state == MIRROR_MIRRORING || m->state == MIRROR_DRAINING;
+}
+
 int32_t mirror_count(const struct image *image);
 struct mirror mirror_at(const struct image *image, int32_t index); // by name
 bool mirror_find(const struct image *image, struct slice name, struct mirror *out);

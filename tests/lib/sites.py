@@ -42,10 +42,10 @@ def last_offset(batch):
 
 
 class Link:
-    """Passes connections on to a port. While it is cut, it closes them."""
+    """Passes connections on to a port. While it is cut, it closes them. It calls `before[API]` once, ahead of the next such request."""
 
     def __init__(self, target):
-        self.target, self.is_cut = target, False
+        self.target, self.is_cut, self.before = target, False, {}
         self.listener = socket.create_server((kraft.HOST, 0))
         self.address = f'{kraft.HOST}:{self.listener.getsockname()[1]}'
         threading.Thread(target=self.accept, daemon=True).start()
@@ -62,6 +62,8 @@ class Link:
                     data = ready.recv(1 << 16)
                     if not data or self.is_cut:
                         return
+                    if ready is near and (action := self.before.pop(int.from_bytes(data[4:6], 'big'), None)):
+                        action()
                     (far if ready is near else near).sendall(data)
 
     def close(self):

@@ -3,8 +3,7 @@
 //
 // An ACL does not say who created it, so its row says whether both clusters have had it. If so, whichever
 // lacks it has revoked it: it is deleted here if that is the source, and not created again if it is this
-// cluster. The row is "copying" from before the ACL is created until afterwards, so a crash cannot leave one
-// unowned. During a drill here, ACLs are only revoked, and their rows keep the discard from bringing them
+// cluster. During a drill here, ACLs are only revoked, and their rows keep the discard from bringing them
 // back.
 #include "core/base/mem.h"
 #include "core/metadata/acl_index.h"
@@ -23,7 +22,6 @@
 #define ACLS_BYTES_MAX (128U << 20)
 #define BATCH_ACLS 1000
 #define NO_PART SLICE_LIT("")
-#define COPYING "copying"
 #define COMMON "common"
 
 struct known_acl {
@@ -120,10 +118,27 @@ static bool concerns_mirror(const struct sync_task *t, const struct image_acl *a
 // ---- changes
 
 // An empty row is needed only to outweigh the source's.
-static void remember_gone(struct sync_task *t, const struct known_acl *k)
+static struct slice row_of_gone(struct sync_task *t, const struct known_acl *k)
 {
     const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
-    sync__remember(t, COPIED_ACL, k->name, NO_PART, row && row->theirs.len > 0 ? SLICE_LIT("") : SLICE_NULL);
+    return row && row->theirs.len > 0 ? SLICE_LIT("") : SLICE_NULL;
+}
+
+// What the row becomes when the ACL is created or deleted.
+static struct slice row_after_change(struct sync_task *t, const struct known_acl *k)
+{
+    if (!k->present)
+        return SLICE_LIT(COMMON);
+    return t->round.only_revokes ? SLICE_LIT(COPIED_REVOKED) : row_of_gone(t, k);
+}
+
+static void take_result(struct sync_task *t, const struct known_acl *k, int16_t error, struct slice message)
+{
+    if (error == KE_NONE)
+        sync__remember(t, COPIED_ACL, k->name, NO_PART, row_after_change(t, k));
+    else if (!sync__is_outdated(t, error))
+        sync__fail(t, "cannot %s an ACL here: %s", k->present ? "delete" : "create",
+                   sync__error(t, error, message));
 }
 
 // `data` ends with NULL.
@@ -131,26 +146,16 @@ static void take_created(struct sync_task *t, void *data, const void *response, 
 {
     struct known_acl **sent = data;
     const struct kp_create_acls_response *in = response;
-    for (int32_t i = 0; i < in->results_count && sent[i]; i++) {
-        if (in->results[i].error_code == KE_NONE)
-            sync__remember(t, COPIED_ACL, sent[i]->name, NO_PART, SLICE_LIT(COMMON));
-        else
-            sync__fail(t, "cannot create an ACL here: %s",
-                       sync__error(t, in->results[i].error_code, in->results[i].error_message));
-    }
+    for (int32_t i = 0; i < in->results_count && sent[i]; i++)
+        take_result(t, sent[i], in->results[i].error_code, in->results[i].error_message);
 }
 
 static void take_deleted(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     struct known_acl **sent = data;
     const struct kp_delete_acls_response *in = response;
-    for (int32_t i = 0; i < in->filter_results_count && sent[i]; i++) {
-        if (in->filter_results[i].error_code == KE_NONE && !t->round.only_revokes)
-            remember_gone(t, sent[i]);
-        else if (in->filter_results[i].error_code != KE_NONE)
-            sync__fail(t, "cannot delete an ACL here: %s",
-                       sync__error(t, in->filter_results[i].error_code, in->filter_results[i].error_message));
-    }
+    for (int32_t i = 0; i < in->filter_results_count && sent[i]; i++)
+        take_result(t, sent[i], in->filter_results[i].error_code, in->filter_results[i].error_message);
 }
 
 static void change_batch(struct sync_task *t)
@@ -169,6 +174,8 @@ static void change_batch(struct sync_task *t)
     for (size_t i = 0; i < BATCH_ACLS && t->round.cursor < t->round.acls->changes_count; i++) {
         struct known_acl *k = t->round.acls->changes[t->round.cursor++];
         const struct image_acl *a = &k->acl;
+        struct kp_unknown_tags tags = {0};
+        sync__tag_change(t, &tags, COPIED_ACL, k->name, row_after_change(t, k));
         *(k->present ? &deleted[delete.filters_count] : &created[create.creations_count]) = k;
         if (k->present)
             delete.filters[delete.filters_count++] =
@@ -178,7 +185,8 @@ static void change_batch(struct sync_task *t)
                                                                    .principal_filter = a->principal,
                                                                    .host_filter = a->host,
                                                                    .operation = a->operation,
-                                                                   .permission_type = a->permission};
+                                                                   .permission_type = a->permission,
+                                                                   .unknown_tags = tags};
         else
             create.creations[create.creations_count++] =
                 (struct kp_create_acls_request_acl_creation){.resource_type = a->resource_type,
@@ -187,7 +195,8 @@ static void change_batch(struct sync_task *t)
                                                              .principal = a->principal,
                                                              .host = a->host,
                                                              .operation = a->operation,
-                                                             .permission_type = a->permission};
+                                                             .permission_type = a->permission,
+                                                             .unknown_tags = tags};
     }
     if (create.creations_count > 0)
         sync__forward(t, &create_api, &create, (void *)created);
@@ -195,11 +204,6 @@ static void change_batch(struct sync_task *t)
         sync__forward(t, &delete_api, &delete, (void *)deleted);
     if (t->round.cursor < t->round.acls->changes_count)
         t->next = change_batch;
-}
-
-static void store_and_change(struct sync_task *t)
-{
-    sync__store_then(t, change_batch);
 }
 
 // ---- the comparison
@@ -256,24 +260,23 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
 {
     const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
     bool common = row && slice_equal_str(row->newest.value, COMMON);
-    bool begun = row && !row->swapped && slice_equal_str(row->newest.value, COPYING);
     bool revoked = row && !row->swapped && slice_equal_str(row->newest.value, COPIED_REVOKED);
     if (!k->listed) {
-        if (!common && !begun && !revoked)
+        if (!common && !revoked)
             return false;
         bool follows = concerns_mirror(t, &k->acl, is_copy);
-        if (t->round.only_revokes && follows && !revoked)
+        if (t->round.only_revokes && follows && !revoked && !k->present)
             sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COPIED_REVOKED));
         if (!t->round.only_revokes && !k->present)
-            remember_gone(t, k);
+            sync__remember(t, COPIED_ACL, k->name, NO_PART, row_of_gone(t, k));
         return k->present && follows;
     }
     if (t->round.only_revokes || !concerns_mirror(t, &k->acl, sync__follows))
         return false;
     if (common && !k->present)
         omit(t, &k->acl, "", "which was removed here");
-    if (!common && (k->present || !begun))
-        sync__remember(t, COPIED_ACL, k->name, NO_PART, slice_str(k->present ? COMMON : COPYING));
+    if (!common && k->present)
+        sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COMMON));
     return !common && !k->present;
 }
 
@@ -289,7 +292,7 @@ static void compare_all(struct comparison *c)
         if (compare(c->task, slot->value))
             set->changes[set->changes_count++] = slot->value;
     if (set->changes_count > 0)
-        c->task->next = store_and_change;
+        c->task->next = change_batch;
 }
 
 static void take_acls(struct sync_task *t, void *data, const void *response, int16_t version)

@@ -111,8 +111,10 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
         sync_seen_add(&seen, c.name, plan.now);
     }
     const struct sync_row *row = sync__row(t, COPIED_TOPIC, topic->name, NO_PART);
-    if (!row || row->swapped || !slice_equal(row->own, strbuf_slice(&seen)))
+    if (out->configs_count > 0 || !row || row->swapped || !slice_equal(row->own, strbuf_slice(&seen))) {
         topic->seen = arena_dup_slice(&t->round.arena, strbuf_slice(&seen));
+        sync__tag_change(t, &out->unknown_tags, COPIED_TOPIC, topic->name, topic->seen);
+    }
     strbuf_fini(&seen);
     arena_fini(&scratch);
 }

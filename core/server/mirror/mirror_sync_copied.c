@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include "core/base/mem.h"
 #include "core/metadata/release.h"
+#include "core/protocol/copied_change.h"
 #include "core/protocol/gen/commit_copied_request.h"
 #include "core/protocol/gen/commit_copied_response.h"
 #include "core/protocol/gen/describe_copied_request.h"
@@ -156,14 +157,42 @@ static struct slice put_text(uint8_t **at, struct slice text)
     return copy;
 }
 
-void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
-                    struct slice value)
+// 0 if the row is too long to be stored.
+static int64_t next_version(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
+                            struct slice value)
 {
     if (name.len > COPIED_TEXT_BYTES_MAX || part.len > COPIED_TEXT_BYTES_MAX ||
         value.len > COPIED_TEXT_BYTES_MAX)
-        return;
+        return 0;
     const struct sync_row *known = sync__row(t, kind, name, part);
-    struct copied_row row = {kind, name, part, known ? known->newest.version + 1 : 1, value};
+    return known ? known->newest.version + 1 : 1;
+}
+
+void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum copied_kind kind,
+                      struct slice name, struct slice value)
+{
+    struct copied_change change = {.mirror = t->round.mirror.name, .mirror_version = t->version};
+    change.version = next_version(t, kind, name, SLICE_LIT(""), value);
+    if (change.version > 0) {
+        change.kind = (int8_t)kind;
+        change.name = name;
+        change.value = value;
+    }
+    kp_tag_add_copied_change(tags, &change, &t->batch);
+}
+
+bool sync__is_outdated(struct sync_task *t, int16_t error)
+{
+    t->round.failed |= error == KE_INVALID_UPDATE_VERSION;
+    return error == KE_INVALID_UPDATE_VERSION;
+}
+
+void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
+                    struct slice value)
+{
+    struct copied_row row = {kind, name, part, next_version(t, kind, name, part, value), value};
+    if (row.version == 0)
+        return;
     struct slice key = key_of(t, &row);
     add_copy(t, row, false);
     struct unstored_row *u = mem_alloc(sizeof *u + key.len + name.len + part.len + value.len);
@@ -176,8 +205,6 @@ void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice nam
     mem_free(hmap_put(&t->unstored, u->key, u));
 }
 
-static void store_batch(struct sync_task *t);
-
 static void take_stored(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     const struct row_batch *batch = data;
@@ -188,14 +215,13 @@ static void take_stored(struct sync_task *t, void *data, const void *response, i
     }
     for (int32_t i = 0; i < batch->count; i++)
         mem_free(hmap_remove(&t->unstored, batch->rows[i]->key));
-    t->next = store_batch;
+    t->next = sync__store_copied;
 }
 
-static void store_batch(struct sync_task *t)
+void sync__store_copied(struct sync_task *t)
 {
     static const struct sync_api api = {
         .what = "store what was copied", .key = KP_API_COMMIT_COPIED, .take = take_stored};
-    t->next = t->round.after_store;
     if (hmap_count(&t->unstored) == 0 || !release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL))
         return;
     arena_reset(&t->batch);
@@ -214,17 +240,6 @@ static void store_batch(struct sync_task *t)
                                                                                  .value = u->row.value};
     }
     sync__forward(t, &api, &commit, batch);
-}
-
-void sync__store_then(struct sync_task *t, sync_step *then)
-{
-    t->round.after_store = then;
-    store_batch(t);
-}
-
-void sync__store_copied(struct sync_task *t)
-{
-    sync__store_then(t, NULL);
 }
 
 void sync__forget_unstored(struct sync_task *t)

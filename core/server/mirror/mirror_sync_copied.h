@@ -13,6 +13,7 @@ struct sync_task;
 struct sync_topic;
 struct kp_commit_mirror_request_topic;
 struct kp_describe_configs_response_describe_configs_result;
+struct kp_unknown_tags;
 
 // A row as both clusters have it.
 struct sync_row {
@@ -28,8 +29,13 @@ const struct sync_row *sync__row(struct sync_task *t, enum copied_kind kind, str
 // step that stores.
 void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice name, struct slice part,
                     struct slice value);
-// Stores what was remembered, as far as that is possible now, and goes on with `then`, which may be NULL.
-void sync__store_then(struct sync_task *t, void (*then)(struct sync_task *t));
+// Marks an item of a request as this round's change, so that the controller stores the row with it, or
+// refuses both. While older nodes run, the controller stores no row, so the caller remembers it once the
+// change is made.
+void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum copied_kind kind,
+                      struct slice name, struct slice value);
+// Whether the item was refused because the round is out of date. That fails the round, but is no problem.
+bool sync__is_outdated(struct sync_task *t, int16_t error);
 void sync__forget_unstored(struct sync_task *t);
 
 // As many names as fit a line. Start with zeros.

@@ -63,7 +63,7 @@ static void omit_unusable(struct sync_task *t, const described_group *in)
                        SLICE_ARG(in->resource_name), SLICE_ARG(in->configs[i].name));
 }
 
-// Adds the changes to `out`. Returns the group's new row, or null if it stays as it is.
+// Adds the changes to `out`. Returns the group's new row, or null if nothing changes.
 static struct slice compare_group(struct sync_task *t, const described_group *in, altered_group *out)
 {
     static const struct sync_row none;
@@ -96,19 +96,23 @@ static struct slice compare_group(struct sync_task *t, const described_group *in
         changed |= is_news;
         sync_seen_add(&seen, name, is_news ? now : before);
     }
-    struct slice text = changed ? arena_dup_slice(&t->batch, strbuf_slice(&seen)) : SLICE_NULL;
+    struct slice text =
+        changed || out->configs_count > 0 ? arena_dup_slice(&t->batch, strbuf_slice(&seen)) : SLICE_NULL;
     strbuf_fini(&seen);
     return text;
 }
 
 // An empty row is needed only to outweigh the source's.
+static struct slice row_to_store(struct sync_task *t, struct slice group, struct slice seen)
+{
+    const struct sync_row *row = sync__row(t, COPIED_GROUP, group, NO_PART);
+    return seen.len > 0 || (row && row->theirs.len > 0) ? seen : SLICE_NULL;
+}
+
 static void remember(struct sync_task *t, struct slice group, struct slice seen)
 {
-    if (slice_is_null(seen))
-        return;
-    const struct sync_row *row = sync__row(t, COPIED_GROUP, group, NO_PART);
-    sync__remember(t, COPIED_GROUP, group, NO_PART,
-                   seen.len > 0 || (row && row->theirs.len > 0) ? seen : SLICE_NULL);
+    if (!slice_is_null(seen))
+        sync__remember(t, COPIED_GROUP, group, NO_PART, row_to_store(t, group, seen));
 }
 
 // ---- batches
@@ -124,7 +128,7 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
                 continue;
             if (in->responses[k].error_code == KE_NONE)
                 remember(t, group, batch->seen[i]);
-            else
+            else if (!sync__is_outdated(t, in->responses[k].error_code))
                 sync__note(t,
                            "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
                            SLICE_ARG(group),
@@ -150,10 +154,12 @@ static void take_group(struct sync_task *t, struct group_batch *batch, struct sl
     out->configs = SYNC_ARRAY(&t->batch, out->configs, config_key_count(CONFIG_KIND_GROUP));
     omit_unusable(t, in);
     struct slice seen = compare_group(t, in, out);
-    if (out->configs_count > 0)
-        batch->seen[batch->altered_count++] = seen;
-    else
+    if (out->configs_count == 0) {
         remember(t, name, seen);
+        return;
+    }
+    sync__tag_change(t, &out->unknown_tags, COPIED_GROUP, name, row_to_store(t, name, seen));
+    batch->seen[batch->altered_count++] = seen;
 }
 
 static void take_described(struct sync_task *t, void *data, const void *response, int16_t version)

@@ -62,10 +62,9 @@ struct sync_round {
     struct sync_topic **topics; // sorted by name
     size_t topics_count;
     struct hmap by_name;
-    size_t cursor;      // of a stage that works in batches
-    struct hmap copied; // struct sync_row of mirror_sync_copied.c
-    bool knows_copied;  // it has them all, so configs and ACLs can be compared
-    sync_step *after_store;
+    size_t cursor;                        // of a stage that works in batches
+    struct hmap copied;                   // struct sync_row of mirror_sync_copied.c
+    bool knows_copied;                    // it has them all, so configs and ACLs can be compared
     struct sync_names unmatched;          // topics of the source
     struct offset_snapshot *snapshot;     // that is being read or written
     struct configured_groups *configured; // of mirror_sync_group_configs.c

@@ -10,8 +10,12 @@
 
 static void go_to(struct sync_task *t, enum switch_phase phase)
 {
+    const struct sync_round *r = &t->round;
     struct kp_commit_mirror_request q = {.promote = phase == SWITCH_APPLYING};
-    q.switch_phase = (int8_t)(q.promote ? 0 : phase);
+    if (q.promote)
+        q.caught_up = mirror_switch_digest(r->image, &r->mirror, &r->sw);
+    else
+        q.switch_phase = (int8_t)phase;
     sync__commit(t, &q);
 }
 

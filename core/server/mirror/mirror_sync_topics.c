@@ -214,6 +214,8 @@ static void take_commit(struct sync_task *t, void *data, const void *response, i
             sync__configs_copied(t, topic);
             continue;
         }
+        if (sync__is_outdated(t, in->results[i].error_code))
+            continue;
         t->round.failed |= !only_configs;
         sync__note(t, "topic " SLICE_FMT ": %s", SLICE_ARG(asked->name),
                    sync__error(t, in->results[i].error_code, in->results[i].error_message));
@@ -276,10 +278,52 @@ static bool lacks_own_config(struct sync_task *t, struct slice topic)
     return false;
 }
 
-static void take_configs(struct sync_task *t, void *data, const void *response, int16_t version)
+static void build_ids(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
+{
+    const struct topic_batch *batch = data;
+    struct kp_metadata_request *out = request;
+    out->topics = SYNC_ARRAY(arena, out->topics, batch->count);
+    out->topics_count = batch->count;
+    out->allow_auto_topic_creation = false;
+    for (int32_t i = 0; i < batch->count; i++)
+        out->topics[i].name = batch->topics[i].name;
+}
+
+static bool is_still_listed(const struct kp_metadata_response *in, const struct sync_topic *topic)
+{
+    for (int32_t i = 0; i < in->topics_count && i < BATCH_TOPICS; i++)
+        if (slice_equal(in->topics[i].name, topic->name))
+            return in->topics[i].error_code == KE_NONE &&
+                   uuid_equal(in->topics[i].topic_id, topic->source.id);
+    return false;
+}
+
+// DescribeConfigs goes by name, so it may have told of a new topic in the place of the one that was listed.
+static void take_ids(struct sync_task *t, void *data, const void *response, int16_t version)
 {
     struct topic_batch *batch = data;
     struct kp_commit_mirror_request commit = {.topics = batch->topics};
+    for (int32_t i = 0; i < batch->count; i++) {
+        if (is_still_listed(response, hmap_get(&t->round.by_name, batch->topics[i].name)))
+            commit.topics[commit.topics_count++] = batch->topics[i];
+        else
+            sync__fail(t, "topic " SLICE_FMT ": it has just been deleted or created at the source",
+                       SLICE_ARG(batch->topics[i].name));
+    }
+    if (commit.topics_count > 0)
+        sync__commit(t, &commit);
+}
+
+static void take_configs(struct sync_task *t, void *data, const void *response, int16_t version)
+{
+    static const struct sync_api confirm = {.what = "list the source's topics",
+                                            .key = KP_API_METADATA,
+                                            .version_min = 4,
+                                            .version_max = 13,
+                                            .build = build_ids,
+                                            .take = take_ids};
+    struct topic_batch *batch = data;
+    int32_t changed = 0;
     for (int32_t i = 0; i < batch->count; i++) {
         struct kp_commit_mirror_request_topic change = batch->topics[i];
         struct sync_topic *topic = hmap_get(&t->round.by_name, change.name);
@@ -295,12 +339,13 @@ static void take_configs(struct sync_task *t, void *data, const void *response, 
         }
         if (change.partitions > topic->local.partitions || change.configs_count > 0 ||
             lacks_own_config(t, change.name))
-            commit.topics[commit.topics_count++] = change;
+            batch->topics[changed++] = change;
         else
             sync__configs_copied(t, topic);
     }
-    if (commit.topics_count > 0)
-        sync__commit(t, &commit);
+    batch->count = changed;
+    if (changed > 0)
+        sync__send(t, t->source, CLUSTER_ANY_BROKER, &confirm, batch);
 }
 
 // What to do about a topic in this round. Lists the problem if it is refused.

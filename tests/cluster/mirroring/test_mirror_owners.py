@@ -1,16 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Producer ids, offsets, ACLs and configs belong to the site that has changed them last."""
+import contextlib
 import itertools
 import json
 
 import kraft
 import monitoring
 import pytest
+import replicated
+import sasl
+import sites
 import wire
 from sites import SINGLE, Site, until, wait_equal
 
 pytestmark = pytest.mark.slow
-DESCRIBE_COPIED = 20060
+DESCRIBE_CONFIGS, DESCRIBE_COPIED = 32, 20060
 MARKS = itertools.count(70000)
 
 
@@ -127,6 +131,42 @@ def test_a_group_config_follows_again_once_it_has_the_sources_value(east, west):
     wait_whole_round(east, west, 'agreed')
     east.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=7')
     until('the newer value', lambda: share_configs(west, 'agreed') == {'share.delivery.count.limit': '7'})
+
+
+def test_a_copied_change_is_stored_in_one_batch_with_its_row(east, west):
+    """Otherwise a kill between the two would make it a local change, which the source could not take back."""
+    def first_batch_with(text):
+        log = replicated.log_bytes(west[1].data, '__cluster_metadata')
+        while text not in (batch := log[:12 + int.from_bytes(log[8:12], 'big')]) and log:
+            log = log[len(batch):]
+        return batch
+    east.create_topic('paired', [[1]])
+    west.mirror('paired', east, '--acls', '--groups', 'paired.*')
+    wait_whole_round(east, west, 'paired')
+    east.admin('topics', 'alter', 'paired', '-c', 'retention.ms=31415926535')
+    east.admin('groups', 'alter', 'paired', '-c', 'share.record.lock.duration.ms=27182')
+    east.admin('acls', 'add', '--principal', 'User:paired', '--operation', 'read', '--topic', 'paired')
+    wait_whole_round(east, west, 'paired')
+    for value, row in (b'31415926535', b'copied/topic/'), (b'27182', b'copied/group/'), (b'User:paired', b'copied/acl/'):
+        batch = first_batch_with(value)
+        assert row in batch and batch.count(value) >= 2
+
+
+def test_a_topic_that_is_replaced_during_a_round_gives_the_old_copy_none_of_its_configs(cluster):
+    def replace():
+        east.admin('topics', 'delete', 'replaced', '--yes')
+        east.create_topic('replaced', [[1]], {'retention.ms': 1234567})
+    node = sasl.single(cluster, SINGLE, LINK='PLAINTEXT')
+    sites.add_link(node)
+    east = Site([node.start()])
+    with kraft.Cluster() as other, contextlib.closing(node.link):
+        west = Site([other.single(extra=SINGLE)])
+        east.create_topic('replaced', [[1]])
+        west.mirror('replaced', east, '--groups', '')
+        wait_whole_round(east, west, 'replaced')
+        node.link.before[DESCRIBE_CONFIGS] = replace
+        until('the next round', lambda: 'it was created again' in str(west.status('replaced')['problems']))
+        assert '1234567' not in config(west, 'topic', 'replaced')
 
 
 def test_rights_and_group_configs_of_a_drill_are_taken_back_and_never_reach_the_primary(east, cluster):

@@ -7,6 +7,7 @@ groups = [
   'best_log',
   'brokers',
   'configs',
+  'copied_changes',
   'copies',
   'election_vectors',
   'elections',

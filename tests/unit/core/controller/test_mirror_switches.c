@@ -194,6 +194,31 @@ static void a_commit_for_a_deleted_topic_neither_revives_it_nor_fences_its_succe
     assert_int_equal(part("t", 0).mode, MIRROR_MODE_WAITING);
 }
 
+static struct kp_commit_mirror_request promotion_of_this_round(void)
+{
+    struct mirror m;
+    assert_true(mirror_find(k->img, NAME, &m));
+    struct mirror_switch s = mirror_switch_of(k->img, &m);
+    return (struct kp_commit_mirror_request){.promote = true,
+                                             .caught_up = mirror_switch_digest(k->img, &m, &s)};
+}
+
+static void a_late_promotion_covers_no_copy_that_its_round_has_not_seen(void **state)
+{
+    assert_int_equal(alter(MIRROR_CREATE, NULL), KE_NONE);
+    assert_int_equal(commit_topic("t", 1, false), KE_NONE);
+    assert_int_equal(alter(MIRROR_PROMOTE, NULL), KE_NONE);
+    struct kp_commit_mirror_request late = promotion_of_this_round();
+    assert_int_equal(commit_topic("u", 1, false), KE_NONE);
+    assert_int_equal(commit(late), KE_INVALID_UPDATE_VERSION);
+    late = promotion_of_this_round();
+    assert_int_equal(commit_topic("u", 2, false), KE_NONE);
+    assert_int_equal(commit(late), KE_INVALID_UPDATE_VERSION);
+    assert_int_equal(state_now(), MIRROR_DRAINING);
+    assert_int_equal(commit(promotion_of_this_round()), KE_NONE);
+    assert_int_equal(state_now(), MIRROR_PROMOTED);
+}
+
 static void a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes(void **state)
 {
     assert_int_equal(cluster_create(k, "t", 1, 1), KE_NONE);
@@ -469,6 +494,7 @@ TEST_GROUP("mirror_switches")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_commit_for_a_deleted_topic_neither_revives_it_nor_fences_its_successor),
+        TEST(a_late_promotion_covers_no_copy_that_its_round_has_not_seen),
         TEST(a_source_lifts_its_fence_at_the_deadline_whichever_way_its_clock_goes),
         TEST(after_the_release_only_the_standby_or_force_ends_the_switch),
         TEST(an_undone_switch_gives_a_promoted_source_its_fork_back),
