@@ -120,6 +120,7 @@ struct sync_task {
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;
+    bool has_seen_source;  // a round has found out which topics it takes writes to
     bool was_local;        // the last round
     bool users_refused;    // by the source, so it is not asked again
     bool asked_for_groups; // a coordinator was looked up here

@@ -30,7 +30,7 @@ static void replace(struct sync_task *t, struct sync_alarm *old, struct sync_ala
 {
     if (found.count > 0) {
         found.since = old->count > 0 ? old->since : t->round.started;
-        found.sounds = t->round.started - found.since >= patience;
+        found.sounds = old->sounds || t->round.started - found.since >= patience;
     }
     clear(old);
     *old = found;
@@ -134,10 +134,12 @@ static void find_twice(struct sync_task *t)
     }
     if (complete || all > t->source_ahead)
         t->source_ahead = all;
+    // What the first look finds may have been known to the broker that ran the rounds before.
     if (complete || found.count >= t->twice.count)
-        replace(t, &t->twice, found, TWICE_US);
+        replace(t, &t->twice, found, t->has_seen_source ? TWICE_US : 0);
     else
         clear(&found);
+    t->has_seen_source |= complete;
 }
 
 // The logs of these topics do not part at the local fork, where a discard would cut.
@@ -178,16 +180,17 @@ static void find_nowhere(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     const struct mirror_switch *s = &r->sw;
-    bool in_time = s->id >= 0 && s->kind >= SWITCH_TAKE && mirror_switch_is_open(s) &&
-                   mirror_switch_left_ms(s, node_wall(t->home->broker->node)) > 0;
+    bool reverses = s->id >= 0 && s->kind >= SWITCH_TAKE && mirror_switch_is_open(s);
+    bool overdue = reverses && mirror_switch_left_ms(s, node_wall(t->home->broker->node)) == 0;
+    bool goes_on = reverses && !overdue && !r->aborted;
     struct sync_alarm found = {0};
     struct mirrored_topic origin;
     for (const struct image_topic *local = NULL;
          (local = mirrored_topic_next(r->image, r->mirror.name, local, &origin));)
-        if (!(in_time && mirror_switch_covers(s, topic_name(local))) &&
+        if (!(goes_on && mirror_switch_covers(s, topic_name(local))) &&
             is_writable_nowhere(r, local, &origin))
             add(&found, topic_name(local));
-    replace(t, &t->nowhere, found, NOWHERE_US);
+    replace(t, &t->nowhere, found, overdue && s->phase == SWITCH_RELEASED ? 0 : NOWHERE_US);
 }
 
 // A source that has stopped answering may still take writes, so that finding stays.

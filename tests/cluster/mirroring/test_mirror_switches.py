@@ -154,6 +154,29 @@ def test_a_switch_that_lost_its_command_after_the_fence_leaves_one_site_writable
     assert east.values(name) == west.values(name) == ['before', 'open', 'after']
 
 
+def test_a_fence_is_a_problem_before_the_deadline_once_the_standby_is_silent(east, west):
+    east.create_topic('orphan', [[1]])
+    east.write('orphan', b'before')
+    west.mirror('orphan', east)
+    with held_after_the_fence(east, west, 'orphan') as producer:
+        west[1].stop()
+        until('the problem', lambda: 'mirror_writable_nowhere' in str(east.status('orphan')['problems']))
+        east.admin('mirror', 'resume', 'orphan')
+        assert producer.end() == 0
+    west[1].start()
+
+
+def test_a_restart_hides_no_topic_that_is_writable_twice(east, west):
+    east.create_topic('forgot', [[1]])
+    west.mirror('forgot', east)
+    west.wait_partition('forgot', 'forgot', state='copying')
+    west.promote('forgot', '--force')
+    west[1].stop()
+    west[1].start()
+    first = until('a round', lambda: (status := west.status('forgot')).get('sync_age_ms') is not None and status)
+    assert 'mirror_writable_twice' in str(first['problems'])
+
+
 def test_two_sites_that_were_both_promoted_say_so_and_meet_at_the_first_fork(east, west):
     east.create_topic('brain', [[1]])
     east.write('brain', b'both')
