@@ -2,10 +2,12 @@
 // The text in which configs are remembered.
 //
 // That has a line for each config: "NAME SOURCE LOCAL". The name is "LENGTH BYTES", and a value is
-// "KIND LENGTH BYTES", so any bytes may occur.
+// "KIND LENGTH BYTES", so any bytes may occur. The kind of an unsent value is UNSENT higher.
 #include "core/metadata/seen_configs.h"
 
 #include "core/metadata/mirror_rows.h"
+
+#define UNSENT (SEEN_OVERRIDE + 1)
 
 static void add_bytes(struct strbuf *text, struct slice bytes, char end)
 {
@@ -15,15 +17,19 @@ static void add_bytes(struct strbuf *text, struct slice bytes, char end)
     strbuf_add_char(text, end);
 }
 
+static void add_value(struct strbuf *text, struct seen_value value, char end)
+{
+    strbuf_printf(text, "%d ", (int)value.kind + (value.unsent ? UNSENT : 0));
+    add_bytes(text, value.text, end);
+}
+
 void sync_seen_add(struct strbuf *text, struct slice name, struct seen_config seen)
 {
     if (seen.source.kind == SEEN_NONE && seen.local.kind == SEEN_NONE)
         return;
     add_bytes(text, name, ' ');
-    strbuf_printf(text, "%d ", seen.source.kind);
-    add_bytes(text, seen.source.text, ' ');
-    strbuf_printf(text, "%d ", seen.local.kind);
-    add_bytes(text, seen.local.text, '\n');
+    add_value(text, seen.source, ' ');
+    add_value(text, seen.local, '\n');
 }
 
 static bool take_bytes(struct slice *text, struct slice *out)
@@ -39,10 +45,11 @@ static bool take_bytes(struct slice *text, struct slice *out)
 static bool take_value(struct slice *text, struct seen_value *out)
 {
     int64_t kind = take_number(text);
-    if (kind < SEEN_NONE || kind > SEEN_OVERRIDE || !take_bytes(text, &out->text))
+    if (kind < SEEN_NONE || kind > UNSENT + SEEN_OVERRIDE || !take_bytes(text, &out->text))
         return false;
-    out->kind = (enum seen_kind)kind;
-    out->text = kind == SEEN_NONE ? SLICE_NULL : out->text;
+    out->kind = (enum seen_kind)(kind % UNSENT);
+    out->unsent = kind >= UNSENT;
+    out->text = out->kind == SEEN_NONE ? SLICE_NULL : out->text;
     return true;
 }
 

@@ -14,6 +14,7 @@ enum seen_kind {
 struct seen_value {
     enum seen_kind kind;
     struct slice text; // null for SEEN_NONE
+    bool unsent;       // it was set while its cluster was the source, and the other one has never copied it
 };
 struct seen_config {
     struct seen_value source, local;

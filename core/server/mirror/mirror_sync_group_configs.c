@@ -42,7 +42,7 @@ static struct seen_value own_value(const struct config_key *key, struct slice te
 {
     if (slice_is_null(text))
         return (struct seen_value){0};
-    return (struct seen_value){SEEN_OWN, config_normalize(key, text, arena)};
+    return (struct seen_value){.kind = SEEN_OWN, .text = config_normalize(key, text, arena)};
 }
 
 static struct slice set_at_source(const described_group *in, struct slice name)

@@ -32,13 +32,25 @@ static struct slice own_text(struct seen_value v)
 
 bool sync_config_gives_way(struct seen_config now, struct seen_config before, bool source_first)
 {
-    bool source_changed = !slice_equal(now.source.text, before.source.text);
+    bool source_changed = before.source.unsent || !slice_equal(now.source.text, before.source.text);
     if (before.local.kind == SEEN_OVERRIDE) // that setting is gone
         return true;
     if (!slice_equal(own_text(now.local), own_text(before.local)))
         return source_changed && source_first;
+    if (source_changed)
+        return true;
+    // The source may have its own value only because it has copied what is inherited here.
+    if (now.local.kind == SEEN_INHERITED && slice_equal(now.source.text, now.local.text))
+        return now.source.kind != before.source.kind;
     // If they were equal and neither has changed, a default has.
-    return source_changed || slice_equal(before.source.text, before.local.text);
+    return slice_equal(before.source.text, before.local.text);
+}
+
+bool sync_config_is_unsent(struct seen_config now, struct seen_config before, bool reversed)
+{
+    if (slice_equal(now.source.text, now.local.text))
+        return false;
+    return before.local.unsent || (reversed && !slice_equal(own_text(now.local), own_text(before.local)));
 }
 
 // ---- the stored text

@@ -26,6 +26,9 @@ bool sync_offset_gives_way(const struct sync_offset *local, const struct sync_of
 
 // Whether the local value is replaced. If both have changed, it stays unless `source_first` is set.
 bool sync_config_gives_way(struct seen_config now, struct seen_config before, bool source_first);
+// Whether a local value that stays is one for the other cluster to take once it follows again. `reversed`:
+// `before` is from the time when this cluster was the source.
+bool sync_config_is_unsent(struct seen_config now, struct seen_config before, bool reversed);
 
 // Takes a number and the space behind it off a stored text; -1 if there is none.
 int64_t sync_take_number(struct slice *text);

@@ -87,7 +87,7 @@ static struct slice inherited_value(struct config_chain chain, const struct conf
 
 static struct seen_value seen_as(enum seen_kind kind, struct slice text)
 {
-    return (struct seen_value){slice_is_null(text) ? SEEN_NONE : kind, text};
+    return (struct seen_value){.kind = slice_is_null(text) ? SEEN_NONE : kind, .text = text};
 }
 
 struct sync_config_plan sync_config_plan(const struct mirror *m, const struct config_chain *local,

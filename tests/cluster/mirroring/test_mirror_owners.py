@@ -79,7 +79,7 @@ def test_what_was_changed_on_the_standby_stays_there_over_a_restart_and_a_revers
     monitoring.commit(west.nodes, 'own', 'own', 4)
     west.admin('groups', 'reset-offsets', 'own-share', '--share', '--topic', 'own', '--to-offset', '0')
     west.admin('groups', 'alter', 'own-share', '-c', 'share.delivery.count.limit=4')
-    west.admin('topics', 'alter', 'own', '-c', 'retention.ms=88888888888')
+    west.admin('topics', 'alter', 'own', '-c', 'retention.ms=111111111111')
     west.admin('acls', 'remove', '--principal', 'User:here', '--yes')
     west[1].stop()
     monitoring.commit(east.nodes, 'own', 'own', 2)
@@ -87,7 +87,7 @@ def test_what_was_changed_on_the_standby_stays_there_over_a_restart_and_a_revers
     east.admin('groups', 'alter', 'own-share', '--delete-config', 'share.isolation.level')
     west[1].start()
     for words in ('its offset 2 in own-0, since it has committed 4 here', 'own-share: its offset 1 in own-0, since it has committed 0 here',
-                  'was set to 88888888888 here', 'limit is 3 at the source', 'User:here'):
+                  'was set to 111111111111 here', 'limit is 3 at the source', 'User:here'):
         wait_listed(west, 'own', words)
     until('the revocation', lambda: principals(west, 'own') == {'User:stays'})
     until('the deleted config', lambda: 'read_committed' not in config(west, 'group', 'own-share'))
@@ -131,6 +131,44 @@ def test_a_group_config_follows_again_once_it_has_the_sources_value(east, west):
     wait_whole_round(east, west, 'agreed')
     east.admin('groups', 'alter', 'agreed', '-c', 'share.delivery.count.limit=7')
     until('the newer value', lambda: share_configs(west, 'agreed') == {'share.delivery.count.limit': '7'})
+
+
+def test_a_config_that_the_lost_source_never_sent_follows_once_it_is_home(east, west):
+    east.create_topic('unsent', [[1]], {'cleanup.policy': 'compact'})
+    west.mirror('unsent', east)
+    wait_whole_round(east, west, 'unsent')
+    west.promote('unsent', '--force')
+    east.admin('topics', 'alter', 'unsent', '-c', 'cleanup.policy=delete')
+    assert 'cleanup.policy=compact here, but delete at the source. Each site keeps' in west.admin('mirror', 'reverse', 'unsent').stdout
+    wait_whole_round(west, east, 'unsent')
+    plan = json.loads(east.admin('mirror', 'reverse', 'unsent', '-o', 'json').stdout)['plan']
+    assert plan['configs'] == [{'topic': 'unsent', 'config': 'cleanup.policy', 'now': 'compact', 'then': 'delete'}]
+    until('the policy', lambda: 'compact' not in config(west, 'topic', 'unsent'))
+
+
+@pytest.mark.parametrize('name,source,copy', [('shorter', 'retention.ms=-1', 'retention.ms=3600000'),
+                                              ('deleting', 'cleanup.policy=compact', 'cleanup.policy=delete')])
+def test_a_reversal_refuses_a_cleanup_of_the_copy_that_would_reach_the_source(east, west, name, source, copy):
+    east.create_topic(name, [[1]], dict([source.split('=')]))
+    west.mirror(name, east)
+    wait_whole_round(east, west, name)
+    west.admin('topics', 'alter', name, '-c', copy)
+    wait_whole_round(east, west, name)
+    refused = west.admin('mirror', 'reverse', name, check=False)
+    assert refused.returncode == 1 and f'has {copy} here' in refused.stderr and 'pass --keep' in refused.stderr
+    west.admin('mirror', 'reverse', name, '--keep')
+
+
+def test_a_switch_and_back_leaves_an_inherited_config_inherited(east, cluster):
+    west = Site([cluster.single(extra=SINGLE | {'log.retention.ms': 86400000})])
+    east.create_topic('inherits', [[1]])
+    west.mirror('inherits', east)
+    wait_whole_round(east, west, 'inherits')
+    west.admin('mirror', 'reverse', 'inherits')
+    wait_whole_round(west, east, 'inherits')
+    east.admin('mirror', 'reverse', 'inherits')
+    for site, is_own in (west, True), (east, False):
+        assert ('retention.ms' in json.loads(site.admin('topics', 'describe', 'inherits', '-o', 'json').stdout)[0]['configs']) == is_own
 
 
 def test_a_copied_change_is_stored_in_one_batch_with_its_row(east, west):

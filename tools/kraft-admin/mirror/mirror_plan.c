@@ -110,8 +110,8 @@ static struct slice next_value(const struct planner *p, const topic_config *ther
     return here->value;
 }
 
-// The source takes over only what has changed here since. Without a row, it takes whatever differs.
-static bool is_as_last_seen(const struct planner *p, struct slice topic, const topic_config *here)
+// What this cluster's mirror has last seen of a config. False: it has no row of the topic.
+static bool find_seen(const struct planner *p, struct slice topic, struct slice name, struct seen_config *out)
 {
     for (int32_t i = 0; i < p->seen.rows_count; i++) {
         struct slice text = p->seen.rows[i].value;
@@ -119,15 +119,41 @@ static bool is_as_last_seen(const struct planner *p, struct slice topic, const t
         if (p->seen.rows[i].kind != COPIED_TOPIC || p->seen.rows[i].part.len > 0 || !space ||
             !slice_equal(p->seen.rows[i].name, topic))
             continue;
-        text = slice_of(space + 1, text.len - (size_t)(space + 1 - text.data));
-        bool counts =
-            here->config_source == CONFIG_SOURCE_TOPIC || mirror_config_is_always_copied(here->name);
-        return slice_equal(sync_seen_find(text, false, here->name).local.text,
-                           counts ? here->value : SLICE_NULL);
+        *out = sync_seen_find(slice_of(space + 1, text.len - (size_t)(space + 1 - text.data)), false, name);
+        return true;
     }
     return false;
 }
 
+static bool is_as_seen(const topic_config *c, struct seen_value seen)
+{
+    bool counts = c->config_source == CONFIG_SOURCE_TOPIC || mirror_config_is_always_copied(c->name);
+    return slice_equal(seen.text, counts ? c->value : SLICE_NULL);
+}
+
+static bool has_config(const topic_configs *all, const char *name, const char *word)
+{
+    const topic_config *c = find_config(all, slice_str(name));
+    return c && c->value.len > 0 && memmem(c->value.data, c->value.len, word, strlen(word));
+}
+
+// Each site keeps its value. But the source follows this cluster's log starts, and so its retention.
+static void plan_difference(struct planner *p, const struct original *o, const topic_configs *own,
+                            const topic_config *here, const topic_config *there)
+{
+    bool deletes_more = mirror_config_is_retention(here->name)
+                            ? !mirror_config_retains_as_much(here->name, here->value, there->value)
+                            : !has_config(&o->configs, "cleanup.policy", "delete");
+    bool reaches_source = deletes_more && has_config(own, "cleanup.policy", "delete") && !p->keeps;
+    say(p, reaches_source ? "obstacles" : "notes",
+        SLICE_FMT " has " SLICE_FMT "=" SLICE_FMT " here, but " SLICE_FMT " at the source%s",
+        SLICE_ARG(o->copy->name), SLICE_ARG(here->name), SLICE_ARG(here->value), SLICE_ARG(there->value),
+        reaches_source ? ", which would lose what this cluster deletes. Set that value here, or pass --keep"
+                       : ". Each site keeps its own.");
+}
+
+// The source takes over only what has changed here since the last look. Without a row, it takes whatever
+// differs. Until the promotion, this cluster still takes what has changed there.
 static int plan_configs(struct planner *p, const struct original *o)
 {
     topic_configs own;
@@ -136,18 +162,19 @@ static int plan_configs(struct planner *p, const struct original *o)
         const topic_config *here = &own.configs[i], *there = find_config(&o->configs, here->name);
         struct slice next =
             there && !slice_equal(there->value, here->value) ? next_value(p, there, here) : SLICE_NULL;
-        if (!slice_is_null(next) && !is_as_last_seen(p, o->copy->name, here))
+        struct seen_config seen;
+        if (slice_is_null(next))
+            continue;
+        if (!find_seen(p, o->copy->name, here->name, &seen) || !is_as_seen(here, seen.local) ||
+            seen.local.unsent)
             (void)add_row(p, "configs", o->copy->name,
                           json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
                                     admin_text(there->value), "then", admin_text(next)));
+        else if (mirror_config_cleans_up(here->name) &&
+                 (mirror_report_is_promoted(p->ours, o->copy) || is_as_seen(there, seen.source)))
+            plan_difference(p, o, &own, here, there);
     }
     return status;
-}
-
-static bool has_config(const struct original *o, const char *name, const char *word)
-{
-    const topic_config *c = find_config(&o->configs, slice_str(name));
-    return c && c->value.len > 0 && memmem(c->value.data, c->value.len, word, strlen(word));
 }
 
 // ---- records
@@ -174,7 +201,7 @@ static int64_t estimate_bytes(struct planner *p, const struct original *o, int32
     }
     const struct inventory_partition *replica =
         inventory_partition(&p->sizes, o->copy->name, o->ends[at].partition);
-    log_offset start = has_config(o, "remote.storage.enable", "true")
+    log_offset start = has_config(&o->configs, "remote.storage.enable", "true")
                            ? try_offset(p, o, at, OFFSET_LOCAL_START)
                            : o->starts[at].offset;
     if (!replica || !replica->measured || start < 0 || start >= o->ends[at].offset)
@@ -255,9 +282,9 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
                       "their offsets. So its tail begins at %lld.",
             SLICE_ARG(name), index, (long long)fork, (long long)cut);
     int64_t records = end - (cut > start ? cut : start);
-    bool anew = has_config(o, "cleanup.policy", "compact") || cut < start;
-    bool uploaded =
-        has_config(o, "remote.storage.enable", "true") && try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
+    bool anew = has_config(&o->configs, "cleanup.policy", "compact") || cut < start;
+    bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
+                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= cut;
     (void)add_row(p, "cuts", name,
                   json_pack("{s:i, s:I, s:I, s:o, s:b, s:b}", "partition", index, "fork_offset",
                             (json_int_t)cut, "records", (json_int_t)records, "bytes",
@@ -277,7 +304,7 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
 {
     partition_id index = o->ends[at].partition;
     log_offset from = o->starts[at].offset, to = o->copy->partitions[index].log_start;
-    bool anew = end < o->ends[at].offset && has_config(o, "cleanup.policy", "compact");
+    bool anew = end < o->ends[at].offset && has_config(&o->configs, "cleanup.policy", "compact");
     if (p->keeps && !anew && to > end)
         say(p, "notes",
             SLICE_FMT "-%d starts at %lld here, but ends at %lld there. It keeps its records, and stops.",
@@ -328,7 +355,7 @@ static void plan_delays(struct planner *p, const struct original *o, int32_t at,
             SLICE_FMT "-%d has an open transaction there. It is cut once that has ended, so that its tail "
                       "has the outcome.",
             SLICE_ARG(o->copy->name), index);
-    if (cut == end && end > o->starts[at].offset && has_config(o, "cleanup.policy", "compact") &&
+    if (cut == end && end > o->starts[at].offset && has_config(&o->configs, "cleanup.policy", "compact") &&
         may_have_purged(p, o, index, cut))
         say(p, "notes",
             SLICE_FMT "-%d is compacted, and was promoted longer ago than delete.retention.ms. If tombstones "

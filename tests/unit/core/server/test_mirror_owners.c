@@ -59,7 +59,7 @@ static void an_old_primary_keeps_its_offset_only_against_a_copy_of_an_older_one(
 
 static struct seen_value own(const char *text)
 {
-    return (struct seen_value){SEEN_OWN, slice_str(text)};
+    return (struct seen_value){.kind = SEEN_OWN, .text = slice_str(text)};
 }
 
 static bool follows(const char *source, const char *local, struct seen_config before, bool source_first)
@@ -80,12 +80,34 @@ static void a_config_follows_only_if_the_source_has_changed_it_last(void **state
 
 static void a_config_follows_again_when_its_override_or_its_default_goes(void **state)
 {
-    const struct seen_value old_default = {SEEN_INHERITED, SLICE_LIT("a")},
-                            new_default = {SEEN_INHERITED, SLICE_LIT("b")};
-    assert_true(
-        follows("a", "mine", (struct seen_config){own("a"), {SEEN_OVERRIDE, SLICE_LIT("mine")}}, false));
+    const struct seen_value old_default = {SEEN_INHERITED, SLICE_LIT("a"), false},
+                            new_default = {SEEN_INHERITED, SLICE_LIT("b"), false};
+    assert_true(follows("a", "mine",
+                        (struct seen_config){own("a"), {SEEN_OVERRIDE, SLICE_LIT("mine"), false}}, false));
     assert_true(sync_config_gives_way((struct seen_config){old_default, new_default},
                                       (struct seen_config){old_default, old_default}, false));
+}
+
+static void a_change_that_a_lost_source_never_sent_follows_when_it_is_the_source_again(void **state)
+{
+    const struct seen_config before_the_loss = {own("a"), own("a")};
+    struct seen_config as_standby = {own("a"), own("b")};
+    assert_false(sync_config_is_unsent(as_standby, before_the_loss, false)); // a change on a copy
+    as_standby.local.unsent = sync_config_is_unsent(as_standby, before_the_loss, true);
+    assert_false(follows("a", "b", as_standby, false));
+    assert_true(sync_config_is_unsent(as_standby, as_standby, false));
+    struct strbuf row = {0};
+    sync_seen_add(&row, SLICE_LIT("key"), as_standby);
+    assert_true(follows("b", "a", sync_seen_find(strbuf_slice(&row), true, SLICE_LIT("key")), true));
+    strbuf_fini(&row);
+}
+
+static void an_inherited_value_does_not_come_back_as_the_topics_own(void **state)
+{
+    const struct seen_value inherited = {SEEN_INHERITED, SLICE_LIT("a"), false};
+    const struct seen_config reversed = {own("a"), inherited};
+    assert_false(sync_config_gives_way(reversed, reversed, true));
+    assert_true(sync_config_gives_way(reversed, (struct seen_config){inherited, inherited}, false));
 }
 
 static void the_stored_text_takes_any_bytes_and_any_truncation(void **state)
@@ -111,6 +133,8 @@ TEST_GROUP("mirror_owners")
         cmocka_unit_test(an_old_primary_keeps_its_offset_only_against_a_copy_of_an_older_one),
         cmocka_unit_test(a_config_follows_only_if_the_source_has_changed_it_last),
         cmocka_unit_test(a_config_follows_again_when_its_override_or_its_default_goes),
+        cmocka_unit_test(a_change_that_a_lost_source_never_sent_follows_when_it_is_the_source_again),
+        cmocka_unit_test(an_inherited_value_does_not_come_back_as_the_topics_own),
         cmocka_unit_test(the_stored_text_takes_any_bytes_and_any_truncation),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
