@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Damage in the logs of running brokers: replicas notice it and repair each other."""
+import contextlib
 import glob
 import os
 import re
@@ -346,15 +347,18 @@ def test_a_compacted_log_that_has_dropped_a_tombstone_gets_its_own_bytes_or_is_c
         write(b'filler', b'v')
         return all(b'deleted' not in replicated.log_bytes(n.data, topic) for n in brokers.nodes)
 
-    def at_rest():  # one compacted segment and the active one; a pass would replace the file that is about to be damaged
-        names = os.listdir(os.path.join(brokers[11].data, f'{topic}-0'))
-        return sum('.log' in name for name in names) == sum(name.endswith('.log') for name in names) == 2
+    def at_rest(node):  # one compacted segment and an empty one, so no pass is left that would change the bytes
+        directory = os.path.join(node.data, f'{topic}-0')
+        names = sorted(name for name in os.listdir(directory) if '.log' in name)
+        with contextlib.suppress(FileNotFoundError):
+            return len(names) == 2 and all(name.endswith('.log') for name in names) and os.path.getsize(os.path.join(directory, names[1])) == 0
     brokers.create_topic(topic, [ALL], {'cleanup.policy': 'compact', 'segment.ms': 100, 'delete.retention.ms': 1, 'min.cleanable.dirty.ratio': 0,
                                         'file.delete.delay.ms': 0})
     brokers.wait_isr(topic, ALL)
     write(b'kept', b'v' * 100), write(b'next', b'v'), write(b'deleted', b'v'), write(b'deleted', None)
     kraft.wait_for('removal of the tombstone', purged, 30, 0.2)
-    kraft.wait_for('end of the compaction', at_rest)
+    kraft.wait_for('end of the compaction', lambda: all(map(at_rest, brokers.nodes)))
+    brokers.wait_equal(topic, ALL)
     good = fetch(brokers[12], topic, 0)[1][:100]
     brokers[11].stop()
     with open(segments(brokers[11], topic)[0], 'r+b') as f:
