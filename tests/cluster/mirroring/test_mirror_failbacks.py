@@ -204,6 +204,33 @@ def test_the_replay_of_an_earlier_tail_does_not_hide_a_later_one(east, west):
     assert east.values('tails') == ['both', 'newest', 'old', 'new']
 
 
+@pytest.mark.parametrize('count', [2, 4])
+def test_replay_looks_for_newer_values_in_other_partitions_once_some_were_added(east, west, count):
+    name = f'grown-{count}'
+    east.create_topic(name, [[1], [1]], {'cleanup.policy': 'compact'})
+    east.produce(name, keyed(b'missed', b'before'), 1)
+    west.mirror(name, east)
+    wait_equal(east, west, name, 2)
+    west.promote(name, '--force')
+    for key in b'moved', b'deleted', b'missed':
+        east.produce(name, keyed(key, b'tail-' + key))
+    if count > 2:
+        west.admin('topics', 'alter', name, '-p', str(count))
+    west.produce(name, keyed(b'moved', b'new'), 1)
+    west.produce(name, keyed(b'deleted', None), count - 1)
+    west.admin('mirror', 'reverse', name)
+    replay = ('replay', '--topic', name, '--partition', '0', '-o', 'json', *cutoff_files(east, name))
+    if count == 2:
+        assert json.loads(west.admin(*replay).stdout)['records'] == 3
+        return
+    assert '--placement hash' in west.admin(*replay, check=False).stderr
+    assert json.loads(west.admin(*replay, '--placement', 'same', '--dry-run').stdout)['records'] == 1
+    assert [json.loads(west.admin(*replay, '--placement', 'hash').stdout)['records'] for _ in range(2)] == [1, 0]
+    west.admin('produce', name, '--key-separator', '=', input='missed=later\n')
+    home, = (log for partition in range(count) if b'later' in (log := b''.join(west.batches(name, partition))))
+    assert b'tail-missed' in home and b'tail-' not in b''.join(west.batches(name))
+
+
 @pytest.mark.slow
 def test_a_tail_is_replayed_to_its_own_partition_and_without_deleted_records(east, west):
     mirrored(east, west, 'erased')

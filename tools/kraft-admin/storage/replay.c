@@ -7,11 +7,11 @@
 #define BATCH_BYTES 500000 // as in kraft-admin produce
 
 struct replay {
-    struct producer producer;             // sends the records
-    struct codec_cache *codecs;           // for reading batches
-    int64_t from, to;                     // the offsets to replay, both included
-    bool dry_run, undecided, whole;       // options
-    int64_t selected;                     // records that were to be sent
+    struct producer producer;                // sends the records
+    struct codec_cache *codecs;              // for reading batches
+    int64_t from, to;                        // the offsets to replay, both included
+    bool dry_run, undecided, whole, by_hash; // options
+    int64_t selected;                        // records that were to be sent
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
     struct replay_tail tail;
     int64_t replaced; // records of a tail that were left out for a newer value of their key
@@ -105,6 +105,8 @@ static int open_and_replay(struct replay *c)
     int status = err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
     if (status == ADMIN_OK && c->tail.fork >= 0 && !args_flag(&a->args, "overwrite"))
         status = replay_tail_find_newer(&c->tail, a, &files, c->producer.topic, c->producer.only);
+    if (c->by_hash)
+        c->producer.only = -1;
     if (status == ADMIN_OK)
         status = producer_open(&c->producer);
     if (status == ADMIN_OK) {
@@ -147,6 +149,10 @@ static int replay(struct admin *a)
         return admin_usage(a, "--from is greater than --to");
     if (a->args.words_count == 0)
         return admin_usage(a, "no file was given");
+    const char *placement = args_value(&a->args, "placement");
+    c.by_hash = placement && strcmp(placement, "hash") == 0;
+    if (placement && !c.by_hash && strcmp(placement, "same") != 0)
+        return admin_usage(a, "--placement is hash or same");
     c.producer.only = (int32_t)partition;
     int status = replay_tail_open(&c.tail, a, c.producer.only);
     if (status == ADMIN_OK)
@@ -158,6 +164,7 @@ static int replay(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "the topic to produce to (required)"},
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
+    {"placement", "hash|same", "after partitions were added: send a tail by key hash, or to its --partition"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
     {"whole-transactions", NULL, "also send the earlier records of transactions that were open at --from"},
@@ -165,7 +172,8 @@ static const struct args_option options[] = {
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
     {"overwrite-older", NULL,
-     "as --overwrite, but only over values with a timestamp before the promotion and before the tail's"},
+     "as --overwrite, but only over values with a timestamp before the tail's and, unless partitions were "
+     "added, before the promotion"},
     {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},

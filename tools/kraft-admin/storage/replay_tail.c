@@ -3,6 +3,7 @@
 #include "tools/kraft-admin/storage/replay_tail.h"
 
 #include "core/base/hash.h"
+#include "core/base/mem.h"
 #include "core/config/check.h"
 #include "core/record/marker.h"
 #include "storage/log/cutoff.h"
@@ -62,7 +63,7 @@ static void leave_out_replaced(struct admin *a)
 
 int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
 {
-    *t = (struct replay_tail){.fork = -1, .promoted_at = -1};
+    *t = (struct replay_tail){.partition = partition, .fork = -1, .promoted_at = -1};
     hmap_init_for_peers(&t->keys, HMAP_SLICE);
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
@@ -131,20 +132,34 @@ enum batch_outcome replay_tail_outcome(struct replay_tail *t, const struct batch
 }
 
 // ---- newer keys
+//
+// A key stays in its partition until the topic gets more partitions. From then on it can be in any, so all
+// are searched. A promotion leaves a marker in every partition that has copied records. Counted from the end,
+// the markers therefore show the fork of another partition. One with too few of them is read from its start,
+// and may have been added later.
 
+// All but `settled` is about the partition that is being searched.
 struct tail_key {
-    bool rewritten;      // the topic has it beyond the fork
+    bool rewritten;      // the partition has it beyond the fork
     uint64_t newest;     // the sum of its last record there
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
+    log_offset settled;  // the highest `replaced` of the partitions so far
 };
 
-// Of the partition, from the fork to its present end.
+// Of one partition, from its fork to its present end.
 struct search {
     struct replay_tail *tail;
+    const char *topic;
+    int32_t partition;
+    log_offset fork;
+    bool only_markers;     // it notes no keys
     log_offset start, end; // of the log
     int64_t present;       // records, markers included
     time_ms forked_at;     // -1 unknown
+    log_offset *markers;   // of promotions; owned
+    int markers_count;
+    const char *doubt; // why it may have missed a newer record or a deletion; NULL if it cannot have
 };
 
 static uint64_t sum_of(const struct record *r)
@@ -172,7 +187,7 @@ static void visit_records(struct replay_tail *t, const struct batch_files *files
 
 static void add_key(struct replay_tail *t, const struct record *r)
 {
-    const struct tail_key key = {.replaced = -1};
+    const struct tail_key key = {.replaced = -1, .settled = -1};
     if (!slice_is_null(r->key) && !key_of(t, r))
         (void)hmap_put(&t->keys, arena_dup_slice(&t->arena, r->key), arena_dup(&t->arena, &key, sizeof key));
 }
@@ -186,11 +201,13 @@ static void find_replayed(struct replay_tail *t, const struct record *r)
 }
 
 // The replay of an earlier tail leaves records beyond the fork that are older than this one's. So does a
-// source that has lost copied records, since its tail begins below the promotion.
+// source that has lost copied records, since its tail begins below the promotion. After partitions were
+// added, the tail of another partition can have left an older value of any time.
 static bool supersedes(const struct replay_tail *t, const struct record *r)
 {
     const struct tail_key *key = key_of(t, r);
-    return key && key->replaced == INT64_MAX && key->time < t->promoted_at && key->time < r->timestamp;
+    return key && key->replaced == INT64_MAX && (t->has_grown || key->time < t->promoted_at) &&
+           key->time < r->timestamp;
 }
 
 static void find_older(struct replay_tail *t, const struct record *r)
@@ -204,26 +221,43 @@ static void overwrite_older(struct replay_tail *t, const struct record *r)
         key_of(t, r)->replaced = r->offset - 1;
 }
 
+static void settle_key(struct replay_tail *t, const struct record *r)
+{
+    struct tail_key *key = key_of(t, r);
+    if (!key)
+        return;
+    *key = (struct tail_key){.replaced = -1,
+                             .settled = key->replaced > key->settled ? key->replaced : key->settled};
+}
+
 static void note_key(struct consumer *c, const struct source_partition *s, const struct record *r)
 {
     const struct search *search = c->data;
-    struct tail_key *key = key_of(search->tail, r);
+    struct tail_key *key = search->only_markers ? NULL : key_of(search->tail, r);
     if (key)
-        *key = (struct tail_key){
-            .rewritten = true, .newest = sum_of(r), .time = r->timestamp, .replaced = INT64_MAX};
+        *key = (struct tail_key){.rewritten = true,
+                                 .newest = sum_of(r),
+                                 .time = r->timestamp,
+                                 .replaced = INT64_MAX,
+                                 .settled = key->settled};
 }
 
 static void note_batch(struct consumer *c, const uint8_t *batch)
 {
     struct search *s = c->data;
     log_offset base = batch_base_offset(batch);
-    if (base >= s->tail->fork && base < s->end)
-        s->present += batch_count(batch);
-    if (base == s->tail->fork && batch_producer_id(batch) == MARKER_FORK_PRODUCER)
-        s->forked_at = batch_max_timestamp(batch);
-    if (base >= s->tail->fork && batch_producer_id(batch) == MARKER_FORK_PRODUCER && s->tail->promoted_at < 0)
-        s->tail->promoted_at = batch_max_timestamp(batch);
     c->last_ms = kclient_now_ms();
+    if (base < s->fork || base >= s->end)
+        return;
+    s->present += batch_count(batch);
+    if (batch_producer_id(batch) != MARKER_FORK_PRODUCER)
+        return;
+    s->markers = mem_realloc(s->markers, ((size_t)s->markers_count + 1) * sizeof *s->markers);
+    s->markers[s->markers_count++] = base;
+    if (base == s->fork)
+        s->forked_at = batch_max_timestamp(batch);
+    if (s->tail->promoted_at < 0)
+        s->tail->promoted_at = batch_max_timestamp(batch);
 }
 
 static int pause_at_end(struct consumer *c)
@@ -233,9 +267,9 @@ static int pause_at_end(struct consumer *c)
 }
 
 // The end is the high watermark, since an open transaction hides the records of others too.
-static int read_topic(struct search *s, struct consumer *c, int32_t partition)
+static int read_partition(struct search *s, struct consumer *c)
 {
-    int status = consumer_seek(c, &(struct consumer_range){.partition = partition,
+    int status = consumer_seek(c, &(struct consumer_range){.partition = s->partition,
                                                            .place = OFFSET_EARLIEST,
                                                            .offset = -1,
                                                            .since_ms = -1,
@@ -245,26 +279,26 @@ static int read_topic(struct search *s, struct consumer *c, int32_t partition)
         return status;
     s->start = c->sources[0].next;
     s->end = c->sources[0].stop;
-    if (s->start < s->tail->fork) {
-        c->sources[0].next = s->tail->fork;
+    s->tail->partitions = c->topics->partitions;
+    if (s->start < s->fork) {
+        c->sources[0].next = s->fork;
         c->sources[0].epoch = -1;
     }
-    c->committed = true;
+    c->committed = !s->only_markers;
     return consumer_run(c);
 }
 
-// Why the search may have missed a newer record or a deletion; NULL if it cannot have.
 static const char *find_doubt(const struct search *s, const struct consumer *c)
 {
     struct slice text;
     int64_t retention_ms;
     if (c->sources[0].next < s->end)
         return "an open transaction hides its newest records; try again when that has ended";
-    if (s->start > s->tail->fork)
+    if (s->start > s->fork)
         return "it no longer has all that was written since the fork";
-    if (s->present >= s->end - s->tail->fork)
+    if (s->present >= s->end - s->fork)
         return NULL;
-    bool keeps_tombstones = s->forked_at >= 0 && c->purged_below <= s->tail->fork &&
+    bool keeps_tombstones = s->forked_at >= 0 && c->purged_below <= s->fork &&
                             configs_value(c->a, CONFIG_RESOURCE_TOPIC, c->topics->name, "delete.retention.ms",
                                           &text) == ADMIN_OK &&
                             config_read_long(text, &retention_ms) &&
@@ -272,6 +306,105 @@ static const char *find_doubt(const struct search *s, const struct consumer *c)
     return keeps_tombstones ? NULL
                             : "it has been compacted since the fork, and may have forgotten deletions after "
                               "delete.retention.ms";
+}
+
+static int run_search(struct search *s, struct admin *a, struct codec_cache *codecs)
+{
+    struct source_topic source = {.name = s->topic};
+    struct consumer c = {.a = a,
+                         .topics = &source,
+                         .topics_count = 1,
+                         .left = INT64_MAX,
+                         .asks_purges = true,
+                         .idle_ms = OPEN_TRANSACTION_MS,
+                         .cache = codecs,
+                         .deliver = note_key,
+                         .note_batch = note_batch,
+                         .after_round = pause_at_end,
+                         .data = s};
+    int status = read_partition(s, &c);
+    if (status == ADMIN_OK && !s->only_markers)
+        s->doubt = find_doubt(s, &c);
+    consumer_drop_sources(&c);
+    return status;
+}
+
+// From the tail's on, whose marker is missing if the partition was empty, and may be if it has lost records.
+static int count_promotions(const struct search *own)
+{
+    bool may_lack_marker = own->fork == 0 || own->markers_count == 0 || own->present < own->end - own->fork;
+    return own->markers_count + (own->forked_at < 0 && may_lack_marker);
+}
+
+// *fork is -1 if the partition does not show that it existed at the tail's promotion.
+static int find_fork(const struct search *own, struct admin *a, struct codec_cache *codecs, int32_t partition,
+                     log_offset *fork)
+{
+    struct search s = {.tail = own->tail, .topic = own->topic, .partition = partition, .only_markers = true};
+    int status = run_search(&s, a, codecs), promotions = count_promotions(own);
+    *fork = s.markers_count >= promotions ? s.markers[s.markers_count - promotions] : -1;
+    mem_free(s.markers);
+    return status;
+}
+
+// Takes over what a search has found, or refuses.
+static int settle(const struct search *s, struct admin *a, const struct batch_files *files,
+                  struct codec_cache *codecs)
+{
+    struct replay_tail *t = s->tail;
+    visit_records(t, files, codecs, find_replayed);
+    visit_records(t, files, codecs, args_flag(&a->args, "overwrite-older") ? overwrite_older : find_older);
+    visit_records(t, files, codecs, settle_key);
+    if (args_flag(&a->args, "force"))
+        return ADMIN_OK;
+    if (s->doubt)
+        return admin_refused(a,
+                             "nothing was sent, because old values could come back to %s-%d: %s. --force "
+                             "leaves out only the keys that are seen to be newer",
+                             s->topic, s->partition, s->doubt);
+    if (t->meets_older)
+        return admin_refused(a,
+                             "nothing was sent: beyond the fork, %s-%d has values with older timestamps "
+                             "than the tail's. They may be of an earlier tail, or records that the old "
+                             "source had lost. --overwrite-older replaces them, and --force keeps them",
+                             s->topic, s->partition);
+    return ADMIN_OK;
+}
+
+static int search_other(const struct search *own, struct admin *a, const struct batch_files *files,
+                        struct codec_cache *codecs, int32_t partition)
+{
+    struct search s = {
+        .tail = own->tail, .topic = own->topic, .partition = partition, .forked_at = own->forked_at};
+    int status = find_fork(own, a, codecs, partition, &s.fork);
+    s.fork = s.fork < 0 ? 0 : s.fork;
+    if (status == ADMIN_OK)
+        status = run_search(&s, a, codecs);
+    mem_free(s.markers);
+    return status == ADMIN_OK ? settle(&s, a, files, codecs) : status;
+}
+
+static int search_topic(struct search *own, struct admin *a, const struct batch_files *files,
+                        struct codec_cache *codecs)
+{
+    struct replay_tail *t = own->tail;
+    log_offset last_fork = 0;
+    int status = run_search(own, a, codecs);
+    if (status == ADMIN_OK && t->partitions > 1)
+        status = find_fork(own, a, codecs, t->partitions - 1, &last_fork);
+    t->has_grown = last_fork < 0;
+    if (status == ADMIN_OK)
+        status = settle(own, a, files, codecs);
+    for (int32_t i = 0; status == ADMIN_OK && t->has_grown && i < t->partitions; i++)
+        if (i != own->partition)
+            status = search_other(own, a, files, codecs, i);
+    return status;
+}
+
+static void find_moved(struct replay_tail *t, const struct record *r)
+{
+    t->has_moved_keys |= key_of(t, r) && !replay_tail_is_replaced(t, r) &&
+                         hash_murmur2_partition(r->key, t->partitions) != t->partition;
 }
 
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
@@ -285,42 +418,26 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
     if (partition < 0)
         return admin_usage(
             a, "%s is compacted; give the tail's --partition, in which to look for newer values", topic);
-    struct source_topic source = {.name = topic};
-    struct search search = {.tail = t, .forked_at = -1};
-    struct consumer c = {.a = a,
-                         .topics = &source,
-                         .topics_count = 1,
-                         .left = INT64_MAX,
-                         .asks_purges = true,
-                         .idle_ms = OPEN_TRANSACTION_MS,
-                         .cache = codec_cache_create(),
-                         .deliver = note_key,
-                         .note_batch = note_batch,
-                         .after_round = pause_at_end,
-                         .data = &search};
-    visit_records(t, files, c.cache, add_key);
-    status = read_topic(&search, &c, partition);
-    visit_records(t, files, c.cache, find_replayed);
-    visit_records(t, files, c.cache, args_flag(&a->args, "overwrite-older") ? overwrite_older : find_older);
-    const char *doubt = status == ADMIN_OK && !args_flag(&a->args, "force") ? find_doubt(&search, &c) : NULL;
-    if (doubt)
-        status = admin_refused(a,
-                               "nothing was sent, because old values could come back to %s-%d: %s. --force "
-                               "leaves out only the keys that are seen to be newer",
-                               topic, partition, doubt);
-    if (status == ADMIN_OK && t->meets_older && !args_flag(&a->args, "force"))
-        status = admin_refused(a,
-                               "nothing was sent: beyond the fork, %s-%d has values with older timestamps "
-                               "than the tail's. They may be of an earlier tail, or records that the old "
-                               "source had lost. --overwrite-older replaces them, and --force keeps them",
-                               topic, partition);
-    consumer_drop_sources(&c);
-    codec_cache_destroy(c.cache);
+    struct search own = {.tail = t, .topic = topic, .partition = partition, .fork = t->fork, .forked_at = -1};
+    struct codec_cache *codecs = codec_cache_create();
+    visit_records(t, files, codecs, add_key);
+    status = search_topic(&own, a, files, codecs);
+    if (t->has_grown)
+        visit_records(t, files, codecs, find_moved);
+    codec_cache_destroy(codecs);
+    mem_free(own.markers);
+    if (status == ADMIN_OK && t->has_moved_keys && !args_flag(&a->args, "placement"))
+        return admin_refused(
+            a,
+            "nothing was sent: %s may have got more partitions since the fork, and only "
+            "its producers know where a key belongs now. Add --placement hash if they choose "
+            "by key as Java clients do, or --placement same to send all to partition %d",
+            topic, partition);
     return status;
 }
 
 bool replay_tail_is_replaced(const struct replay_tail *t, const struct record *r)
 {
     const struct tail_key *key = key_of(t, r);
-    return key && r->offset <= key->replaced;
+    return key && r->offset <= key->settled;
 }

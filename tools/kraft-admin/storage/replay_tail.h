@@ -10,12 +10,16 @@
 #include "tools/kraft-admin/storage/batch_files.h"
 
 struct replay_tail {
+    int32_t partition;   // its own; -1 unknown
+    int32_t partitions;  // of the topic, once that is searched
     log_offset fork;     // -1: the files are no tail
     log_offset start;    // of their log, if it had passed the fork; else 0
     log_offset doubtful; // the batch at this offset may begin with deleted records; -1 none
     bool lacks_head;     // they begin later than the tail does
     time_ms promoted_at; // by the topic's first marker from the fork on; -1 unknown
     bool meets_older;    // the topic has one of its keys beyond the fork, but with an older timestamp
+    bool has_grown;      // the topic has a partition that may have been added since the fork
+    bool has_moved_keys; // and a key that is to be sent hashes to another partition than the tail's
     struct hmap begun;   // by producer id: the gaps before the last beginning of a transaction that was seen
     struct hmap keys;    // of the tail, each with a struct tail_key
     struct arena arena;
@@ -24,8 +28,9 @@ struct replay_tail {
 // Reads the fork from the names of the files, which are the command's operands. These return ADMIN_OK, or an
 // exit code after printing the error. Close it in any case.
 int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition);
-// If the topic is compacted, reads what the partition has beyond the fork. Without --force, it refuses
-// unless that shows all keys that have been written or deleted since.
+// If the topic is compacted, reads what the partition has beyond the fork, or all partitions if some were
+// added since. Without --force, it refuses unless that shows all keys that have been written or deleted
+// since. With added partitions, it also refuses to let records be sent without --placement.
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
                            const char *topic, int32_t partition);
 void replay_tail_close(struct replay_tail *t);
