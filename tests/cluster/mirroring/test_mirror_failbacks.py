@@ -338,6 +338,20 @@ def test_a_batch_that_spans_the_fork_is_replayed_whole(west, tmp_path):
     assert west.values('spans')[3:] == ['d', 'e']
 
 
+def test_replay_warns_of_either_bound_inside_a_committed_transaction(west, tmp_path):
+    def data(offset, value):
+        return wire.batch([value], base=offset, attributes=0x10, producer=(1, 0, offset))
+    commit = wire.batch(records=wire.record(0, bytes(6), bytes([0, 0, 0, 1])), base=3, attributes=0x30, producer=(1, 0, -1))
+    (tmp_path / 'log').write_bytes(data(0, b'debit') + wire.batch([b'plain'], base=1) + data(2, b'credit') + commit + data(4, b'next'))
+    west.create_topic('halves', [[1]])
+    replay = ('replay', '--topic', 'halves', tmp_path / 'log')
+    assert 'leaves out the beginning' in west.admin(*replay, '--dry-run', '--from', '1').stderr
+    assert '--from 1 --to 2' in west.admin(*replay, '--dry-run', '--to', '0').stderr
+    assert not west.admin(*replay, '--dry-run', '--to', '2').stderr
+    assert not west.admin(*replay, '--whole-transactions', '--to', '0').stderr
+    assert west.values('halves') == ['debit', 'credit']
+
+
 @pytest.mark.slow
 def test_status_lists_what_was_trimmed_here_before_a_cut(east, west):
     mirrored(east, west, 'head')

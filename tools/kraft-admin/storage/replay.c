@@ -13,11 +13,14 @@ struct replay {
     bool dry_run, undecided, whole, by_hash; // options
     int64_t selected;                        // records that were to be sent
     int64_t skipped[BATCH_UNDECIDED + 1]; // records that were left out, by the outcome of their transaction
+    struct hmap open_at_to; // committed transactions with records in the range, by the offset of their marker
+    log_offset cut_until;   // their last record that --to has left out; -1 none
     struct replay_tail tail;
     int64_t replaced; // records of a tail that were left out for a newer value of their key
 };
 
-static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, enum batch_outcome outcome)
+static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, log_offset to,
+                        enum batch_outcome outcome)
 {
     struct admin *a = c->producer.a;
     bool wanted = outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
@@ -26,7 +29,7 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
     int err = 0, status = ADMIN_OK;
     record_iter_init(&it, batch, c->codecs, NULL);
     while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
-        if (r.offset < from || r.offset > c->to)
+        if (r.offset < from || r.offset > to)
             continue;
         if (wanted && replay_tail_is_replaced(&c->tail, &r)) {
             c->replaced++;
@@ -55,6 +58,22 @@ static bool splits_commit(const struct batch_files *files, log_offset from)
     return false;
 }
 
+// The last offset to send of a batch with records. Call it for each, in order. An empty range asks only for
+// the beginnings of transactions.
+static log_offset find_end(struct replay *c, const uint8_t *batch, log_offset committed_at)
+{
+    if (committed_at <= c->to || c->from > c->to)
+        return c->to;
+    if (batch_base_offset(batch) <= c->to)
+        (void)hmap_put_u64(&c->open_at_to, (uint64_t)committed_at, c);
+    if (batch_last_offset(batch) <= c->to || !hmap_get_u64(&c->open_at_to, (uint64_t)committed_at))
+        return c->to;
+    if (c->whole)
+        return committed_at;
+    c->cut_until = batch_last_offset(batch);
+    return c->to;
+}
+
 static int replay_files(struct replay *c, const struct batch_files *files)
 {
     int status = ADMIN_OK;
@@ -63,9 +82,12 @@ static int replay_files(struct replay *c, const struct batch_files *files)
         log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
         from = missing > from ? missing : from;
         enum batch_outcome outcome = replay_tail_outcome(&c->tail, files, &at);
-        if (!batch_is_control(at.batch) && batch_last_offset(at.batch) >= from &&
-            batch_base_offset(at.batch) <= c->to)
-            status = replay_batch(c, at.batch, from, outcome);
+        if (batch_is_control(at.batch) || batch_last_offset(at.batch) < from)
+            continue;
+        log_offset to =
+            find_end(c, at.batch, outcome == BATCH_VISIBLE ? batch_files_decided_at(files, &at) : -1);
+        if (batch_base_offset(at.batch) <= to)
+            status = replay_batch(c, at.batch, from, to, outcome);
     }
     return status == ADMIN_OK ? producer_flush(&c->producer) : status;
 }
@@ -95,6 +117,20 @@ static void report(struct replay *c, const struct batch_files *files)
                             "name the *.log.deleted and *.cutoff files too");
 }
 
+static void warn_of_halves(const struct replay *c, const struct batch_files *files)
+{
+    if (!c->whole && splits_commit(files, c->from))
+        (void)fprintf(stderr,
+                      "kraft-admin replay: --from leaves out the beginning of a committed transaction; if "
+                      "the topic lacks it, send it with --whole-transactions --from %lld --to %lld\n",
+                      (long long)c->from, (long long)c->from - 1);
+    if (c->cut_until >= 0)
+        (void)fprintf(stderr,
+                      "kraft-admin replay: --to leaves out the end of a committed transaction; its other "
+                      "records are among those of --from %lld --to %lld\n",
+                      (long long)c->to + 1, (long long)c->cut_until);
+}
+
 static int open_and_replay(struct replay *c)
 {
     struct admin *a = c->producer.a;
@@ -111,14 +147,11 @@ static int open_and_replay(struct replay *c)
         status = producer_open(&c->producer);
     if (status == ADMIN_OK) {
         c->codecs = codec_cache_create();
+        hmap_init_for_peers(&c->open_at_to, HMAP_U64);
         status = replay_files(c, &files);
         report(c, &files);
-        if (!c->whole && splits_commit(&files, c->from))
-            (void)fprintf(
-                stderr,
-                "kraft-admin replay: --from leaves out the beginning of a committed transaction; if "
-                "the topic lacks it, send it with --whole-transactions --from %lld --to %lld\n",
-                (long long)c->from, (long long)c->from - 1);
+        warn_of_halves(c, &files);
+        hmap_fini(&c->open_at_to);
         codec_cache_destroy(c->codecs);
     }
     producer_close(&c->producer);
@@ -135,6 +168,7 @@ static int replay(struct admin *a)
                                     .idempotent = true,
                                     .batch_bytes = BATCH_BYTES,
                                     .position_name = "offset"},
+                       .cut_until = -1,
                        .dry_run = args_flag(&a->args, "dry-run"),
                        .undecided = args_flag(&a->args, "include-undecided"),
                        .whole = args_flag(&a->args, "whole-transactions")};
@@ -167,7 +201,8 @@ static const struct args_option options[] = {
     {"placement", "hash|same", "after partitions were added: send a tail by key hash, or to its --partition"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
-    {"whole-transactions", NULL, "also send the earlier records of transactions that were open at --from"},
+    {"whole-transactions", NULL,
+     "also send the other records of transactions that --from or --to would split"},
     {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},
     {"overwrite", NULL,
      "also send records of a tail whose key a compacted topic has got again since the fork"},
