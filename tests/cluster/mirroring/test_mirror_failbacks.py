@@ -2,6 +2,7 @@
 """What a failback must not leave behind, and the advice that goes with it."""
 import json
 import os
+import subprocess
 from pathlib import Path
 
 import kraft
@@ -379,6 +380,28 @@ def test_a_late_answer_to_the_discard_of_a_drill_takes_back_no_real_promotion(ea
         terminal.type('y\n')
         terminal.expect('POLICY_VIOLATION')
     assert west.values('dawdle') == ['both', 'real']
+
+
+def test_deleting_a_mirror_waits_for_a_new_look_at_the_old_source(east, west):
+    mirrored(east, west, 'hasty')
+    west.promote('hasty')
+    with east.cut_off():
+        until('the failure', lambda: 'cannot list' in problems(west, 'hasty'))
+        east.write('hasty', b'tail')
+        with in_background(west, 'mirror', 'delete', 'hasty') as command:
+            with pytest.raises(subprocess.TimeoutExpired):
+                command.wait(1)
+            east[1].link.is_cut = False
+            assert command.wait() == 1
+    assert west.status('hasty')['source_ahead'] == 1
+
+
+@pytest.mark.slow
+def test_the_mirror_of_a_lost_source_is_deleted_with_a_warning(east, west):
+    mirrored(east, west, 'gone')
+    with east.cut_off():
+        west.promote('gone', '--force')
+        assert 'may have records that this cluster lacks' in west.admin('mirror', 'delete', 'gone').stderr
 
 
 @pytest.mark.slow

@@ -190,6 +190,58 @@ static int resume_mirror(struct admin *a)
     return act(a, MIRROR_RESUME, NULL, "resumed");
 }
 
+#define RETRY_MS 7000 // for a mirror to give up a connect, pause, and try its source again
+#define LOOK_MS 20000 // for it to give up on a source that accepts connections and never answers
+
+struct look {
+    int64_t began_ms;    // when the wait did
+    struct errmsg lacks; // why no round since then is complete; empty if the mirror reports no problem
+};
+
+// Otherwise there is nothing to compare, or the controller refuses the deletion.
+static bool has_only_promoted_topics(const mirror_report *m)
+{
+    for (int32_t i = 0; i < m->topics_count; i++)
+        if (!mirror_report_is_promoted(m, &m->topics[i]))
+            return false;
+    return m->topics_count > 0;
+}
+
+// Only a complete round tells when it began. A problem may be older than the command, so it counts once the
+// mirror has had time to try again. A paused mirror watches its source, but completes no round.
+static enum waiting_outcome check_look(struct admin *a, void *data, int *status)
+{
+    struct look *look = data;
+    int64_t waited_ms = kclient_now_ms() - look->began_ms;
+    mirrors_report all;
+    if ((*status = mirror_survey(a, args_value(&a->args, "mirror"), &all)) != ADMIN_OK)
+        return WAITING_FAILED;
+    const mirror_report *m = all.mirrors;
+    if (all.mirrors_count == 0 || !has_only_promoted_topics(m) ||
+        (m->sync_age_ms >= 0 && m->sync_age_ms + 1 < waited_ms))
+        return WAITING_DONE;
+    if (waited_ms >= RETRY_MS && m->problems_count > 0)
+        (void)err_set(&look->lacks, ERR_AGAIN, SLICE_FMT, SLICE_ARG(m->problems[0]));
+    if (waited_ms >= RETRY_MS && (m->problems_count > 0 || mirror_is(m, MIRROR_PAUSED)))
+        return WAITING_DONE;
+    *status = admin_refused(a, "the mirror has not finished a new look at the old source");
+    return WAITING_AGAIN;
+}
+
+// Waits until the mirror has compared the clusters anew, or has failed to.
+static int await_look(struct admin *a)
+{
+    struct look look = {.began_ms = kclient_now_ms()};
+    int status = waiting_poll(a, LOOK_MS, check_look, &look);
+    struct errmsg why = a->said;
+    if (status != ADMIN_OK)
+        return admin_refused(a, "nothing was deleted: %s. Try again, or add --force", why.text);
+    if (look.lacks.text[0])
+        (void)admin_refused(a, "warning: the old source may have records that this cluster lacks: %s",
+                            look.lacks.text);
+    return ADMIN_OK;
+}
+
 #define CUT_MS 5000 // for an old source to make its cuts, and for this cluster to see that
 
 // `data` is set to whether the old source is known to wait.
@@ -231,8 +283,12 @@ static int delete_mirror(struct admin *a)
     if (!admin_need(a, "mirror"))
         return ADMIN_USAGE;
     mirrors_report all;
-    int status = mirror_survey(a, args_value(&a->args, "mirror"), &all);
-    if (status == ADMIN_OK && all.mirrors_count > 0 && !args_flag(&a->args, "force"))
+    const char *name = args_value(&a->args, "mirror");
+    int status = mirror_survey(a, name, &all);
+    bool checks = status == ADMIN_OK && all.mirrors_count > 0 && !args_flag(&a->args, "force");
+    if (checks && (status = await_look(a)) == ADMIN_OK)
+        status = mirror_survey(a, name, &all);
+    if (checks && status == ADMIN_OK && all.mirrors_count > 0)
         status = check_old_source(a, &all.mirrors[0]);
     if (status != ADMIN_OK)
         return status;
@@ -318,7 +374,9 @@ const struct admin_verb mirror_verbs[] = {
       .refuses_repeats = true,
       .purpose = "forget a mirror; no topic is deleted",
       .options = delete_options,
-      .details = "Promote it first, or pause it and delete its topics.",
+      .details =
+          "Promote it first, or pause it and delete its topics. Without --force, it waits up to 20 seconds "
+          "for the mirror to look at the old source again, and only warns if that does not answer.",
       .example = "kraft-admin mirror delete dr"},
      delete_mirror},
     {.run = NULL},
