@@ -10,6 +10,7 @@
 #include "core/protocol/gen/create_topics_response.h"
 #include "core/protocol/gen/delete_topics_request.h"
 #include "core/protocol/gen/delete_topics_response.h"
+#include "core/metadata/mirrors.h"
 #include "core/metadata/topic_name.h"
 
 typedef struct kp_create_topics_request_creatable_topic creatable_topic;
@@ -348,6 +349,23 @@ static int32_t *mentions_of(struct controller *c, struct mentions *m, struct sli
     return count;
 }
 
+// A discard cannot bring a topic back. But it waits for every fork, so a topic that has lost a partition
+// before its fork may go: nothing else would end the drill.
+static struct refusal check_not_in_drill(struct controller *c, const struct image_topic *t)
+{
+    struct mirrored_topic origin;
+    if (!mirrored_topic_of(c->image, topic_id(t), &origin) || origin.promotion != PROMOTION_DRILL)
+        return NO_REFUSAL;
+    for (partition_id i = 0; i < topic_partition_count(t); i++)
+        if (topic_partition(t, i)->leader == LEADER_NONE &&
+            mirrored_partition_of(c->image, topic_id(t), &origin, i).fork_offset < 0)
+            return NO_REFUSAL;
+    return controller__refuse(c, KE_POLICY_VIOLATION,
+                              "The topic is in a drill of mirror '" SLICE_FMT "', which could not undo its "
+                              "deletion. End the drill with 'kraft-admin mirror discard' first.",
+                              SLICE_ARG(origin.mirror));
+}
+
 static struct refusal delete_topic(struct controller *c, struct slice name, struct uuid id, int16_t version,
                                    struct kp_delete_topics_response_deletable_topic_result *result,
                                    struct record_list *records)
@@ -365,7 +383,9 @@ static struct refusal delete_topic(struct controller *c, struct slice name, stru
     if (records->count >= CONTROLLER_RECORDS_MAX)
         return controller__refuse(c, KE_POLICY_VIOLATION, "One request can delete at most %d topics.",
                                   CONTROLLER_RECORDS_MAX);
-    struct refusal no = controller__charge_mutation(c, topic_name(t), topic_partition_count(t));
+    struct refusal no = check_not_in_drill(c, t);
+    if (no.code == KE_NONE)
+        no = controller__charge_mutation(c, topic_name(t), topic_partition_count(t));
     if (no.code != KE_NONE)
         return no;
     record_list_add(records, METADATA_REMOVE_TOPIC, 0)->body.remove_topic.topic_id = topic_id(t);

@@ -148,3 +148,19 @@ def test_a_discard_aborts_the_transactions_that_it_cuts(east, west):
     west.admin('mirror', 'discard', 'torn')
     assert both.end() != 0 and local.end() == 0
     until('the markers', lambda: west.values('not-torn') == ['whole'])
+
+
+def test_a_topic_cannot_be_deleted_until_its_drill_is_discarded(east, west):
+    for topic in 'reset-drilled', 'reset-copy':
+        east.create_topic(topic, [[1]])
+    east.write('reset-drilled', b'real')
+    west.mirror('reset', east)
+    for topic in 'reset-drilled', 'reset-copy':
+        wait_equal(east, west, topic)
+    west.admin('mirror', 'drill', 'reset', '--topics', 'reset-drilled')
+    refused = west.admin('topics', 'delete', 'reset-drilled', check=False)
+    assert refused.returncode == 1 and 'kraft-admin mirror discard' in refused.stderr
+    west.admin('topics', 'delete', 'reset-copy')
+    west.admin('mirror', 'discard', 'reset')
+    assert west.values('reset-drilled') == ['real']
+    west.admin('topics', 'delete', 'reset-drilled')
