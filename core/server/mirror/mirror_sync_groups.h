@@ -45,7 +45,8 @@ struct offset_snapshot {
     bool lowering; // it has this cluster's offsets, which must not lie beyond a cut
     bool early;    // the copies have not reached it, so it only keeps the groups' offsets inside the logs
     mono_us taken;
-    struct hmap topics; // struct snapshot_topic by name
+    const char *drilled; // a topic that was in a drill then, so the copies never reach it; NULL none
+    struct hmap topics;  // struct snapshot_topic by name
     struct synced_group *groups;
     struct sync_names unmatched; // groups
 

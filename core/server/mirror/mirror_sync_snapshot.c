@@ -7,6 +7,8 @@
 //
 // - A stopped partition is not waited for. The groups are listed as ahead of it.
 // - A group without an offset might begin at the log end. So during a long wait it gets the log start.
+// - A topic in a drill is not copied, and its ends here mean nothing until the discard has cut it. A snapshot
+//   from that time is never reached. It only gives groups the log start, and the next round takes a new one.
 // - While topics are being promoted, only they count, and they wait for a snapshot that is written at once.
 #include "core/server/mirror/mirror_sync_groups.h"
 
@@ -42,6 +44,22 @@ static bool concerns(const struct sync_task *t, const struct offset_snapshot *s,
     return sync__follows(t, topic) && (t->state != MIRROR_DRAINING || sync__is_promoting(t, topic));
 }
 
+static bool is_in_drill(const struct sync_round *r, const struct sync_topic *topic)
+{
+    struct mirrored_topic origin;
+    if (!(topic->local.ours || topic->local.promoted) ||
+        !mirrored_topic_of(r->image, topic->local.id, &origin))
+        return false;
+    if (origin.promotion == PROMOTION_DRILL)
+        return true;
+    for (int32_t i = 0; topic->local.ours && i < topic->local.partitions; i++) {
+        struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, &origin, i);
+        if (p.discards && p.stop.len == 0 && (!p.cut_done || topic->partitions[i].waiting))
+            return true;
+    }
+    return false;
+}
+
 static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
 {
     struct sync_round *r = &t->round;
@@ -50,6 +68,8 @@ static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
     arena_init(&s->arena);
     hmap_init_for_peers(&s->topics, HMAP_SLICE);
     for (size_t i = 0; i < r->topics_count; i++) {
+        if (!lowering && !s->drilled && t->state != MIRROR_DRAINING && is_in_drill(r, r->topics[i]))
+            s->drilled = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(r->topics[i]->name));
         if (!concerns(t, s, r->topics[i]))
             continue;
         struct snapshot_topic *topic = arena_alloc(&s->arena, sizeof *topic);
@@ -172,7 +192,10 @@ static void list_omissions(struct sync_task *t)
         sync__omit(t,
                    "what groups have written to %s since it stopped, although their offsets are copied: %s",
                    stopped.text, names);
-    if (awaited && r->started - s->taken >= PATIENT_US)
+    if (s->drilled)
+        sync__omit(t, "the newest offsets of these groups, until the drill of %s is discarded: %s",
+                   s->drilled, names);
+    else if (awaited && r->started - s->taken >= PATIENT_US)
         sync__omit(t, "the newest offsets of these groups, until %s has caught up with them: %s", awaited,
                    names);
 }
@@ -212,6 +235,12 @@ static void read_ends(struct sync_task *t)
     if (!has_offsets(t->offsets)) {
         list_omissions(t);
         written(t);
+        return;
+    }
+    if (t->offsets->drilled) {
+        list_omissions(t);
+        t->offsets->early = true;
+        offsets__write(t, NULL);
         return;
     }
     for (size_t i = 0; i < t->round.brokers_count; i++)
@@ -280,6 +309,8 @@ void sync__copy_groups(struct sync_task *t)
         sync__omit(t, "groups, since the setting " MIRROR_GROUPS " is empty");
         return;
     }
+    if (t->offsets && t->offsets->drilled)
+        free_snapshot(&t->offsets);
     if (!t->offsets) {
         take_snapshot(t);
         return;

@@ -164,3 +164,36 @@ def test_a_topic_cannot_be_deleted_until_its_drill_is_discarded(east, west):
     west.admin('mirror', 'discard', 'reset')
     assert west.values('reset-drilled') == ['real']
     west.admin('topics', 'delete', 'reset-drilled')
+
+
+def drill_the_output_of_a_job(east, west, name):
+    """The job has come to offset 2 of NAME-in before the drill of NAME-out, and to 5 during it."""
+    for topic in f'{name}-in', f'{name}-out':
+        east.create_topic(topic, [[1]])
+    east.write(f'{name}-in', *[b'in'] * 5)
+    monitoring.commit(east.nodes, name, f'{name}-in', 2)
+    west.mirror(name, east, '--groups', f'{name}.*')
+    until('the offset', lambda: west.committed(name, f'{name}-in') == 2)
+    west.admin('mirror', 'drill', name, '--topics', f'{name}-out')
+    west.write(f'{name}-out', *[b'test'] * 5)
+    east.write(f'{name}-out', b'out')
+    monitoring.commit(east.nodes, name, f'{name}-in', 5)
+    monitoring.commit(east.nodes, f'{name}-new', f'{name}-in', 4)
+    until('the new group', lambda: west.committed(f'{name}-new', f'{name}-in') >= 0)
+    wait_whole_round(east, west, f'{name}-in')
+    assert (west.committed(name, f'{name}-in'), west.committed(f'{name}-new', f'{name}-in')) == (2, 0)
+    wait_listed(west, name, f'until the drill of {name}-out is discarded')
+
+
+def test_offsets_wait_for_a_topic_in_a_drill(east, west):
+    drill_the_output_of_a_job(east, west, 'job')
+    west.admin('mirror', 'discard', 'job')
+    until('the offset', lambda: west.committed('job', 'job-in') == 5)
+    assert west.values('job-out') == ['out']
+
+
+def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, west):
+    drill_the_output_of_a_job(east, west, 'moved')
+    west.admin('mirror', 'reverse', 'moved', '--topics', 'moved-in')
+    assert (west.committed('moved', 'moved-in'), west.committed('moved-new', 'moved-in')) == (5, 4)
+    west.admin('mirror', 'discard', 'moved')
