@@ -13,6 +13,7 @@ server_sources += files(
   'mirror_sync_copied.c',
   'mirror_sync_group_configs.c',
   'mirror_sync_groups.c',
+  'mirror_sync_leftovers.c',
   'mirror_sync_offsets.c',
   'mirror_sync_owners.c',
   'mirror_sync_peer.c',

@@ -42,6 +42,13 @@ static int compare_offsets(const void *a, const void *b)
     return (x->partition > y->partition) - (x->partition < y->partition);
 }
 
+const struct group_offset *groups__find(const struct synced_group *g, struct snapshot_topic *topic,
+                                        partition_id partition)
+{
+    struct group_offset key = {.topic = topic, .partition = partition};
+    return bsearch(&key, g->offsets, (size_t)g->count, sizeof key, compare_offsets);
+}
+
 static struct sync_offset offset_of(log_offset offset, const struct kp_unknown_tags *tags)
 {
     return (struct sync_offset){offset, kp_tag_get_offset_origin(tags), kp_tag_get_commit_age(tags)};
@@ -87,7 +94,7 @@ static void take_offset(struct sync_task *t, const struct reading *reading, stru
             add_offset(t, g, o);
         return;
     }
-    const struct group_offset *theirs = bsearch(&o, g->offsets, (size_t)g->count, sizeof o, compare_offsets);
+    const struct group_offset *theirs = groups__find(g, o.topic, o.partition);
     if (theirs)
         g->local[theirs - g->offsets] = (struct local_offset){
             .read = o.read,

@@ -50,6 +50,11 @@ struct offset_snapshot {
     struct synced_group *groups;
     struct sync_names unmatched; // groups
 
+    struct leftover_search *search; // of mirror_sync_leftovers.c, while it runs
+    struct hmap by_id;              // for that search: the groups with committed offsets
+    const char **leftovers;         // its findings, as lines of what is not copied
+    int32_t leftovers_count;
+
     struct synced_group *rest;                     // while it is read or written: the groups of later batches
     struct synced_group *batch[SYNC_BATCH_GROUPS]; // of one kind
     int32_t count;
@@ -62,8 +67,13 @@ struct offset_snapshot {
 void groups__read(struct sync_task *t, sync_step *then);
 // Fills in `local` of these groups, which have one kind and one coordinator.
 void groups__read_local(struct sync_task *t, struct synced_group **groups, int32_t count);
+// NULL if the group has no offset there.
+const struct group_offset *groups__find(const struct synced_group *g, struct snapshot_topic *topic,
+                                        partition_id partition);
 void groups__fail(struct sync_task *t, const struct synced_group *g, const char *what, int16_t error);
 // mirror_sync_offsets.c
 void offsets__write(struct sync_task *t, sync_step *then);
+// mirror_sync_leftovers.c: fills in `leftovers` of t->offsets, which has just been read.
+void leftovers__find(struct sync_task *t, sync_step *then);
 
 #endif

@@ -25,6 +25,7 @@ static void free_snapshot(struct offset_snapshot **s)
     if (!*s)
         return;
     hmap_fini(&(*s)->topics);
+    hmap_fini(&(*s)->by_id);
     arena_fini(&(*s)->arena);
     mem_free(*s);
     *s = NULL;
@@ -67,6 +68,7 @@ static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
     *s = (struct offset_snapshot){.lowering = lowering, .taken = r->started};
     arena_init(&s->arena);
     hmap_init_for_peers(&s->topics, HMAP_SLICE);
+    hmap_init_for_peers(&s->by_id, HMAP_SLICE);
     for (size_t i = 0; i < r->topics_count; i++) {
         if (!lowering && !s->drilled && t->state != MIRROR_DRAINING && is_in_drill(r, r->topics[i]))
             s->drilled = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(r->topics[i]->name));
@@ -170,13 +172,11 @@ static void take_ends(struct sync_task *t, void *data, const void *response, int
 
 // ---- the steps, last first
 
-static void list_omissions(struct sync_task *t)
+static void list_waits(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     const struct offset_snapshot *s = t->offsets;
     struct sync_names stopped = {0}, groups = {0};
-    if (s->unmatched.count > 0)
-        sync__omit(t, "groups that do not match: %s", sync_names_text(&s->unmatched, &t->round.arena));
     for (size_t i = 0; i < r->topics_count; i++)
         for (int32_t j = 0; r->topics[i]->local.ours && j < r->topics[i]->local.partitions; j++)
             if (is_stopped(&r->topics[i]->partitions[j]) && stopped.count++ == 0)
@@ -198,6 +198,16 @@ static void list_omissions(struct sync_task *t)
     else if (awaited && r->started - s->taken >= PATIENT_US)
         sync__omit(t, "the newest offsets of these groups, until %s has caught up with them: %s", awaited,
                    names);
+}
+
+static void list_omissions(struct sync_task *t)
+{
+    const struct offset_snapshot *s = t->offsets;
+    if (s->unmatched.count > 0)
+        sync__omit(t, "groups that do not match: %s", sync_names_text(&s->unmatched, &t->round.arena));
+    list_waits(t);
+    for (int32_t i = 0; i < s->leftovers_count; i++)
+        sync__omit(t, "%s", s->leftovers[i]);
 }
 
 static void written(struct sync_task *t)
@@ -285,7 +295,10 @@ static void groups_read(struct sync_task *t)
 {
     if (t->round.knows_copied && !t->round.failed && has_all_leaders(t->offsets))
         forget_deleted_groups(t);
-    read_ends(t);
+    if (t->state == MIRROR_DRAINING) // the source's writers may be waiting
+        read_ends(t);
+    else
+        leftovers__find(t, read_ends);
 }
 
 static void take_snapshot(struct sync_task *t)

@@ -203,3 +203,27 @@ def test_a_source_ten_times_the_disk_fits_into_a_tiered_topic(east, cluster, tmp
         for node in cluster.nodes:
             node.kill()
         disk.remove()
+
+
+def test_copied_offsets_that_the_source_has_deleted_are_listed_with_their_removal(east, west):
+    east.create_topic('afresh', [[1], [1]])
+    east.write('afresh', b'a', b'b')
+    groups = 'afresh-all', 'afresh-part', 'afresh-moved', 'afresh-stays'
+    for group in groups:
+        monitoring.commit(east.nodes, group, 'afresh', 1, partitions=2)
+    west.mirror('afresh', east, '--groups', 'afresh.*')
+    until('the offsets', lambda: all(west.committed(group, 'afresh') == 1 for group in groups))
+    monitoring.commit(west.nodes, 'afresh-moved', 'afresh', 2, partitions=2)
+    for group in 'afresh-moved', 'afresh-all':
+        east.admin('groups', 'delete', group, '--yes')
+    east.admin('groups', 'delete-offsets', 'afresh-part', '--topic', 'afresh:1', '--yes')
+
+    def advice():
+        return sorted(line.split("'")[1] for line in west.status('afresh')['not_copied'] if 'delete-offsets' in line)
+    commands = [f'kraft-admin groups delete-offsets afresh-{what}' for what in ('all --topic=afresh', 'part --topic=afresh:1')]
+    until('the advice', lambda: advice() == commands)
+    assert commands[0] in west.admin('mirror', 'reverse', 'afresh', '--dry-run').stdout
+    for command in commands:
+        west.admin(*command.split()[1:])
+    until('no advice', lambda: not advice())
+    assert [west.committed(group, 'afresh') for group in groups] == [-1, 1, 2, 1]
