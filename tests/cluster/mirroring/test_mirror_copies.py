@@ -227,3 +227,19 @@ def test_copied_offsets_that_the_source_has_deleted_are_listed_with_their_remova
         west.admin(*command.split()[1:])
     until('no advice', lambda: not advice())
     assert [west.committed(group, 'afresh') for group in groups] == [-1, 1, 2, 1]
+
+
+def test_no_removal_is_advised_for_a_group_that_the_source_hides(east, west):
+    east.create_topic('hidden', [[1]])
+    east.write('hidden', b'a')
+    monitoring.commit(east.nodes, 'hidden', 'hidden', 1)
+    west.admin('mirror', 'create', 'hidden', '--source', f'{kraft.HOST}:{east[1].ports["SECURE"]}', '--credentials', 'east',
+               '--topics', 'hidden', '--groups', 'hidden')
+    until('the offset', lambda: west.committed('hidden', 'hidden') == 1)
+    east.admin('acls', 'add', '--principal', 'User:other', '--operation', 'read', '--group', 'hidden')
+    east.admin('acls', 'add', '--principal', 'User:other', '--operation', 'describe', '--cluster')
+    try:
+        lines = until('the group', lambda: 'does not list: hidden' in (text := str(west.status('hidden')['not_copied'])) and text)
+    finally:
+        east.admin('acls', 'remove', '--principal', 'User:other', '--cluster', '--yes')
+    assert 'delete-offsets' not in lines and west.committed('hidden', 'hidden') == 1
