@@ -10,6 +10,7 @@
 // - A topic in a drill is not copied, and its ends here mean nothing until the discard has cut it. A snapshot
 //   from that time is never reached. It only gives groups the log start, and the next round takes a new one.
 // - While topics are being promoted, only they count, and they wait for a snapshot that is written at once.
+//   A drill holds their offsets back until nothing else is in the way.
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdio.h>
@@ -61,6 +62,12 @@ static bool is_in_drill(const struct sync_round *r, const struct sync_topic *top
     return false;
 }
 
+// A round promotes only if the one before it was level. Until then a switch may well be undone.
+static bool may_promote(const struct sync_task *t)
+{
+    return t->state == MIRROR_DRAINING && t->round.sw.phase != SWITCH_CHECKING && t->level > 0;
+}
+
 static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
 {
     struct sync_round *r = &t->round;
@@ -70,7 +77,7 @@ static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
     hmap_init_for_peers(&s->topics, HMAP_SLICE);
     hmap_init_for_peers(&s->by_id, HMAP_SLICE);
     for (size_t i = 0; i < r->topics_count; i++) {
-        if (!lowering && !s->drilled && t->state != MIRROR_DRAINING && is_in_drill(r, r->topics[i]))
+        if (!lowering && !s->drilled && !may_promote(t) && is_in_drill(r, r->topics[i]))
             s->drilled = arena_printf(&s->arena, SLICE_FMT, SLICE_ARG(r->topics[i]->name));
         if (!concerns(t, s, r->topics[i]))
             continue;

@@ -194,6 +194,11 @@ def test_offsets_wait_for_a_topic_in_a_drill(east, west):
 
 def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, west):
     drill_the_output_of_a_job(east, west, 'moved')
+    west.admin('mirror', 'promote', 'moved', '--topics', 'moved-in', '--quiet-for', '300', '--wait', '0', check=False)
+    until('the obstacle', lambda: 'without writes' in str(west.status('moved')))
+    wait_whole_round(east, west, 'moved-in')
+    west.admin('mirror', 'resume', 'moved')
+    assert west.committed('moved', 'moved-in') == 2
     west.admin('mirror', 'reverse', 'moved', '--topics', 'moved-in')
     assert (west.committed('moved', 'moved-in'), west.committed('moved-new', 'moved-in')) == (5, 4)
     west.admin('mirror', 'discard', 'moved')
