@@ -107,7 +107,7 @@ void sync__compare_configs(struct sync_task *t, struct sync_topic *topic,
                 .value =
                     plan.after.kind == SEEN_OWN ? arena_dup_slice(&t->batch, plan.after.text) : SLICE_NULL};
             plan.now.local = plan.after;
-        } else if (plan.change == SYNC_SET) {
+        } else if (plan.change == SYNC_SET || plan.retains_more) {
             plan.now.local.unsent = sync_config_is_unsent(
                 plan.now, sync_seen_find(last.configs, last.swapped, c.name), last.swapped);
         }

@@ -50,7 +50,7 @@ bool sync_config_is_unsent(struct seen_config now, struct seen_config before, bo
 {
     if (slice_equal(now.source.text, now.local.text))
         return false;
-    return before.local.unsent || (reversed && !slice_equal(own_text(now.local), own_text(before.local)));
+    return slice_equal(now.local.text, before.local.text) ? before.local.unsent : reversed;
 }
 
 // ---- the stored text

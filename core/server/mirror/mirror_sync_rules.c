@@ -125,6 +125,7 @@ struct sync_config_plan sync_config_plan(const struct mirror *m, const struct co
     } else if ((is_kept && limit_of(plan.now.local.text) >= limit_of(value)) ||
                mirror_ignores_config(m, source->name, source->value)) {
         plan.now.local = seen_as(SEEN_OVERRIDE, plan.now.local.text);
+        plan.retains_more = is_kept && limit_of(plan.now.local.text) > limit_of(value);
     } else {
         // A copy is never less safe than this cluster's other topics.
         if ((!source->on_topic && slice_equal(inherited.text, value)) ||

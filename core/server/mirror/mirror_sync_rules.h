@@ -85,6 +85,7 @@ struct sync_config_plan {
     enum sync_change change;
     struct seen_config now;
     struct seen_value after; // the local value once it follows
+    bool retains_more;       // the local value stays because of `keep`
 };
 // `local` is the topic's chain here, where it has `replicas`. The texts are in the arena.
 struct sync_config_plan sync_config_plan(const struct mirror *m, const struct config_chain *local,

@@ -146,6 +146,19 @@ def test_a_config_that_the_lost_source_never_sent_follows_once_it_is_home(east, 
     until('the policy', lambda: 'compact' not in config(west, 'topic', 'unsent'))
 
 
+def test_a_longer_retention_that_was_never_sent_follows_after_a_failback_that_keeps(east, west):
+    east.create_topic('raised', [[1]], {'retention.ms': 99999999999})
+    west.mirror('raised', east)
+    wait_whole_round(east, west, 'raised')
+    west.promote('raised', '--force')
+    east.admin('topics', 'alter', 'raised', '-c', 'retention.ms=222222222222')
+    assert 'pass --keep' in west.admin('mirror', 'reverse', 'raised', check=False).stderr
+    west.admin('mirror', 'reverse', 'raised', '--keep')
+    wait_whole_round(west, east, 'raised')
+    east.admin('mirror', 'reverse', 'raised')
+    until('the retention', lambda: '222222222222' in config(west, 'topic', 'raised'))
+
+
 @pytest.mark.parametrize('name,source,copy', [('shorter', 'retention.ms=-1', 'retention.ms=3600000'),
                                               ('deleting', 'cleanup.policy=compact', 'cleanup.policy=delete')])
 def test_a_reversal_refuses_a_cleanup_of_the_copy_that_would_reach_the_source(east, west, name, source, copy):
@@ -153,7 +166,6 @@ def test_a_reversal_refuses_a_cleanup_of_the_copy_that_would_reach_the_source(ea
     west.mirror(name, east)
     wait_whole_round(east, west, name)
     west.admin('topics', 'alter', name, '-c', copy)
-    wait_whole_round(east, west, name)
     refused = west.admin('mirror', 'reverse', name, check=False)
     assert refused.returncode == 1 and f'has {copy} here' in refused.stderr and 'pass --keep' in refused.stderr
     west.admin('mirror', 'reverse', name, '--keep')

@@ -152,9 +152,9 @@ static void plan_difference(struct planner *p, const struct original *o, const t
                        : ". Each site keeps its own.");
 }
 
-// The source takes over only what has changed here since the last look. Without a row, it takes whatever
+// The source takes over only what has changed here since the promotion. Without a row, it takes whatever
 // differs. Until the promotion, this cluster still takes what has changed there.
-static int plan_configs(struct planner *p, const struct original *o)
+static int plan_configs(struct planner *p, const struct original *o, bool promoted)
 {
     topic_configs own;
     int status = read_configs(p->here, o->copy->name, &own);
@@ -165,13 +165,13 @@ static int plan_configs(struct planner *p, const struct original *o)
         struct seen_config seen;
         if (slice_is_null(next))
             continue;
-        if (!find_seen(p, o->copy->name, here->name, &seen) || !is_as_seen(here, seen.local) ||
-            seen.local.unsent)
+        bool has_row = find_seen(p, o->copy->name, here->name, &seen);
+        if (!has_row || (is_as_seen(here, seen.local) ? seen.local.unsent : promoted))
             (void)add_row(p, "configs", o->copy->name,
                           json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
                                     admin_text(there->value), "then", admin_text(next)));
         else if (mirror_config_cleans_up(here->name) &&
-                 (mirror_report_is_promoted(p->ours, o->copy) || is_as_seen(there, seen.source)))
+                 (promoted || is_as_seen(there, seen.source) || !is_as_seen(here, seen.local)))
             plan_difference(p, o, &own, here, there);
     }
     return status;
@@ -397,7 +397,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
-    return plan_configs(p, &o);
+    return plan_configs(p, &o, promoted);
 }
 
 // Whether the source's topic has been cut already.

@@ -96,6 +96,7 @@ static void a_change_that_a_lost_source_never_sent_follows_when_it_is_the_source
     as_standby.local.unsent = sync_config_is_unsent(as_standby, before_the_loss, true);
     assert_false(follows("a", "b", as_standby, false));
     assert_true(sync_config_is_unsent(as_standby, as_standby, false));
+    assert_false(sync_config_is_unsent((struct seen_config){own("a"), own("c")}, as_standby, false));
     struct strbuf row = {0};
     sync_seen_add(&row, SLICE_LIT("key"), as_standby);
     assert_true(follows("b", "a", sync_seen_find(strbuf_slice(&row), true, SLICE_LIT("key")), true));
