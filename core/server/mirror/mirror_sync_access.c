@@ -23,6 +23,7 @@
 #define BATCH_ACLS 1000
 #define NO_PART SLICE_LIT("")
 #define COMMON "common"
+#define COPYING "copying" // while older nodes run: it may have been created without an answer
 
 struct known_acl {
     struct image_acl acl;
@@ -134,9 +135,9 @@ static struct slice row_after_change(struct sync_task *t, const struct known_acl
 
 static void take_result(struct sync_task *t, const struct known_acl *k, int16_t error, struct slice message)
 {
-    if (error == KE_NONE)
+    if (error == KE_NONE && !sync__stores_rows(t))
         sync__remember(t, COPIED_ACL, k->name, NO_PART, row_after_change(t, k));
-    else if (!sync__is_outdated(t, error))
+    if (error != KE_NONE && !sync__is_outdated(t, error))
         sync__fail(t, "cannot %s an ACL here: %s", k->present ? "delete" : "create",
                    sync__error(t, error, message));
 }
@@ -260,9 +261,10 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
 {
     const struct sync_row *row = sync__row(t, COPIED_ACL, k->name, NO_PART);
     bool common = row && slice_equal_str(row->newest.value, COMMON);
+    bool begun = row && !row->swapped && slice_equal_str(row->newest.value, COPYING);
     bool revoked = row && !row->swapped && slice_equal_str(row->newest.value, COPIED_REVOKED);
     if (!k->listed) {
-        if (!common && !revoked)
+        if (!common && !begun && !revoked)
             return false;
         bool follows = concerns_mirror(t, &k->acl, is_copy);
         if (t->round.only_revokes && follows && !revoked && !k->present)
@@ -277,6 +279,8 @@ static bool compare(struct sync_task *t, const struct known_acl *k)
         omit(t, &k->acl, "", "which was removed here");
     if (!common && k->present)
         sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COMMON));
+    else if (!common && !begun && !sync__stores_rows(t))
+        sync__remember(t, COPIED_ACL, k->name, NO_PART, SLICE_LIT(COPYING));
     return !common && !k->present;
 }
 

@@ -181,6 +181,11 @@ void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum co
     kp_tag_add_copied_change(tags, &change, &t->batch);
 }
 
+bool sync__stores_rows(const struct sync_task *t)
+{
+    return release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL);
+}
+
 bool sync__is_outdated(struct sync_task *t, int16_t error)
 {
     t->round.failed |= error == KE_INVALID_UPDATE_VERSION;
@@ -222,7 +227,7 @@ void sync__store_copied(struct sync_task *t)
 {
     static const struct sync_api api = {
         .what = "store what was copied", .key = KP_API_COMMIT_COPIED, .take = take_stored};
-    if (hmap_count(&t->unstored) == 0 || !release_cluster_can(t->round.image, CAPABILITY_COPIED_STATE, NULL))
+    if (hmap_count(&t->unstored) == 0 || !sync__stores_rows(t))
         return;
     arena_reset(&t->batch);
     struct row_batch *batch = arena_zalloc(&t->batch, sizeof *batch);

@@ -34,6 +34,7 @@ void sync__remember(struct sync_task *t, enum copied_kind kind, struct slice nam
 // change is made.
 void sync__tag_change(struct sync_task *t, struct kp_unknown_tags *tags, enum copied_kind kind,
                       struct slice name, struct slice value);
+bool sync__stores_rows(const struct sync_task *t); // no older node runs
 // Whether the item was refused because the round is out of date. That fails the round, but is no problem.
 bool sync__is_outdated(struct sync_task *t, int16_t error);
 void sync__forget_unstored(struct sync_task *t);

@@ -126,9 +126,10 @@ static void take_altered(struct sync_task *t, void *data, const void *response, 
         for (int32_t k = 0; k < in->responses_count; k++) {
             if (!slice_equal(in->responses[k].resource_name, group))
                 continue;
-            if (in->responses[k].error_code == KE_NONE)
+            int16_t error = in->responses[k].error_code;
+            if (error == KE_NONE && !sync__stores_rows(t))
                 remember(t, group, batch->seen[i]);
-            else if (!sync__is_outdated(t, in->responses[k].error_code))
+            if (error != KE_NONE && !sync__is_outdated(t, error))
                 sync__note(t,
                            "group " SLICE_FMT ": its configs are refused here; set others in their place: %s",
                            SLICE_ARG(group),
