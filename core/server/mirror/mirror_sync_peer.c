@@ -250,7 +250,7 @@ bool sync__drills_here(struct sync_task *t, const char *what)
     struct mirrored_topic copy;
     for (const struct image_topic *topic = NULL; (topic = image_topic_next(image, topic));) {
         if (mirrored_topic_of(image, topic_id(topic), &copy) && copy.promotion == PROMOTION_DRILL) {
-            sync__omit(t, "%s, until the drill is discarded", what);
+            sync__omit(t, "%s, because of a drill", what);
             return true;
         }
     }

@@ -140,6 +140,7 @@ static void find_twice(struct sync_task *t)
     else
         clear(&found);
     t->has_seen_source |= complete;
+    t->round.failed |= !complete; // whoever waits for a complete round must not miss records there
 }
 
 // The logs of these topics do not part at the local fork, where a discard would cut.
