@@ -226,6 +226,7 @@ def test_replay_looks_for_newer_values_in_other_partitions_once_some_were_added(
         return
     assert '--placement hash' in west.admin(*replay, check=False).stderr
     assert json.loads(west.admin(*replay, '--placement', 'same', '--dry-run').stdout)['records'] == 1
+    assert json.loads(west.admin(*replay, '--placement', 'unchanged', '--dry-run').stdout)['records'] == 3
     assert [json.loads(west.admin(*replay, '--placement', 'hash').stdout)['records'] for _ in range(2)] == [1, 0]
     west.admin('produce', name, '--key-separator', '=', input='missed=later\n')
     home, = (log for partition in range(count) if b'later' in (log := b''.join(west.batches(name, partition))))

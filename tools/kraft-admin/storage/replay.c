@@ -185,8 +185,8 @@ static int replay(struct admin *a)
         return admin_usage(a, "no file was given");
     const char *placement = args_value(&a->args, "placement");
     c.by_hash = placement && strcmp(placement, "hash") == 0;
-    if (placement && !c.by_hash && strcmp(placement, "same") != 0)
-        return admin_usage(a, "--placement is hash or same");
+    if (placement && !c.by_hash && strcmp(placement, "same") != 0 && strcmp(placement, "unchanged") != 0)
+        return admin_usage(a, "--placement is hash, same or unchanged");
     c.producer.only = (int32_t)partition;
     int status = replay_tail_open(&c.tail, a, c.producer.only);
     if (status == ADMIN_OK)
@@ -198,7 +198,9 @@ static int replay(struct admin *a)
 static const struct args_option options[] = {
     {"topic", "NAME", "the topic to produce to (required)"},
     {"partition", "N", "the partition (default: by key hash as in Java clients, else round robin)"},
-    {"placement", "hash|same", "after partitions were added: send a tail by key hash, or to its --partition"},
+    {"placement", "HOW",
+     "after partitions were added: send a tail by key (hash) or to its --partition (same); unchanged: none "
+     "were added"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
     {"whole-transactions", NULL,

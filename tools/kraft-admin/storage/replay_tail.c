@@ -390,7 +390,8 @@ static int search_topic(struct search *own, struct admin *a, const struct batch_
     struct replay_tail *t = own->tail;
     log_offset last_fork = 0;
     int status = run_search(own, a, codecs);
-    if (status == ADMIN_OK && t->partitions > 1)
+    bool is_unchanged = slice_equal_str(slice_str(args_value(&a->args, "placement")), "unchanged");
+    if (status == ADMIN_OK && t->partitions > 1 && !is_unchanged)
         status = find_fork(own, a, codecs, t->partitions - 1, &last_fork);
     t->has_grown = last_fork < 0;
     if (status == ADMIN_OK)
@@ -431,7 +432,8 @@ int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct 
             a,
             "nothing was sent: %s may have got more partitions since the fork, and only "
             "its producers know where a key belongs now. Add --placement hash if they choose "
-            "by key as Java clients do, or --placement same to send all to partition %d",
+            "by key as Java clients do, or --placement same to send all to partition %d. "
+            "If none were added, give --placement unchanged",
             topic, partition);
     return status;
 }
