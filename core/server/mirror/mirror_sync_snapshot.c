@@ -62,10 +62,14 @@ static bool is_in_drill(const struct sync_round *r, const struct sync_topic *top
     return false;
 }
 
-// A round promotes only if the one before it was level. Until then a switch may well be undone.
+// A round promotes only if the one before it was level, and the source of a reversal has released. Until then
+// a switch may well be undone.
 static bool may_promote(const struct sync_task *t)
 {
-    return t->state == MIRROR_DRAINING && t->round.sw.phase != SWITCH_CHECKING && t->level > 0;
+    const struct sync_round *r = &t->round;
+    if (t->state != MIRROR_DRAINING || t->level == 0 || r->failed)
+        return false;
+    return r->sw.kind != SWITCH_TAKE || (r->sw.phase == SWITCH_READY && r->peer.phase == SWITCH_RELEASED);
 }
 
 static struct offset_snapshot *new_snapshot(struct sync_task *t, bool lowering)
