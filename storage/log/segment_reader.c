@@ -256,9 +256,9 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
     log_offset promised = has_entry ? r->base + r->entries[r->entry - 1].offset + 1 : -1;
     r->buffered = !indexed || (limit - start <= BUFFERED_BYTES_MAX &&
                                batch_scan_fetch(&r->scan, (size_t)(limit - start)) == 0);
-    bool begins_block = false;
+    uint64_t block = UINT64_MAX; // the last one that begins with a batch
     do {
-        begins_block |= r->scan.pos % SEGMENT_BLOCK_BYTES == 0 && limit - r->scan.pos <= SEGMENT_BLOCK_BYTES;
+        block = r->scan.pos % SEGMENT_BLOCK_BYTES == 0 ? r->scan.pos : block;
         enum segment_flaw flaw = segment_reader__check_batch(r, limit, v);
         if (flaw != FLAW_NONE)
             return flaw;
@@ -267,8 +267,9 @@ static enum segment_flaw check_once(struct segment_reader *r, struct verdict *v)
         if (promised > v->ends_after && promised <= v->next)
             promised = -1;
     } while (indexed && r->scan.pos < limit && v->next != r->end);
-    if (indexed && begins_block && r->scan.pos < limit && !r->may_end_early)
-        return FLAW_MISPLACED; // another file's batches have reached the end offset
+    struct batch_run run = {.pos = block, .end = r->scan.pos, .next = v->next};
+    if (block != UINT64_MAX && segment_search__ends_too_early(r, &run, limit))
+        return FLAW_MISPLACED;
     if (promised >= 0 || (following && v->next > r->base + following->offset) ||
         is_contradicted(r, v, following))
         return FLAW_MISPLACED;

@@ -78,6 +78,12 @@ static bool leaves_its_block(const struct segment_reader *r, const struct batch_
            (run->next == r->end && r->may_end_early);
 }
 
+bool segment_search__ends_too_early(const struct segment_reader *r, const struct batch_run *run,
+                                    uint64_t limit)
+{
+    return run->next == r->end && !leaves_its_block(r, run, limit);
+}
+
 // The bad batch's values are not searched if its length leads to the end, or to the expected offset.
 static uint64_t first_candidate(struct segment_reader *r, uint64_t bad, log_offset from, uint64_t limit)
 {
@@ -198,11 +204,13 @@ bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit)
 {
     uint64_t pos = r->scan.pos;
     r->foreign_to = 0;
-    if (r->synced < 0 || pos != block_start(pos) || pos < r->unindexed_from)
+    if (pos != block_start(pos) || pos < r->unindexed_from)
         return false;
     struct batch_run run = follow_run(r, pos, limit, SEGMENT_BLOCK_BYTES, true);
-    bool suspect = follows_doubtful_gap(r, &run, limit);
-    while (!suspect && !leaves_its_block(r, &run, limit)) {
+    bool is_loading = r->synced >= 0;
+    bool suspect =
+        is_loading ? follows_doubtful_gap(r, &run, limit) : segment_search__ends_too_early(r, &run, limit);
+    while (is_loading && !suspect && !leaves_its_block(r, &run, limit)) {
         struct batch_run rest = segment_search__resume(r, run.end, run.next, limit);
         if (rest.end > 0 && block_start(rest.pos) == pos) { // damage inside the block decides nothing
             run = rest;

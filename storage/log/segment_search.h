@@ -29,6 +29,10 @@ enum segment_flaw segment_reader__check_batch(struct segment_reader *r, uint64_t
 // have begun at offset `from`. Moves the scan.
 struct batch_run segment_search__resume(struct segment_reader *r, uint64_t bad, log_offset from,
                                         uint64_t limit);
+// Whether a run that begins a block reaches the segment's end offset inside that block, although the segment
+// has more bytes up to `limit`. Then it is another file's.
+bool segment_search__ends_too_early(const struct segment_reader *r, const struct batch_run *run,
+                                    uint64_t limit);
 // Whether the block at the scan's position must count as damaged, although it may begin with good batches.
 bool segment_search__is_suspect_block(struct segment_reader *r, uint64_t limit);
 

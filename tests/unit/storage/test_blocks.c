@@ -249,27 +249,36 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
     }
 }
 
+// The segment is shorter than a block, or longer.
 static void shorter_foreign_batches_that_reach_the_end_offset_are_not_read(void **state)
 {
-    for (int closed = 0; closed < 2; closed++) {
+    enum { ACTIVE, CLOSED, WITHOUT_INDEX, SHAPES };
+    for (int shape = 0; shape < 2 * SHAPES; shape++) {
         struct replica r = {0};
-        struct slice got;
-        uint8_t block[BLOCK];
         store_init(&r.store, 1);
+        r.store.config.index_interval_bytes = 1 << 20; // no entry contradicts the block
         owner_init(&r.locks, store_create(&r.store, "t"));
-        append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
-        size_t size = (size_t)plog_size(r.locks.log);
-        if (closed) {
+        r.owner = (struct plog_owner){&r.locks.io_lock, &r.locks.lock, &r.locks.log};
+        append(&r, r.locks.log, 4,
+               (struct batch_spec){.value_bytes = shape < SHAPES ? VALUE_BYTES : 2000, .fill = 't'});
+        r.source.data = store_read_all(r.locks.log, 0, &r.source.len);
+        r.batch_bytes = batch_size(r.source.data);
+        if (shape % SHAPES != ACTIVE) {
             assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
-            stop(&r, AFTER_FLUSH);
+            stop(&r, CLEAN);
         }
-        copy_foreign_block(block, 0, 0, 100);
-        assert_int_equal(
-            vfs_faulty_overwrite(r.store.disk, segment_path(0, ".log"), 0, slice_of(block, size)), 0);
-        if (closed)
-            start(&r, AFTER_FLUSH);
-        struct plog_read_args args = {.bound = 4, .max_bytes = 1, .min_one = true};
-        assert_int_equal(plog_read_verified(r.locks.log, &args, NULL, &got, NULL), ERR_CORRUPT);
+        spoil(&r, 0, 0, OTHER_LAYOUT);
+        if (shape % SHAPES == WITHOUT_INDEX)
+            vfs_faulty_replace(r.store.disk, segment_path(0, ".index"), SLICE_NULL);
+        if (shape % SHAPES != ACTIVE)
+            start(&r, CLEAN);
+        assert_true(count_unreadable(&r, 1) > 0);
+        (void)check_all(&r, 5000);
+        struct plog_damage damage = only_damage(&r);
+        assert_int_equal(damage.from, 0);
+        assert_int_equal(count_unreadable(&r, 1), damage.to);
+        patch_all(&r);
+        assert_int_equal(count_unreadable(&r, 1), 0);
         replica_fini(&r);
     }
 }
