@@ -153,13 +153,26 @@ static bool idle(const struct client *c)
     return x->done || (c->stopped && (c->load->sim->transactions_damaged || nothing_to_read));
 }
 
+// One request is under way at a time, so the wait for another partition's leader does not count.
+static void try_to_pass(struct txn_consumer *x, int32_t p)
+{
+    struct client *c = x->link.client;
+    struct effort *e = &x->passing[p];
+    if (e->since_us != 0 && x->link.answered && x->link.target == TO_LEADER && x->link.partition != p) {
+        mono_us waited = world_now(c->load->sim->world) - e->last_us;
+        e->since_us += waited;
+        e->last_us += waited;
+    }
+    client_tries(c, e, "read committed records of", PLAN_TXN_TOPIC_NAME, p);
+}
+
 static uint64_t tick(struct client *c)
 {
     struct txn_consumer *x = c->state;
     if (idle(c) || !txn_client_topic(&x->link))
         return client_pause(c);
     for (int32_t p = 0; p < PLAN_TXN_PARTITIONS && x->finished != ALL_PARTITIONS; p++)
-        client_tries(c, &x->passing[p], "read committed records of", PLAN_TXN_TOPIC_NAME, p);
+        try_to_pass(x, p);
     if (x->link.answered)
         return client_pause(c);
     if (c->stopped && !x->last_pass && txn_producers_are_done(c->load)) {
