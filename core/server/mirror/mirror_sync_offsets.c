@@ -43,12 +43,10 @@ struct group_changes {
 
 // ---- decisions
 
-// What was committed in a drill is worth less than any offset of the source.
 static bool is_reversed(const struct sync_task *t, const struct snapshot_topic *topic)
 {
     struct mirrored_topic copy;
-    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0 &&
-           !mirrored_partition_of(t->round.image, topic->id, &copy, 0).discards;
+    return mirrored_topic_of(t->round.image, topic->id, &copy) && copy.adopted > 0;
 }
 
 // Only brings a missing or copied offset into the log, outside which a consumer would reset it. -1: it stays.
@@ -121,7 +119,10 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     (void)sync_take_number(&theirs);
     log_offset *copied = read_starts(t, &own, topic->partitions),
                *sent = read_starts(t, &theirs, topic->partitions);
-    bool reversed = is_reversed(t, topic), only_a_copy = era == 0 || era == own_era;
+    // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
+    // counts.
+    bool reversed = is_reversed(t, topic) && !mirrored_partition_in(t->round.image, topic->id, 0).discards;
+    bool only_a_copy = era == 0 || era == own_era;
     for (int32_t i = first; i < end; i++) {
         partition_id index = g->offsets[i].partition;
         log_offset start = g->local[i].read.offset;

@@ -124,6 +124,24 @@ def test_the_later_promotion_names_the_cut_also_after_a_drill(east, west):
     assert east.values('order-moves') == ['first', 'second']
 
 
+def test_a_drill_on_the_old_primary_sends_no_group_back(east, west):
+    east.create_topic('ahead', [[1]])
+    east.write('ahead', *[b'v'] * 5)
+    monitoring.commit(east.nodes, 'ahead', 'ahead', 1)
+    west.mirror('ahead', east, '--groups', 'ahead')
+    until('the offset', lambda: west.committed('ahead', 'ahead') == 1)
+    west.promote('ahead', '--force')
+    monitoring.commit(east.nodes, 'ahead', 'ahead', 4)
+    west.admin('mirror', 'reverse', 'ahead', '--yes')
+    wait_listed(east, 'ahead', 'since it has committed 4 here')
+
+    east.admin('mirror', 'drill', 'ahead')
+    monitoring.commit(east.nodes, 'ahead', 'ahead', 5)
+    east.admin('mirror', 'discard', 'ahead')
+    east.admin('mirror', 'reverse', 'ahead', '--yes')
+    assert east.committed('ahead', 'ahead') == 4
+
+
 def test_the_dry_run_of_a_discard_refuses_what_the_discard_does(east, west):
     east.create_topic('grown', [[1]])
     west.mirror('grown', east)
