@@ -172,7 +172,9 @@ def test_a_restart_hides_no_topic_that_is_writable_twice(east, west):
     west.wait_partition('forgot', 'forgot', state='copying')
     west.promote('forgot', '--force')
     west[1].stop()
-    west[1].start()
+    with kraft.frozen(east[1]):
+        west[1].start()
+        assert 'mirror_sync' in west.admin('health', '-o', 'json', check=False).stdout
     first = until('a round', lambda: (status := west.status('forgot')).get('sync_age_ms') is not None and status)
     assert 'mirror_writable_twice' in str(first['problems'])
 
