@@ -121,7 +121,12 @@ void copied_write(struct record_list *records, const struct image *image, struct
     struct slice version = slice_str(arena_printf(arena, "%" PRId64, row->version));
     struct slice text = slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value);
     struct slice stored = image_config_value(image, MIRROR_RESOURCE, section, key);
-    if (!slice_equal(stored, text) && take_count(&stored) <= row->version)
+    if (slice_equal(stored, text))
+        return;
+    // A row of the same version may have come with a change that this one's round has not seen. A share
+    // group's comes with none, and the later one tells what was written last.
+    int64_t stored_version = take_count(&stored);
+    if (stored_version < row->version || (stored_version == row->version && row->part.len > 0))
         put(records, section, key, text);
 }
 

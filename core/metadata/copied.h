@@ -31,7 +31,7 @@ void copied_each(const struct image *image, struct slice cluster,
 // The version that the image has of this row; 0 if none.
 int64_t copied_version(const struct image *image, struct slice cluster, const struct copied_row *row,
                        struct arena *arena);
-// Adds the record unless the image has this row or a newer one. A null value deletes the row.
+// Adds the record unless the image has a row that is as new. A null value deletes the row.
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row);
 // Whether the source of a mirror has revoked the ACL of this name during a drill, which its row then says.

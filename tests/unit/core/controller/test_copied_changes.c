@@ -160,6 +160,18 @@ static void a_config_is_stored_with_its_row_or_not_at_all(void **state)
     }
 }
 
+static void a_round_that_has_missed_a_late_change_does_not_replace_its_row(void **state)
+{
+    assert_int_equal(copy_group_config(1, "share.delivery.count.limit", "3"), KE_NONE);
+    for (int64_t version = 1; version <= 2; version++) {
+        (void)cluster_op(k);
+        copied_write(&k->records, k->img, PEER,
+                     &(struct copied_row){COPIED_GROUP, NAME, SLICE_LIT(""), version, SLICE_LIT("other")});
+        assert_int_equal(k->records.count, version - 1);
+        cluster_commit(k);
+    }
+}
+
 static void a_late_grant_does_not_undo_a_revocation(void **state)
 {
     assert_int_equal(create_acl(tags_of(COPIED_ACL, 1, NAME)), KE_NONE);
@@ -210,6 +222,7 @@ TEST_GROUP("copied_changes")
 {
     const struct CMUnitTest tests[] = {
         TEST(a_config_is_stored_with_its_row_or_not_at_all),
+        TEST(a_round_that_has_missed_a_late_change_does_not_replace_its_row),
         TEST(a_late_grant_does_not_undo_a_revocation),
         TEST(a_grant_that_outlives_its_row_brings_it_back_for_the_next_round_to_revoke),
         TEST(nothing_is_copied_once_the_mirror_is_promoted_or_changed),
