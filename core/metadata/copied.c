@@ -113,6 +113,13 @@ int64_t copied_version(const struct image *image, struct slice cluster, const st
     return take_count(&stored);
 }
 
+// A row of the same version may have come with a change that this one's round has not seen. A share group's
+// comes with none, and the later one tells what was written last.
+bool copied_replaces(const struct copied_row *row, int64_t stored_version)
+{
+    return row->version > stored_version || (row->version == stored_version && row->part.len > 0);
+}
+
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row)
 {
@@ -121,12 +128,7 @@ void copied_write(struct record_list *records, const struct image *image, struct
     struct slice version = slice_str(arena_printf(arena, "%" PRId64, row->version));
     struct slice text = slice_is_null(row->value) ? SLICE_NULL : joined(arena, version, " ", row->value);
     struct slice stored = image_config_value(image, MIRROR_RESOURCE, section, key);
-    if (slice_equal(stored, text))
-        return;
-    // A row of the same version may have come with a change that this one's round has not seen. A share
-    // group's comes with none, and the later one tells what was written last.
-    int64_t stored_version = take_count(&stored);
-    if (stored_version < row->version || (stored_version == row->version && row->part.len > 0))
+    if (!slice_equal(stored, text) && copied_replaces(row, take_count(&stored)))
         put(records, section, key, text);
 }
 

@@ -31,7 +31,8 @@ void copied_each(const struct image *image, struct slice cluster,
 // The version that the image has of this row; 0 if none.
 int64_t copied_version(const struct image *image, struct slice cluster, const struct copied_row *row,
                        struct arena *arena);
-// Adds the record unless the image has a row that is as new. A null value deletes the row.
+bool copied_replaces(const struct copied_row *row, int64_t stored_version);
+// Adds the record if it replaces the image's row. A null value deletes the row.
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,
                   const struct copied_row *row);
 // Whether the source of a mirror has revoked the ACL of this name during a drill, which its row then says.

@@ -153,7 +153,6 @@ static void end_round(struct sync_task *t)
     mono_us now = node_now(loop_of(t));
     if (!r->local)
         sync__judge_writers(t);
-    t->owes_first_look &= r->local;
     if (r->thorough) {
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
         pause = pause < PAUSE_US_MIN ? PAUSE_US_MIN : pause;
@@ -333,7 +332,7 @@ static void forget_source(struct sync_task *t)
         clear_problems(&t->omissions[i]);
 }
 
-static bool has_writers_to_watch(const struct image *image, const struct mirror *m)
+static bool watches_while_paused(const struct image *image, const struct mirror *m)
 {
     struct mirror_switch last = mirror_switch_of(image, m);
     struct mirrored_topic origin;
@@ -351,10 +350,9 @@ static void restart_task(struct sync_task *t, const struct image *image, const s
     if (m->source_cluster.len == 0 || m->id != t->mirror_id)
         forget_source(t);
     t->mirror_id = m->id;
-    t->owes_first_look = t->owes_first_look && has_writers_to_watch(image, m);
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
         sync__forget_nowhere(t);
-        if (!has_writers_to_watch(image, m))
+        if (!watches_while_paused(image, m))
             return;
     }
     if (m->state == MIRROR_PROMOTING) {
@@ -426,7 +424,6 @@ void mirror_sync_apply(struct mirror_sync *s, const struct image *image)
             t->home = s->home;
             t->name = slice_dup_str(m.name);
             t->timer.fire = start_round;
-            t->owes_first_look = true;
             list_add_tail(&s->tasks, &t->link);
         }
         restart_task(t, image, &m);
@@ -459,9 +456,6 @@ void mirror_sync_describe(struct mirror_sync *s, struct kp_describe_mirrors_resp
     out->source_ahead = t->source_ahead;
     sync__describe_writers(t, out, arena);
     out->problems_count = list_lines(t->problems, arena, &out->problems);
-    if (t->owes_first_look && out->problems_count == 0)
-        out->problems[out->problems_count++] =
-            SLICE_LIT("the old source has not been checked for writes yet; wait a few seconds");
     if (t->state != MIRROR_PROMOTED) {
         out->offsets_age_ms =
             t->offsets_taken ? (int64_t)((node_now(loop_of(t)) - t->offsets_taken) / 1000) : -1;

@@ -140,8 +140,11 @@ void sync__read_copied(struct sync_task *t)
     r->knows_copied = true;
     copied_each(r->image, r->cluster, add_stored, t);
     size_t at = 0;
-    for (const struct hmap_slot *slot; (slot = hmap_next(&t->unstored, &at));)
-        add_copy(t, ((const struct unstored_row *)slot->value)->row, false);
+    for (const struct hmap_slot *slot; (slot = hmap_next(&t->unstored, &at));) {
+        const struct copied_row *row = &((const struct unstored_row *)slot->value)->row;
+        if (copied_replaces(row, copied_version(r->image, r->cluster, row, &r->arena)))
+            add_copy(t, *row, false);
+    }
     if (!r->local && r->started >= t->copied_refused_until)
         sync__send(t, t->source, CLUSTER_ANY_BROKER, &api, NULL);
 }

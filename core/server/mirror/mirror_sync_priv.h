@@ -121,7 +121,6 @@ struct sync_task {
     char *users[SYNC_USERS_MAX];
     size_t users_count;
     bool has_seen_source;  // a round has found out which topics it takes writes to
-    bool owes_first_look;  // no round has ended on this broker, and topics may be writable twice
     bool was_local;        // the last round
     bool users_refused;    // by the source, so it is not asked again
     bool asked_for_groups; // a coordinator was looked up here
