@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include "core/controller/controller_acls.h"
+#include "core/controller/controller_copies.h"
 #include "core/controller/controller_mirrors.h"
+#include "core/controller/controller_priv.h"
 #include "core/metadata/acl_index.h"
 #include "core/metadata/copied.h"
 #include "core/protocol/copied_change.h"
@@ -16,6 +18,7 @@
 #include "core/protocol/gen/incremental_alter_configs_request.h"
 #include "core/protocol/gen/incremental_alter_configs_response.h"
 #include "core/security/acl.h"
+#include "core/security/authorizer.h"
 #include "tests/unit/core/controller/cluster.h"
 #include "tests/unit/test_group.h"
 
@@ -203,6 +206,22 @@ static void nothing_is_copied_once_the_mirror_is_promoted_or_changed(void **stat
     assert_false(has_acl());
 }
 
+static void only_a_caller_with_cluster_action_can_act_for_a_mirror(void **state)
+{
+    struct authorizer authorizer = {0};
+    struct request_context caller = {.principal_type = SLICE_LIT("User"),
+                                     .principal_name = SLICE_LIT("a"),
+                                     .authorizer = &authorizer,
+                                     .acls = k->img};
+    struct kp_unknown_tags tags = tags_of(COPIED_GROUP, 1, NAME);
+    struct controller *c = cluster_op(k);
+    c->caller = &caller;
+    assert_int_equal(copies__check_change(c, &tags).code, KE_CLUSTER_AUTHORIZATION_FAILED);
+    caller.super_user = true;
+    assert_int_equal(copies__check_change(c, &tags).code, KE_NONE);
+    c->caller = NULL;
+}
+
 static void a_malformed_tag_is_refused(void **state)
 {
     struct kp_unknown_tags whole = tags_of(COPIED_ACL, 1, SLICE_NULL);
@@ -226,6 +245,7 @@ TEST_GROUP("copied_changes")
         TEST(a_late_grant_does_not_undo_a_revocation),
         TEST(a_grant_that_outlives_its_row_brings_it_back_for_the_next_round_to_revoke),
         TEST(nothing_is_copied_once_the_mirror_is_promoted_or_changed),
+        TEST(only_a_caller_with_cluster_action_can_act_for_a_mirror),
         TEST(a_malformed_tag_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
