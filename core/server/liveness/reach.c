@@ -42,7 +42,7 @@ struct contact {
     mono_us first_sign; // of life elsewhere since `asked`; 0 none
     mono_us last_sign;  // the same
     bool cut;           // the verdict: it cannot connect
-    bool misses_broker; // it cannot connect to this node's broker listener
+    mono_us unlinked;   // from when on it counts as unable to connect to this node's broker listener; 0 never
 
     // Its last report.
     mono_us reported;    // when it came; 0 never
@@ -145,7 +145,7 @@ static void begin_report(const struct reach *r, enum hops hops, mono_us now, str
     for (const struct contact *c; (c = next_contact(r, &at)) != NULL;) {
         if (c->cut)
             add_link(out, c->id, r->self, true, false);
-        if (c->misses_broker)
+        if (c->unlinked != 0 && now >= c->unlinked)
             add_link(out, c->id, r->self, false, false);
     }
     at = 0;
@@ -272,12 +272,12 @@ struct slice reach_links_report(struct reach *r, mono_us now, struct arena *aren
 }
 
 // ---- findings of other parts ----
-void reach_note_broker_link(struct reach *r, node_id from, bool broken)
+void reach_note_broker_link(struct reach *r, node_id from, mono_us broken_at)
 {
     mutex_lock(&r->lock);
-    struct contact *c = broken ? get_contact(r, from, r->reviewed) : find_contact(r, from);
-    if (c)
-        c->misses_broker = broken;
+    struct contact *c = broken_at != 0 ? get_contact(r, from, r->reviewed) : find_contact(r, from);
+    if (c && (c->unlinked == 0 || broken_at < c->unlinked))
+        c->unlinked = broken_at;
     mutex_unlock(&r->lock);
 }
 
@@ -359,7 +359,7 @@ static void judge(const struct reach *r, struct contact *c, mono_us gap, mono_us
 static bool is_forgotten(const struct contact *c, mono_us now)
 {
     return c->asked != 0 && age(c->asked, now) > SIGN_LIFE_US && age(c->last_sign, now) > SIGN_LIFE_US &&
-           !c->misses_broker;
+           c->unlinked == 0;
 }
 
 static void free_contact(struct contact *c)

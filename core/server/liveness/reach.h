@@ -41,8 +41,9 @@ uint32_t reach_links(struct reach *r, mono_us now, struct broken_link links[REAC
 struct slice reach_links_report(struct reach *r, mono_us now, struct arena *arena); // the same; null if none
 
 // ---- what other parts of this node have found ----
-void reach_note_broker_link(struct reach *r, node_id from, bool broken); // to its broker listener
-void reach_note_disk(struct reach *r, bool hangs);                       // of the metadata log
+// The link to its broker listener counts as broken from the earliest time that is noted, until 0 is.
+void reach_note_broker_link(struct reach *r, node_id from, mono_us broken_at);
+void reach_note_disk(struct reach *r, bool hangs); // of the metadata log
 
 // ---- a controller's roll call ----
 // The result names this answer to reach_asked, which ignores all but a node's newest.

@@ -100,6 +100,26 @@ static void one_closed_link_moves_the_controller_once_and_is_known_everywhere(vo
     }
 }
 
+static void two_brokers_that_reach_only_the_controllers_are_a_broken_link_and_a_hung_one_is_not(void **state)
+{
+    struct nodes n;
+    struct broken_link links[REACH_LINKS_MAX];
+    struct sim_node *active = start(&n, 1, 3, false), *a = nodes_get(&n, 11), *b = nodes_get(&n, 12);
+    world_cut(n.world, a->host, b->host, true);
+    world_run(n.world, LONG_MS);
+    assert_int_equal(fenced_brokers(&n), 0);
+    assert_int_equal(links_known_to(active, links), 2);
+    assert_true(links[0].from + links[0].to == 23 && links[1].from == links[0].to && !links[0].to_controller);
+    world_heal(n.world);
+    world_run(n.world, LONG_MS);
+    world_pause(b->host);
+    for (int second = 0; second < LONG_MS / 1000; second++) {
+        assert_int_equal(links_known_to(active, links), 0);
+        world_run(n.world, 1000);
+    }
+    nodes_free(&n);
+}
+
 static bool leads(void *node)
 {
     struct sim_node *s = node;
@@ -236,6 +256,7 @@ TEST_GROUP("reach")
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_closed_link_moves_the_controller_once_and_is_known_everywhere),
+        cmocka_unit_test(two_brokers_that_reach_only_the_controllers_are_a_broken_link_and_a_hung_one_is_not),
         cmocka_unit_test(a_voter_behind_a_closed_port_follows_and_is_not_elected),
         cmocka_unit_test(among_equally_bad_voters_the_role_rests_and_a_broker_learns_its_fate_from_a_standby),
         cmocka_unit_test(a_controller_that_most_nodes_cannot_reach_fences_none_of_them),
