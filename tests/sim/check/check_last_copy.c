@@ -21,7 +21,7 @@
 
 struct last_copy {
     struct sim *sim;
-    struct hmap committed;        // set of record_key
+    struct hmap committed;        // record_key -> 1 + the leader epoch when it was last seen committed
     struct hmap deleted;          // by place_key: the offset of the last DeleteRecords, plus one
     struct sim_records records;   // of the batch that is being looked at
     bool was_full[SIM_NODES_MAX]; // a full disk may drop what it cannot keep
@@ -122,8 +122,11 @@ static bool must_survive(struct last_copy *c, const struct ledger_partition *p, 
         c->records.count == 0)
         return false;
     const struct sim_record *r = &c->records.list[0];
-    return hmap_get_u64(&c->committed,
-                        record_key(p->topic_id, p->partition, r->offset, r->client, r->number));
+    uintptr_t seen = (uintptr_t)hmap_get_u64(
+        &c->committed, record_key(p->topic_id, p->partition, r->offset, r->client, r->number));
+    // A mirror copies a lost record again, and that batch is not committed because the first one was.
+    bool is_later_copy = c->sim->mirror && batch_leader_epoch(batch.data) >= (int64_t)seen;
+    return seen != 0 && !is_later_copy;
 }
 
 // A failback cuts a compacted or damaged log below its fork, and copies that part from the other site.
@@ -186,7 +189,10 @@ static void *make(struct sim *s)
 
 static void note_committed(struct last_copy *c, const struct sim_note *n, int32_t client, uint64_t number)
 {
-    (void)hmap_put_u64(&c->committed, record_key(n->topic_id, n->partition, n->offset, client, number), c);
+    const struct image_partition *p = image_partition(sim_committed(c->sim), n->topic_id, n->partition);
+    uintptr_t next_epoch = p ? (uintptr_t)p->epoch + 1 : INT32_MAX;
+    (void)hmap_put_u64(&c->committed, record_key(n->topic_id, n->partition, n->offset, client, number),
+                       (void *)next_epoch);
 }
 
 // The leader's audit line has the offset, which the request need not name.
