@@ -73,6 +73,23 @@ static void adopt_recovered_indexes(struct partition_log *log, struct segment *s
     segment_index_drop(s);
 }
 
+// The next load takes the listed size as proven. Preallocated zeros must be out of it by then, or batches
+// that end in the first block would count as another log's.
+static void drop_padding(struct partition_log *log, unsigned i)
+{
+    struct segment *s = log->loaded->segments[i];
+    struct segment_reader r;
+    struct slice batch;
+    if (!s->size_unproven || s->size == 0 || s->holes_count || plog__reader_open(&r, log, i, NULL))
+        return;
+    int rc = 0;
+    while (rc == 0 && r.next != r.end && segment_reader_at(&r) < SEGMENT_BLOCK_BYTES)
+        rc = segment_reader_next(&r, &batch);
+    if (rc == 0 && segment_reader_is_at_padding(&r))
+        plog__reader_trim(&r, log, s);
+    segment_reader_fini(&r);
+}
+
 // An older version of a compacted segment has aborted records that the transaction indexes, its own and later
 // ones, no longer list.
 static int reindex_replaced(struct partition_log *log, struct errmsg *msg)
@@ -120,6 +137,7 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
         rc = reindex_replaced(log, msg);
     for (unsigned i = 0; i + 1 < l->count && rc == 0; i++) {
         struct txn_index aborted = {0};
+        drop_padding(log, i);
         adopt_recovered_indexes(log, l->segments[i]);
         if (l->segments[i]->has_aborted)
             rc = plog__load_aborted(log, i, &aborted, msg);

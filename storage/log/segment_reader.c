@@ -2,6 +2,7 @@
 // Verifies a segment extent by extent, and finds the bounds of what is damaged.
 #include "storage/log/segment_reader.h"
 
+#include <string.h>
 #include "core/base/mem.h"
 #include "core/record/batch.h"
 #include "storage/format/foreign.h"
@@ -407,6 +408,15 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
         r->epoch = batch_leader_epoch(b);
     batch_scan_skip(&r->scan, batch->len);
     return 0;
+}
+
+bool segment_reader_is_at_padding(struct segment_reader *r)
+{
+    static const uint8_t zeros[2 * SEGMENT_BLOCK_BYTES]; // more than another log's block can bring
+    uint64_t left = r->scan.end - r->scan.pos;
+    size_t len = left < sizeof zeros ? (size_t)left : sizeof zeros;
+    const uint8_t *bytes = r->next == r->end && len > 0 ? batch_scan_bytes(&r->scan, len) : NULL;
+    return bytes && memcmp(bytes, zeros, len) == 0;
 }
 
 int segment_reader_error(const struct segment_reader *r, const char *dir, struct errmsg *msg)

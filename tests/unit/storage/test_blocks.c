@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "core/base/strbuf.h"
 #include "core/base/bytes.h"
 #include "core/base/mem.h"
 #include "core/record/batch.h"
@@ -247,6 +248,57 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
         assert_true(plog_end_offset(r.locks.log) == 0 || only_damage(&r).from == 0);
         replica_fini(&r);
     }
+}
+
+// They came while the log was stopped. The first load lists the file's size, which proves nothing for the
+// next.
+static void zeros_behind_a_short_closed_segment_never_make_it_foreign(void **state)
+{
+    static const uint8_t zeros[2 * BLOCK];
+    for (size_t stray = 100; stray <= sizeof zeros; stray *= 50) {
+        struct replica r = {0};
+        store_init(&r.store, 1);
+        owner_init(&r.locks, store_create(&r.store, "t"));
+        r.owner = (struct plog_owner){&r.locks.io_lock, &r.locks.lock, &r.locks.log};
+        append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
+        r.source.data = store_read_all(r.locks.log, 0, &r.source.len);
+        r.batch_bytes = batch_size(r.source.data);
+        assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+        stop(&r, CLEAN);
+        struct strbuf longer;
+        strbuf_init(&longer);
+        strbuf_add(&longer, r.source.data, r.source.len);
+        strbuf_add(&longer, zeros, stray);
+        vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), strbuf_slice(&longer));
+        strbuf_fini(&longer);
+        for (int loads = 0; loads < 2; loads++) {
+            start(&r, CLEAN);
+            stop(&r, CLEAN);
+        }
+        start(&r, CLEAN);
+        assert_int_equal(count_unreadable(&r, 1), 0);
+        (void)check_all(&r, 5000);
+        assert_false(plog_is_damaged(r.locks.log));
+        replica_fini(&r);
+    }
+}
+
+// The first load has no size to go by. What it lists must not leave out the true batches.
+static void a_load_without_checksums_takes_no_batches_for_padding(void **state)
+{
+    struct replica r = {0};
+    store_init(&r.store, 1);
+    owner_init(&r.locks, store_create(&r.store, "t"));
+    append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = 2000, .fill = 't'});
+    int64_t size = (int64_t)plog_size(r.locks.log);
+    assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
+    stop(&r, CLEAN);
+    spoil(&r, 0, 0, OTHER_LAYOUT);
+    vfs_faulty_replace(r.store.disk, segment_path(0, ".index"), SLICE_NULL);
+    vfs_faulty_replace(r.store.disk, "/data/t-0/checksums", SLICE_NULL);
+    start(&r, CLEAN);
+    assert_int_equal(plog_size(r.locks.log), size);
+    replica_fini(&r);
 }
 
 // The segment is shorter than a block, or longer.
@@ -602,6 +654,8 @@ TEST_GROUP("blocks")
         cmocka_unit_test(the_search_does_not_checksum_the_segment_for_each_chance_header),
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
+        cmocka_unit_test(zeros_behind_a_short_closed_segment_never_make_it_foreign),
+        cmocka_unit_test(a_load_without_checksums_takes_no_batches_for_padding),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
         cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
         cmocka_unit_test(an_unsynced_block_that_begins_with_a_batch_and_ends_in_damage_is_cut_off),
