@@ -113,8 +113,6 @@ int64_t copied_version(const struct image *image, struct slice cluster, const st
     return take_count(&stored);
 }
 
-// A row of the same version may have come with a change that this one's round has not seen. A share group's
-// comes with none, and the later one tells what was written last.
 bool copied_replaces(const struct copied_row *row, int64_t stored_version)
 {
     return row->version > stored_version || (row->version == stored_version && row->part.len > 0);

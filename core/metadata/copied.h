@@ -31,6 +31,8 @@ void copied_each(const struct image *image, struct slice cluster,
 // The version that the image has of this row; 0 if none.
 int64_t copied_version(const struct image *image, struct slice cluster, const struct copied_row *row,
                        struct arena *arena);
+// A stored row of the same version stays: it may have come with a change that this one's round has not seen.
+// A share group's comes with none, and the later one tells what was written last.
 bool copied_replaces(const struct copied_row *row, int64_t stored_version);
 // Adds the record if it replaces the image's row. A null value deletes the row.
 void copied_write(struct record_list *records, const struct image *image, struct slice cluster,

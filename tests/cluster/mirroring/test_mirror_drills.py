@@ -142,6 +142,25 @@ def test_a_drill_on_the_old_primary_sends_no_group_back(east, west):
     assert east.committed('ahead', 'ahead') == 4
 
 
+def test_a_drill_on_the_old_primary_makes_no_share_group_skip_records(east, west):
+    def move_start(offset):
+        east.admin('groups', 'reset-offsets', 'skip-share', '--share', '--topic', 'skip', '--to-offset', str(offset))
+
+    east.create_topic('skip', [[1]])
+    east.write('skip', *[b'v'] * 5)
+    move_start(1)
+    west.mirror('skip', east, '--groups', 'skip.*')
+    until('the start', lambda: share_start(west, 'skip-share') == 1)
+    west.promote('skip')
+    west.admin('mirror', 'reverse', 'skip', '--yes')
+
+    east.admin('mirror', 'drill', 'skip')
+    move_start(4)
+    east.admin('mirror', 'discard', 'skip')
+    east.admin('mirror', 'reverse', 'skip', '--yes')
+    assert share_start(east, 'skip-share') == 1
+
+
 def test_the_dry_run_of_a_discard_refuses_what_the_discard_does(east, west):
     east.create_topic('grown', [[1]])
     west.mirror('grown', east)
