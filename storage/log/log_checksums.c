@@ -6,6 +6,7 @@
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prepare.h"
+#include "storage/log/log_salvage.h"
 #include "storage/log/log_witness.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
@@ -73,21 +74,40 @@ static void adopt_recovered_indexes(struct partition_log *log, struct segment *s
     segment_index_drop(s);
 }
 
-// The next load takes the listed size as proven. Preallocated zeros must be out of it by then, or batches
-// that end in the first block would count as another log's.
-static void drop_padding(struct partition_log *log, unsigned i)
+// The next load takes the listed size as proven. Preallocated zeros must be gone by then, or the segment's
+// last batches could count as another log's.
+static int cut_padding(struct partition_log *log, unsigned i, struct errmsg *msg)
 {
     struct segment *s = log->loaded->segments[i];
     struct segment_reader r;
     struct slice batch;
-    if (!s->size_unproven || s->size == 0 || s->holes_count || plog__reader_open(&r, log, i, NULL))
-        return;
+    if (!s->size_unproven || s->size == 0 || s->holes_count ||
+        plog__reader_open_plain(&r, log, i, true, NULL))
+        return 0;
+    r.end = plog__segment_end(log, i);
+    r.may_end_early = r.stop_at_damage = true;
+    segment_reader_seek(&r, r.end - 1);
     int rc = 0;
-    while (rc == 0 && r.next != r.end && segment_reader_at(&r) < SEGMENT_BLOCK_BYTES)
+    while (rc == 0)
         rc = segment_reader_next(&r, &batch);
-    if (rc == 0 && segment_reader_is_at_padding(&r))
+    bool is_padded = rc == ERR_NOTFOUND && segment_reader_is_at_padding(&r);
+    rc = 0;
+    if (is_padded) {
+        char dir[LAYOUT_PATH_BYTES];
+        struct segment_place at;
+        plog__place(log, dir, &at);
+        struct salvage_args args = {.at = &at,
+                                    .dir = log->dir,
+                                    .base = s->base,
+                                    .pos = segment_reader_at(&r),
+                                    .size = s->size,
+                                    .next = r.end};
+        rc = log_salvage_tail(&args, &(struct salvage){0}, msg);
+    }
+    if (is_padded && rc == 0)
         plog__reader_trim(&r, log, s);
     segment_reader_fini(&r);
+    return rc;
 }
 
 // An older version of a compacted segment has aborted records that the transaction indexes, its own and later
@@ -133,11 +153,12 @@ int plog__checksums_settle(struct partition_log *log, bool untouched, struct err
         return 0;
     uint32_t names = l->names_changed;
     int rc = plog__purge_load(log, &l->checksums.recorded, msg);
+    for (unsigned i = 0; i + 1 < l->count && rc == 0; i++)
+        rc = cut_padding(log, i, msg);
     if (rc == 0)
         rc = reindex_replaced(log, msg);
     for (unsigned i = 0; i + 1 < l->count && rc == 0; i++) {
         struct txn_index aborted = {0};
-        drop_padding(log, i);
         adopt_recovered_indexes(log, l->segments[i]);
         if (l->segments[i]->has_aborted)
             rc = plog__load_aborted(log, i, &aborted, msg);

@@ -252,17 +252,19 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
 
 // They came while the log was stopped. The first load lists the file's size, which proves nothing for the
 // next.
-static void zeros_behind_a_short_closed_segment_never_make_it_foreign(void **state)
+static void zeros_behind_a_closed_segment_never_make_its_last_block_foreign(void **state)
 {
     static const uint8_t zeros[2 * BLOCK];
-    for (size_t stray = 100; stray <= sizeof zeros; stray *= 50) {
+    for (int shape = 0; shape < 4; shape++) {
+        size_t stray = shape % 2 ? sizeof zeros : 100;
         struct replica r = {0};
         store_init(&r.store, 1);
         owner_init(&r.locks, store_create(&r.store, "t"));
         r.owner = (struct plog_owner){&r.locks.io_lock, &r.locks.lock, &r.locks.log};
-        append(&r, r.locks.log, 4, (struct batch_spec){.value_bytes = VALUE_BYTES, .fill = 't'});
+        append(&r, r.locks.log, shape < 2 ? 2 : 10, (struct batch_spec){.value_bytes = 951, .fill = 't'});
         r.source.data = store_read_all(r.locks.log, 0, &r.source.len);
         r.batch_bytes = batch_size(r.source.data);
+        assert_int_equal(r.batch_bytes, BLOCK / 4); // so a batch begins each block
         assert_int_equal(plog_roll(r.locks.log, r.store.now, NULL), 0);
         stop(&r, CLEAN);
         struct strbuf longer;
@@ -279,6 +281,7 @@ static void zeros_behind_a_short_closed_segment_never_make_it_foreign(void **sta
         assert_int_equal(count_unreadable(&r, 1), 0);
         (void)check_all(&r, 5000);
         assert_false(plog_is_damaged(r.locks.log));
+        assert_int_equal(vfs_faulty_peek(r.store.disk, segment_path(0, ".log"), false).len, r.source.len);
         replica_fini(&r);
     }
 }
@@ -654,7 +657,7 @@ TEST_GROUP("blocks")
         cmocka_unit_test(the_search_does_not_checksum_the_segment_for_each_chance_header),
         cmocka_unit_test(an_unsynced_block_with_later_offsets_is_cut_off),
         cmocka_unit_test(a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start),
-        cmocka_unit_test(zeros_behind_a_short_closed_segment_never_make_it_foreign),
+        cmocka_unit_test(zeros_behind_a_closed_segment_never_make_its_last_block_foreign),
         cmocka_unit_test(a_load_without_checksums_takes_no_batches_for_padding),
         cmocka_unit_test(shorter_foreign_batches_that_reach_the_end_offset_are_not_read),
         cmocka_unit_test(an_unsynced_first_block_with_the_expected_offsets_is_cut_off),
