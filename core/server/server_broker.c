@@ -705,6 +705,7 @@ void server_broker_start(struct server *s)
                                       .controlled_shutdown = c->controlled_shutdown,
                                       .may_unfence = may_unfence,
                                       .list_missed = server_failover_missed,
+                                      .served = server_failover_served,
                                       .id_taken = on_id_taken,
                                       .list_full_dirs = list_full_dirs,
                                       .stopped = on_left,

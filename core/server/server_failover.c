@@ -14,20 +14,27 @@ static void note_suspect(struct server *s, broker_id id, enum peer_state state)
     suspects_note(&s->suspects, &p);
 }
 
-// A broker that has failed is fenced within its session, which ends the verdict. One that stays silent for
-// longer reaches the controller, but not this broker.
-static mono_us link_broken_at(const struct server *s, enum peer_state state)
+static enum broker_link link_of(enum peer_state state)
 {
-    mono_us now = node_now(s->broker_loop), session = (mono_us)s->config->broker_session_ms * 1000;
     if (state == PEER_ONE_WAY)
-        return now;
-    return state == PEER_SILENT ? now + session + session / 4 : 0;
+        return BROKER_LINK_BROKEN;
+    return state == PEER_SILENT || state == PEER_DEAD ? BROKER_LINK_SILENT : BROKER_LINK_FINE;
+}
+
+// A working controller fences a broker that has failed within its session, which ends the verdict. One that
+// stays silent for longer reaches the controller, but not this broker.
+void server_failover_served(void *server, mono_us since)
+{
+    struct server *s = server;
+    mono_us now = node_now(s->broker_loop), patience = (mono_us)s->config->broker_session_ms * 1250;
+    if (now - since >= patience)
+        reach_blame_silent_links(s->reach, now - patience);
 }
 
 static void peers_changed(void *data, broker_id id, enum peer_state state)
 {
     struct server *s = data;
-    reach_note_broker_link(s->reach, id, link_broken_at(s, state));
+    reach_note_broker_link(s->reach, id, link_of(state), node_now(s->broker_loop));
     // This broker is the controller's witness. Its verdicts also change when it learns that it was fenced
     // itself, and then the heartbeat unfences it.
     if (s->lifecycle)

@@ -194,6 +194,7 @@ void server_quotas_fini(struct server_quotas *q);
 void server_failover_start(struct server *s);
 void server_failover_image(struct server *s, const struct image *image);     // after brokers have changed
 uint32_t server_failover_missed(void *server, broker_id *ids, uint32_t max); // for heartbeats
+void server_failover_served(void *server, mono_us since);                    // likewise
 void server_failover_stop(struct server *s);
 struct follower_standing server_failover_standing(struct broker *b, broker_id id); // for broker_ops
 void server_failover_free(struct server *s);

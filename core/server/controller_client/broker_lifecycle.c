@@ -41,6 +41,8 @@ struct broker_lifecycle {
     struct node_timer timer;               // next heartbeat or retry
     struct log_limit refused_limit;        // of the line that tells of a refused registration
     mono_us started;                       // for the registration timeout
+    mono_us served_since;                  // see opts.served; 0: the last heartbeat has failed
+    uint32_t served_over;                  // the channel's connection since then
     mono_us shutdown_started;              // for SHUTDOWN_MS_MAX
     mono_us heard;                         // last answer while stopping
     struct node_timer shutdown_timer;      // looks at the two
@@ -233,6 +235,15 @@ static void finish_shutdown(struct broker_lifecycle *lc)
     lc->opts.stopped(lc->opts.data);
 }
 
+static void note_served(struct broker_lifecycle *lc)
+{
+    uint32_t connection = controller_channel_connection(lc->opts.channel);
+    if (lc->served_since == 0 || lc->served_over != connection)
+        lc->served_since = node_now(lc->opts.loop);
+    lc->served_over = connection;
+    lc->opts.served(lc->opts.data, lc->served_since);
+}
+
 static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_heartbeat_response *a)
 {
     lc->heard = node_now(lc->opts.loop);
@@ -259,6 +270,7 @@ static void heartbeat_ok(struct broker_lifecycle *lc, const struct kp_broker_hea
         log_info(lc->opts.log, "lifecycle", "unfenced", "broker=%d epoch=%lld", lc->opts.id,
                  (long long)lc->epoch);
     }
+    note_served(lc);
     later(lc, lc->again ? 0 : lc->opts.heartbeat_ms);
 }
 
@@ -282,6 +294,8 @@ static enum channel_verdict heartbeat_answer(struct channel_request *r, int err,
     struct broker_lifecycle *lc = FROM(r, request);
     const struct kp_broker_heartbeat_response *a = response;
     int16_t error = (int16_t)(a ? a->error_code : channel_failure(err));
+    if (error != KE_NONE)
+        lc->served_since = 0;
     if (error == KE_NOT_CONTROLLER)
         return CHANNEL_ELSEWHERE;
     lc->in_flight = false;

@@ -53,6 +53,8 @@ struct broker_lifecycle_opts {
     void (*registered)(void *data, broker_epoch epoch); // a registration was accepted
     bool (*may_unfence)(void *data);                    // asked until the broker is unfenced
     void (*stopped)(void *data);                        // controlled shutdown is over
+    // A heartbeat has succeeded. One controller has accepted them all since that time.
+    void (*served)(void *data, mono_us since);
     // Another process keeps the id, `for_good` even after it has stopped. May end the node.
     void (*id_taken)(void *data, const char *reason, bool for_good);
     // Fills in the brokers that this one misses, at most `max`, and returns their number.

@@ -42,7 +42,10 @@ struct contact {
     mono_us first_sign; // of life elsewhere since `asked`; 0 none
     mono_us last_sign;  // the same
     bool cut;           // the verdict: it cannot connect
-    mono_us unlinked;   // from when on it counts as unable to connect to this node's broker listener; 0 never
+
+    // Its connection to this node's broker listener.
+    mono_us silent_since; // 0: it is fine
+    bool unlinked;        // the verdict: it cannot connect
 
     // Its last report.
     mono_us reported;    // when it came; 0 never
@@ -145,7 +148,7 @@ static void begin_report(const struct reach *r, enum hops hops, mono_us now, str
     for (const struct contact *c; (c = next_contact(r, &at)) != NULL;) {
         if (c->cut)
             add_link(out, c->id, r->self, true, false);
-        if (c->unlinked != 0 && now >= c->unlinked)
+        if (c->unlinked)
             add_link(out, c->id, r->self, false, false);
     }
     at = 0;
@@ -272,12 +275,26 @@ struct slice reach_links_report(struct reach *r, mono_us now, struct arena *aren
 }
 
 // ---- findings of other parts ----
-void reach_note_broker_link(struct reach *r, node_id from, mono_us broken_at)
+void reach_note_broker_link(struct reach *r, node_id from, enum broker_link link, mono_us now)
 {
     mutex_lock(&r->lock);
-    struct contact *c = broken_at != 0 ? get_contact(r, from, r->reviewed) : find_contact(r, from);
-    if (c && (c->unlinked == 0 || broken_at < c->unlinked))
-        c->unlinked = broken_at;
+    struct contact *c = link == BROKER_LINK_FINE ? find_contact(r, from) : get_contact(r, from, r->reviewed);
+    if (c && link == BROKER_LINK_FINE) {
+        c->silent_since = 0;
+        c->unlinked = false;
+    } else if (c) {
+        c->silent_since = c->silent_since ? c->silent_since : now;
+        c->unlinked |= link == BROKER_LINK_BROKEN;
+    }
+    mutex_unlock(&r->lock);
+}
+
+void reach_blame_silent_links(struct reach *r, mono_us since)
+{
+    mutex_lock(&r->lock);
+    size_t at = 0;
+    for (struct contact *c; (c = next_contact(r, &at)) != NULL;)
+        c->unlinked |= c->silent_since != 0 && c->silent_since <= since;
     mutex_unlock(&r->lock);
 }
 
@@ -359,7 +376,7 @@ static void judge(const struct reach *r, struct contact *c, mono_us gap, mono_us
 static bool is_forgotten(const struct contact *c, mono_us now)
 {
     return c->asked != 0 && age(c->asked, now) > SIGN_LIFE_US && age(c->last_sign, now) > SIGN_LIFE_US &&
-           c->unlinked == 0;
+           c->silent_since == 0;
 }
 
 static void free_contact(struct contact *c)

@@ -41,8 +41,11 @@ uint32_t reach_links(struct reach *r, mono_us now, struct broken_link links[REAC
 struct slice reach_links_report(struct reach *r, mono_us now, struct arena *arena); // the same; null if none
 
 // ---- what other parts of this node have found ----
-// The link to its broker listener counts as broken from the earliest time that is noted, until 0 is.
-void reach_note_broker_link(struct reach *r, node_id from, mono_us broken_at);
+enum broker_link { BROKER_LINK_FINE, BROKER_LINK_SILENT, BROKER_LINK_BROKEN };
+// Of the link to its broker listener. A broken one stays so until it is fine.
+void reach_note_broker_link(struct reach *r, node_id from, enum broker_link link, mono_us now);
+// The links that have been silent since this time or longer count as broken.
+void reach_blame_silent_links(struct reach *r, mono_us since);
 void reach_note_disk(struct reach *r, bool hangs); // of the metadata log
 
 // ---- a controller's roll call ----

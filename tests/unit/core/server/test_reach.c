@@ -120,6 +120,26 @@ static void two_brokers_that_reach_only_the_controllers_are_a_broken_link_and_a_
     nodes_free(&n);
 }
 
+static void a_broker_that_fails_while_nobody_can_fence_it_is_no_broken_link(void **state)
+{
+    struct nodes n;
+    struct broken_link links[REACH_LINKS_MAX];
+    (void)start(&n, 1, 3, false);
+    for (node_id id = 1; id <= 3; id++)
+        world_pause(nodes_get(&n, id)->host);
+    world_power_off(nodes_get(&n, 12)->host);
+    for (int second = 0; second < 2 * LONG_MS / 1000; second++) {
+        if (second == LONG_MS / 1000)
+            world_heal(n.world);
+        world_run(n.world, 1000);
+        uint32_t count = links_known_to(nodes_get(&n, 11), links);
+        for (uint32_t i = 0; i < count; i++)
+            assert_true(links[i].to_controller);
+    }
+    assert_int_equal(fenced_brokers(&n), 1);
+    nodes_free(&n);
+}
+
 static bool leads(void *node)
 {
     struct sim_node *s = node;
@@ -257,6 +277,7 @@ TEST_GROUP("reach")
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_closed_link_moves_the_controller_once_and_is_known_everywhere),
         cmocka_unit_test(two_brokers_that_reach_only_the_controllers_are_a_broken_link_and_a_hung_one_is_not),
+        cmocka_unit_test(a_broker_that_fails_while_nobody_can_fence_it_is_no_broken_link),
         cmocka_unit_test(a_voter_behind_a_closed_port_follows_and_is_not_elected),
         cmocka_unit_test(among_equally_bad_voters_the_role_rests_and_a_broker_learns_its_fate_from_a_standby),
         cmocka_unit_test(a_controller_that_most_nodes_cannot_reach_fences_none_of_them),
