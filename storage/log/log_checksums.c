@@ -6,7 +6,6 @@
 #include "storage/log/log_files.h"
 #include "storage/log/log_holes.h"
 #include "storage/log/log_prepare.h"
-#include "storage/log/log_salvage.h"
 #include "storage/log/log_witness.h"
 
 _Static_assert(LAYOUT_TXNINDEX - LAYOUT_INDEX + 1 == CHECKSUMS_PER_SEGMENT, "the three indexes");
@@ -74,6 +73,20 @@ static void adopt_recovered_indexes(struct partition_log *log, struct segment *s
     segment_index_drop(s);
 }
 
+static int cut_at_reader(struct partition_log *log, struct segment *s, const struct segment_reader *r,
+                         struct errmsg *msg)
+{
+    struct vfs_file *file = r->scan.file;
+    int rc = file->fs->ops->truncate(file, segment_reader_at(r));
+    if (rc == 0)
+        rc = plog__sync(file);
+    if (rc)
+        return err_set(msg, rc, "cannot cut the zeros off segment %020lld.log: %s", (long long)s->base,
+                       err_text(rc));
+    plog__reader_trim(r, log, s);
+    return 0;
+}
+
 // The next load takes the listed size as proven. Preallocated zeros must be gone by then, or the segment's
 // last batches could count as another log's.
 static int cut_padding(struct partition_log *log, unsigned i, struct errmsg *msg)
@@ -90,22 +103,7 @@ static int cut_padding(struct partition_log *log, unsigned i, struct errmsg *msg
     int rc = 0;
     while (rc == 0)
         rc = segment_reader_next(&r, &batch);
-    bool is_padded = rc == ERR_NOTFOUND && segment_reader_is_at_padding(&r);
-    rc = 0;
-    if (is_padded) {
-        char dir[LAYOUT_PATH_BYTES];
-        struct segment_place at;
-        plog__place(log, dir, &at);
-        struct salvage_args args = {.at = &at,
-                                    .dir = log->dir,
-                                    .base = s->base,
-                                    .pos = segment_reader_at(&r),
-                                    .size = s->size,
-                                    .next = r.end};
-        rc = log_salvage_tail(&args, &(struct salvage){0}, msg);
-    }
-    if (is_padded && rc == 0)
-        plog__reader_trim(&r, log, s);
+    rc = rc == ERR_NOTFOUND && segment_reader_is_at_padding(&r) ? cut_at_reader(log, s, &r, msg) : 0;
     segment_reader_fini(&r);
     return rc;
 }

@@ -412,11 +412,18 @@ int segment_reader_next(struct segment_reader *r, struct slice *batch)
 
 bool segment_reader_is_at_padding(struct segment_reader *r)
 {
-    static const uint8_t zeros[2 * SEGMENT_BLOCK_BYTES]; // more than another log's block can bring
-    uint64_t left = r->scan.end - r->scan.pos;
-    size_t len = left < sizeof zeros ? (size_t)left : sizeof zeros;
-    const uint8_t *bytes = r->next == r->end && len > 0 ? batch_scan_bytes(&r->scan, len) : NULL;
-    return bytes && memcmp(bytes, zeros, len) == 0;
+    static const uint8_t zeros[SEGMENT_BLOCK_BYTES];
+    uint64_t start = r->scan.pos;
+    bool is_padding = r->next == r->end && start < r->scan.end;
+    while (is_padding && r->scan.pos < r->scan.end) {
+        uint64_t left = r->scan.end - r->scan.pos;
+        size_t len = left < sizeof zeros ? (size_t)left : sizeof zeros;
+        const uint8_t *bytes = batch_scan_bytes(&r->scan, len);
+        is_padding = bytes && memcmp(bytes, zeros, len) == 0;
+        r->scan.pos += len;
+    }
+    r->scan.pos = start;
+    return is_padding;
 }
 
 int segment_reader_error(const struct segment_reader *r, const char *dir, struct errmsg *msg)

@@ -92,7 +92,7 @@ static inline uint64_t segment_reader_at(const struct segment_reader *r)
 {
     return r->scan.pos;
 }
-// Whether the end offset is reached and zeros follow, as in a preallocated file. Blocks.
+// Whether the end offset is reached and only zeros follow, as in a preallocated file. Blocks.
 bool segment_reader_is_at_padding(struct segment_reader *r);
 // After ERR_CORRUPT: whether the hole is intact data that Kraft cannot read.
 static inline bool segment_reader_met_foreign(const struct segment_reader *r)
