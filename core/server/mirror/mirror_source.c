@@ -80,8 +80,10 @@ static void place(struct mirror_source *s, struct copy *c,
     }
 }
 
-// A missing topic stops nothing, since a broker of the source may be behind.
-static void read_topic(struct mirror_source *s, const struct kp_metadata_response_metadata_response_topic *t)
+// A broker of the source may be behind. So a missing topic stops nothing, and another topic of that name does
+// so only once all `brokers` have had their turn to name the right one.
+static void read_topic(struct mirror_source *s, const struct kp_metadata_response_metadata_response_topic *t,
+                       int32_t brokers)
 {
     const struct image_topic *own =
         slice_is_null(t->name) ? NULL : image_topic_named(s->service->image, t->name);
@@ -92,7 +94,11 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
         if (t->error_code != KE_NONE)
             copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
                                                                           : kafka_error_name(t->error_code));
-        else if (source__is_recreated(c, t->topic_id))
+        else if (!source__is_recreated(c, t->topic_id))
+            c->other_ids = 0;
+        else if (++c->other_ids < 2 * (int64_t)brokers)
+            copy__retry(c, MIRROR_RECREATED ", unless one of its brokers is behind");
+        else
             copy__stop(c, MIRROR_RECREATED MIRROR_ADVICE_ANEW);
     }
     for (int32_t i = 0; own && i < t->partitions_count; i++) {
@@ -103,14 +109,14 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
 }
 
 // A deposed leader that is cut off from its cluster goes on naming itself. So while a leader ends below its
-// copy, the brokers are asked in turn.
+// copy, or a topic has another id, the brokers are asked in turn.
 static broker_id choose_informant(struct mirror_source *s, const struct kp_metadata_response *r)
 {
     if (!r || r->brokers_count == 0)
         return CLUSTER_ANY_BROKER;
     LIST_FOR_EACH(node, &s->located)
     {
-        if (waiting(node)->at.shorter_since != 0) {
+        if (waiting(node)->at.shorter_since != 0 || waiting(node)->other_ids > 0) {
             broker_id id = r->brokers[s->informants_tried++ % (uint32_t)r->brokers_count].node_id;
             return id >= 0 ? id : CLUSTER_ANY_BROKER;
         }
@@ -133,7 +139,7 @@ static void metadata_done(struct broker_request *call, const struct broker_respo
     if (s->round_trip == 0 || took < s->round_trip)
         s->round_trip = took;
     for (int32_t i = 0; i < r->topics_count; i++)
-        read_topic(s, &r->topics[i]);
+        read_topic(s, &r->topics[i], r->brokers_count);
     retry_all(&s->located, "the source has no such partition");
     if (!list_is_empty(&s->locating) && !broker_request_is_active(call)) {
         call->broker = s->informant;
