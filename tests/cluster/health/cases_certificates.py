@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Problems of certificates."""
 import certificates
+import kraft
 import tls_node
 from problem_cases import case
 
@@ -34,5 +35,5 @@ def renewal_without_the_key(cluster, operator):
     certificates.install(store, renewed.cert)
     operator.sees(node)
     operator.follows()
-    assert 'new stores refused' in node.log_tail(1000)
+    kraft.wait_for('the refusal in the log', lambda: 'new stores refused' in node.log_tail(1000), step=0.1)
     certificates.install(store, renewed.pem)
