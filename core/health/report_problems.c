@@ -157,18 +157,6 @@ static void examine_writers(struct problems *list, const mirror_report *m)
     }
 }
 
-// The broker that runs the rounds knows of no topic that is writable twice until it has completed one. A
-// paused mirror completes none.
-static bool owes_first_look(const mirror_report *m)
-{
-    if (m->sync_age_ms >= 0 || m->problems_count > 0 || slice_equal_str(m->state, "paused"))
-        return false;
-    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
-        if (mirror_report_is_promoted(m, t) && !slice_equal_str(t->promotion, "drill"))
-            return true;
-    return false;
-}
-
 void problems_of_mirror(struct problems *list, const mirror_report *m, bool merged)
 {
     struct problem_subject mirror = {.node = -1, .mirror = m->name};
@@ -179,8 +167,8 @@ void problems_of_mirror(struct problems *list, const mirror_report *m, bool merg
     }
     for (int32_t i = 0; i < m->problems_count; i++)
         problems_add(list, PROBLEM_MIRROR_SYNC, mirror, SLICE_FMT, SLICE_ARG(m->problems[i]));
-    if (merged && owes_first_look(m))
-        problems_add(list, PROBLEM_MIRROR_SYNC, mirror, "the old source has not been checked for writes yet");
+    if (merged && m->problems_count == 0 && mirror_report_writers_check(m) != WRITERS_CHECKED)
+        problems_add(list, PROBLEM_MIRROR_SYNC, mirror, "the other cluster has not been checked for writes");
     examine_writers(list, m);
     if (m->source_ahead > 0)
         problems_add(list, PROBLEM_MIRROR_SOURCE_AHEAD, mirror, "%lld record%s", (long long)m->source_ahead,

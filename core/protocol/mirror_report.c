@@ -35,6 +35,14 @@ bool mirror_report_is_switching(const mirror_report *m)
            !slice_equal_str(m->switch_phase, "undone");
 }
 
+enum writers_check mirror_report_writers_check(const mirror_report *m)
+{
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        if (t->waits || (mirror_report_is_promoted(m, t) && !slice_equal_str(t->promotion, "drill")))
+            return (enum writers_check)m->writers_check;
+    return WRITERS_CHECKED;
+}
+
 // Brokers list topics in the same order, so the search begins behind the last match.
 static const mirror_topic_report *find_topic(const mirror_report *m, struct uuid id, int32_t *next)
 {
@@ -63,6 +71,7 @@ static void merge_mirror(mirror_report *into, int32_t broker, const mirror_repor
         into->writable_twice_count = from->writable_twice_count;
         into->writable_nowhere = from->writable_nowhere;
         into->writable_nowhere_count = from->writable_nowhere_count;
+        into->writers_check = from->writers_check;
         into->uncut_topics = from->uncut_topics;
         into->promoted_later = from->promoted_later;
         into->promoted_later_count = from->promoted_later_count;

@@ -14,10 +14,19 @@ typedef struct kp_describe_mirrors_response_mirror mirror_report;
 typedef struct kp_describe_mirrors_response_topic mirror_topic_report;
 typedef struct kp_describe_mirrors_response_partition mirror_partition_report;
 
+// Whether a report's lists of the topics that are writable twice or nowhere can be relied on.
+enum writers_check {
+    WRITERS_CHECKED,
+    WRITERS_PENDING,    // no round has ended since the mirror changed, or a finding awaits its confirmation
+    WRITERS_UNANSWERED, // the source did not tell the last round enough
+};
+
 mirror_report *mirror_report_find(const mirrors_report *r, struct slice name);        // NULL: none
 struct slice mirror_report_setting(const mirror_report *m, const char *name);         // null if it is not set
 bool mirror_report_is_promoted(const mirror_report *m, const mirror_topic_report *t); // also for a drill
 bool mirror_report_is_switching(const mirror_report *m);                              // its switch is open
+// A mirror that has only copies and drills needs no such check, and counts as checked.
+enum writers_check mirror_report_writers_check(const mirror_report *m);
 // Takes from the response of `broker` what only it knows. `into` then borrows from `from`.
 void mirror_report_merge(mirrors_report *into, int32_t broker, const mirrors_report *from);
 

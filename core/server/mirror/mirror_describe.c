@@ -6,6 +6,7 @@
 #include "core/metadata/mirror_switches.h"
 #include "core/metadata/release.h"
 #include "core/protocol/gen/describe_mirrors_response.h"
+#include "core/protocol/mirror_report.h"
 #include "core/server/mirror/mirror_sync.h"
 #include "core/server/partition/partition_query.h"
 #include "core/server/replicas/replica_manager.h"
@@ -155,6 +156,7 @@ static void describe_mirror(struct mirror_service *s, const struct image *image,
         describe_topic(s, image, t, &origin, arena, &out->topics[out->topics_count++]);
     add_switch(mirror_switch_of(image, m), mirror__now(s), arena, out);
     out->sync_broker = mirror_sync_broker(image);
+    out->writers_check = WRITERS_PENDING;
     if (s->sync && out->sync_broker == s->broker->settings.id)
         mirror_sync_describe(s->sync, out, arena);
 }

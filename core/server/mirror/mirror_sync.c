@@ -304,6 +304,7 @@ static void stop_task(struct sync_task *t)
     t->knows_transactions = false;
     t->thorough_due = 0;
     t->source_ahead = 0;
+    t->writers_check = WRITERS_PENDING;
     t->users_refused = t->was_local = false;
     t->copied_refused_until = t->group_configs_refused_until = 0;
     sync__free_offsets(t);
@@ -352,8 +353,10 @@ static void restart_task(struct sync_task *t, const struct image *image, const s
     t->mirror_id = m->id;
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
         sync__forget_nowhere(t);
-        if (!watches_while_paused(image, m))
+        if (!watches_while_paused(image, m)) {
+            t->writers_check = WRITERS_CHECKED; // the report itself shows which topics wait
             return;
+        }
     }
     if (m->state == MIRROR_PROMOTING) {
         sync__forget_writers(t);

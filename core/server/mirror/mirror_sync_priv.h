@@ -8,6 +8,7 @@
 #include "core/protocol/gen/apis.h"
 #include "core/protocol/gen/commit_mirror_request.h"
 #include "core/protocol/gen/errors.h"
+#include "core/protocol/mirror_report.h"
 #include "core/server/mirror/cluster_client.h"
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
@@ -108,6 +109,7 @@ struct sync_task {
     mono_us peer_seen;      // when the source last had its half of the open switch; 0: never
     mono_us cuts_due_since; // every round has had a cut to make; 0: the last one had none
     struct sync_alarm twice, nowhere, promoted_later;
+    enum writers_check writers_check;
     int32_t uncut_topics; // as the source last told,
     int64_t uncut_after;  // after the end of this switch
     int64_t source_ahead;

@@ -108,7 +108,8 @@ static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *
     return ahead;
 }
 
-static void find_twice(struct sync_task *t)
+// Returns whether the source has told all ends.
+static bool find_twice(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     struct sync_alarm found = {0};
@@ -141,6 +142,7 @@ static void find_twice(struct sync_task *t)
         clear(&found);
     t->has_seen_source |= complete;
     t->round.failed |= !complete; // whoever waits for a complete round must not miss records there
+    return complete;
 }
 
 // The logs of these topics do not part at the local fork, where a discard would cut.
@@ -194,11 +196,15 @@ static void find_nowhere(struct sync_task *t)
     replace(t, &t->nowhere, found, overdue && s->phase == SWITCH_RELEASED ? 0 : NOWHERE_US);
 }
 
+static bool is_unconfirmed(const struct sync_alarm *alarm)
+{
+    return alarm->count > 0 && !alarm->sounds;
+}
+
 // A source that has stopped answering may still take writes, so that finding stays.
 void sync__judge_writers(struct sync_task *t)
 {
-    if (!t->round.aborted)
-        find_twice(t);
+    bool answered = !t->round.aborted && find_twice(t);
     if (t->round.peer.answered) {
         find_promoted_later(t);
         t->uncut_topics = t->round.peer.uncut_topics;
@@ -207,6 +213,12 @@ void sync__judge_writers(struct sync_task *t)
     }
     if (t->state != MIRROR_PAUSED)
         find_nowhere(t);
+    if (!answered)
+        t->writers_check = WRITERS_UNANSWERED;
+    else if (is_unconfirmed(&t->twice) || is_unconfirmed(&t->nowhere))
+        t->writers_check = WRITERS_PENDING;
+    else
+        t->writers_check = WRITERS_CHECKED;
 }
 
 static struct slice *list(const struct sync_alarm *alarm, int32_t *count, struct arena *arena)
@@ -221,6 +233,8 @@ static struct slice *list(const struct sync_alarm *alarm, int32_t *count, struct
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena)
 {
+    if (t->version == out->version && slice_equal_str(out->state, mirror_state_name(t->state)))
+        out->writers_check = (int8_t)t->writers_check;
     out->writable_twice = list(&t->twice, &out->writable_twice_count, arena);
     out->writable_nowhere = list(&t->nowhere, &out->writable_nowhere_count, arena);
     out->uncut_topics = t->uncut_topics > 0 || t->uncut_after == out->switch_id ? t->uncut_topics : -1;

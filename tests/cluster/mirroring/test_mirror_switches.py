@@ -166,17 +166,31 @@ def test_a_fence_is_a_problem_before_the_deadline_once_the_standby_is_silent(eas
     west[1].start()
 
 
-def test_a_restart_hides_no_topic_that_is_writable_twice(east, west):
-    east.create_topic('forgot', [[1]])
-    west.mirror('forgot', east)
-    west.wait_partition('forgot', 'forgot', state='copying')
-    west.promote('forgot', '--force')
+@pytest.mark.parametrize('paused', [False, True])
+def test_health_hides_no_topic_that_is_writable_twice_after_a_promotion_or_restart(east, west, paused):
+    name = 'dozed' if paused else 'forgot'
+
+    def check():
+        report = json.loads(west.admin('health', '-o', 'json', check=False).stdout)
+        if any(row['problem'] == 'mirror_writable_twice' and row['mirror'] == name for row in report['problems']):
+            return 'twice'
+        return 'unchecked' if any(name in row['message'] for row in report['not_checked']) else 'clean'
+
+    east.create_topic(name, [[1]])
+    east.create_topic(f'{name}-copy', [[1]])
+    west.mirror(name, east)
+    west.wait_partition(name, name, state='copying')
+    assert check() == 'clean'
+    west.promote(name, '--force', *(['--topics', name] if paused else []))
+    assert check() != 'clean'
+    if paused:
+        west.admin('mirror', 'pause', name)
     west[1].stop()
     with kraft.frozen(east[1]):
         west[1].start()
-        assert 'mirror_sync' in west.admin('health', '-o', 'json', check=False).stdout
-    first = until('a round', lambda: (status := west.status('forgot')).get('sync_age_ms') is not None and status)
-    assert 'mirror_writable_twice' in str(first['problems'])
+        assert check() == 'unchecked'
+        assert 'mirror_sync' in str(west.status(name)['problems'])
+    assert until('a round', lambda: (verdict := check()) != 'unchecked' and verdict) == 'twice'
 
 
 def test_two_sites_that_were_both_promoted_say_so_and_meet_at_the_first_fork(east, west):

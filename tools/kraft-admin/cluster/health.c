@@ -3,7 +3,8 @@
 //
 // It lists the problems that the nodes report, and those that a client can see by itself. The latter are all
 // that there is for Apache Kafka and for Kraft before 0.4.0. What it cannot look at, for want of a right or
-// because a node is too old, it lists as not checked. That does not change the exit status.
+// because a node is too old or another site is silent, it lists as not checked. That does not change the exit
+// status.
 #include "core/health/problems_wire.h"
 #include "core/health/report_problems.h"
 #include "core/protocol/gen/describe_broker_stats_request.h"
@@ -289,6 +290,20 @@ static void check_partitions(struct health *h, const struct kp_metadata_response
     set_number(h, "under_replicated_partitions", under_replicated);
 }
 
+static void check_mirrors(struct health *h)
+{
+    json_t *mirrors = mirror_check_health(h->a, &h->found);
+    if (!mirrors)
+        return;
+    json_object_set_new(h->report, "mirrors", mirrors);
+    const json_t *m;
+    for (size_t i = 0; (m = json_array_get(mirrors, i)); i++)
+        if (!json_is_true(json_object_get(m, "writers_checked")))
+            leave_unchecked(h, "mirror_writers", -1,
+                            arena_printf(&h->a->arena, "whether the other cluster of mirror %s takes writes",
+                                         field_text(m, "mirror")));
+}
+
 static bool has_found(const struct health *h, enum problem problem)
 {
     for (const struct finding *f = h->found.first; f; f = f->next)
@@ -361,9 +376,8 @@ static int survey(struct health *h)
             "controllers, disks and the details of other problems, which need Describe on the cluster");
     check_links(h, &cluster);
     check_partitions(h, &m);
-    json_t *mirrors = h->may_describe ? mirror_check_health(a, &h->found) : NULL;
-    if (mirrors)
-        json_object_set_new(h->report, "mirrors", mirrors);
+    if (h->may_describe)
+        check_mirrors(h);
     // What the nodes repeat of the findings above is left out.
     check_brokers(h, &cluster);
     if (has_controller || !h->may_describe)

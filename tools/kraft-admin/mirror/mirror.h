@@ -31,6 +31,10 @@ typedef struct kp_alter_mirror_request_setting mirror_setting;
 // Joins the answers of all brokers about one mirror, or all for NULL. The partitions of a broker that does
 // not answer have the state "unknown".
 int mirror_survey(struct admin *a, const char *name, mirrors_report *out);
+// The same, but it waits a few seconds for mirrors that are still finding out which cluster takes writes.
+int mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out);
+// Finds a mirror in a report. It must exist.
+int mirror_require(struct admin *a, const mirrors_report *r, const char *name, const mirror_report **out);
 int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out); // it must exist
 json_t *mirror_names(struct admin *a);                                               // prints nothing
 // Sends AlterMirror, and gives the brokers a few seconds to learn of the change.

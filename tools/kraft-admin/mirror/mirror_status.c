@@ -48,11 +48,11 @@ static json_t *with_sum(json_t *row, const struct mirror_sum *sum)
 static json_t *summary_json(const mirror_report *m)
 {
     struct mirror_sum sum = mirror_sum_of(m);
-    return with_sum(json_pack("{s:o, s:o, s:o, s:i}", "mirror", admin_text(m->name), "state",
-                              admin_text(m->state), "source",
-                              admin_text(mirror_report_setting(m, MIRROR_SOURCE)), "topic_count",
-                              m->topics_count),
-                    &sum);
+    return with_sum(
+        json_pack("{s:o, s:o, s:o, s:i, s:b}", "mirror", admin_text(m->name), "state", admin_text(m->state),
+                  "source", admin_text(mirror_report_setting(m, MIRROR_SOURCE)), "topic_count",
+                  m->topics_count, "writers_checked", mirror_report_writers_check(m) == WRITERS_CHECKED),
+        &sum);
 }
 
 static json_t *partition_json(struct slice topic, const mirror_partition_report *p)
@@ -237,7 +237,9 @@ static int mirror_status(struct admin *a)
         return admin_usage(a, "--topic needs the name of a mirror");
     mirrors_report all = {0};
     const mirror_report *one = NULL;
-    int status = name ? mirror_survey_one(a, name, &one) : mirror_survey(a, NULL, &all);
+    int status = mirror_survey_checked(a, name, &all);
+    if (status == ADMIN_OK && name)
+        status = mirror_require(a, &all, name, &one);
     if (status != ADMIN_OK)
         return status;
     json_t *mirrors = json_array();
@@ -253,7 +255,7 @@ static int mirror_status(struct admin *a)
 json_t *mirror_check_health(struct admin *a, struct problems *list)
 {
     mirrors_report all;
-    if (mirror_survey(a, NULL, &all) != ADMIN_OK || all.mirrors_count == 0)
+    if (mirror_survey_checked(a, NULL, &all) != ADMIN_OK || all.mirrors_count == 0)
         return NULL; // Kafka or an older Kraft; the other checks report a broker that does not answer
     json_t *mirrors = json_array();
     for (const mirror_report *m = all.mirrors; m < all.mirrors + all.mirrors_count; m++) {

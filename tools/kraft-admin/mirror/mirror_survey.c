@@ -8,6 +8,8 @@
 
 #define SPREAD_MS 3000 // for a change to reach the brokers
 #define SPREAD_POLL_MS 20
+#define WRITERS_MS 3000 // for the two rounds that confirm a topic as writable twice
+#define WRITERS_POLL_MS 250
 #define WAIT_SECONDS 60
 #define WAIT_SECONDS_MAX (7 * 86400)
 
@@ -63,13 +65,28 @@ int mirror_survey(struct admin *a, const char *name, mirrors_report *out)
     return survey(a, name, out, &ignored);
 }
 
-int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out)
+static bool has_pending_check(const mirrors_report *r)
 {
-    mirrors_report r;
-    int status = mirror_survey(a, name, &r);
-    if (status != ADMIN_OK)
-        return status;
-    *out = mirror_report_find(&r, slice_str(name));
+    for (int32_t i = 0; i < r->mirrors_count; i++)
+        if (mirror_report_writers_check(&r->mirrors[i]) == WRITERS_PENDING)
+            return true;
+    return false;
+}
+
+int mirror_survey_checked(struct admin *a, const char *name, mirrors_report *out)
+{
+    int64_t until = kclient_now_ms() + (a->timeout_ms < WRITERS_MS ? a->timeout_ms : WRITERS_MS);
+    int status = mirror_survey(a, name, out);
+    while (status == ADMIN_OK && has_pending_check(out) && kclient_now_ms() < until) {
+        sleep_ms(WRITERS_POLL_MS);
+        status = mirror_survey(a, name, out);
+    }
+    return status;
+}
+
+int mirror_require(struct admin *a, const mirrors_report *r, const char *name, const mirror_report **out)
+{
+    *out = mirror_report_find(r, slice_str(name));
     if (*out)
         return ADMIN_OK;
     (void)admin_refused(
@@ -78,6 +95,13 @@ int mirror_survey_one(struct admin *a, const char *name, const mirror_report **o
         "where 'kraft-admin mirror status' lists it",
         name);
     return ADMIN_REFUSED;
+}
+
+int mirror_survey_one(struct admin *a, const char *name, const mirror_report **out)
+{
+    mirrors_report r;
+    int status = mirror_survey(a, name, &r);
+    return status == ADMIN_OK ? mirror_require(a, &r, name, out) : status;
 }
 
 json_t *mirror_names(struct admin *a)
