@@ -80,7 +80,7 @@ static int cut_at_reader(struct partition_log *log, struct segment *s, const str
     int rc = file->fs->ops->truncate(file, segment_reader_at(r));
     if (rc == 0)
         rc = plog__sync(file);
-    if (rc)
+    if (rc && rc != ERR_NOSPACE) // the listed size then differs from the file's, so the next load tries again
         return err_set(msg, rc, "cannot cut the zeros off segment %020lld.log: %s", (long long)s->base,
                        err_text(rc));
     plog__reader_trim(r, log, s);

@@ -255,7 +255,7 @@ static void a_foreign_only_block_of_a_stopped_log_is_damage_from_its_start(void 
 static void zeros_behind_a_closed_segment_never_make_its_last_block_foreign(void **state)
 {
     static const uint8_t zeros[2 * BLOCK];
-    for (int shape = 0; shape < 4; shape++) {
+    for (int shape = 0; shape < 5; shape++) {
         size_t stray = shape % 2 ? sizeof zeros : 100;
         struct replica r = {0};
         store_init(&r.store, 1);
@@ -273,6 +273,8 @@ static void zeros_behind_a_closed_segment_never_make_its_last_block_foreign(void
         strbuf_add(&longer, zeros, stray);
         vfs_faulty_replace(r.store.disk, segment_path(0, ".log"), strbuf_slice(&longer));
         strbuf_fini(&longer);
+        if (shape == 4) // the first load cannot cut them off
+            vfs_faulty_fail(r.store.disk, VFS_CALL_TRUNCATE, 1, ERR_NOSPACE, false, false);
         for (int loads = 0; loads < 2; loads++) {
             start(&r, CLEAN);
             stop(&r, CLEAN);
