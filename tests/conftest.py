@@ -14,6 +14,13 @@ import s3_mock  # noqa: E402
 import wire  # noqa: E402
 
 
+def pytest_collection_modifyitems(items):
+    """A slow or extended test may be the first to need an earlier release, which it then has to build."""
+    for item in items:
+        if (item.get_closest_marker('slow') or item.get_closest_marker('extended')) and not item.get_closest_marker('timeout'):
+            item.add_marker(pytest.mark.timeout(600))
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     """Fixtures do not see how their test ended: it is noted here."""
