@@ -56,7 +56,7 @@ struct copy {
     struct mirror_position at;
     bool opened;             // `at` describes the log
     uint32_t failures;       // in a row
-    uint32_t other_ids;      // Metadata responses with another topic id, since the last with the right one
+    uint32_t other_ids;      // Metadata requests in a row that were answered with another topic id
     struct node_timer timer; // ends HELD and DELAYED
     struct copy_task *task;  // while OPENING or ON_DISK
     struct list_node wait;   // while LOCATING or ASKING: in a list of those that wait or were asked for

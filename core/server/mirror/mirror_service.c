@@ -133,6 +133,7 @@ static void disconnect(struct mirror_source *source)
             c->stop = NULL;
             c->start = 0;
             c->failures = 0;
+            c->other_ids = 0;
         }
     }
     while (!list_is_empty(&source->fetchers))

@@ -89,7 +89,10 @@ static void read_topic(struct mirror_source *s, const struct kp_metadata_respons
         slice_is_null(t->name) ? NULL : image_topic_named(s->service->image, t->name);
     for (partition_id i = 0; own && i < topic_partition_count(own); i++) {
         struct copy *c = mirror__find(s->service, topic_id(own), i);
-        if (!c || c->source != s || c->state != COPY_LOCATING)
+        if (!c || c->source != s)
+            continue;
+        bool is_in_doubt = c->state == COPY_FETCHING && source__is_recreated(c, t->topic_id);
+        if (c->state != COPY_LOCATING && !is_in_doubt)
             continue;
         if (t->error_code != KE_NONE)
             copy__retry(c, t->error_code == KE_UNKNOWN_TOPIC_OR_PARTITION ? "the source has no such topic"
@@ -132,6 +135,10 @@ static void metadata_done(struct broker_request *call, const struct broker_respo
     s->informant = choose_informant(s, r);
     if (!r) {
         list_splice_tail(&s->located, &s->locating);
+        LIST_FOR_EACH(node, &s->located)
+        {
+            waiting(node)->other_ids = 0; // the broker that knows better may be this one
+        }
         retry_all(&s->located, cluster_client_explain(call, response, &buffer));
         return;
     }
