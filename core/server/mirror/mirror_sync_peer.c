@@ -105,6 +105,7 @@ static void take_topic(struct sync_task *t, const mirror_report *m, const mirror
         is_of_here && topic->local.partitions > 0 && uuid_equal(in->source_topic_id, topic->local.id);
     topic->source.drill = slice_equal_str(in->promotion, promotion_name(PROMOTION_DRILL));
     topic->source.mirrors = topic->source.drill || !mirror_report_is_promoted(m, in);
+    topic->source.relays = topic->source.mirrors && !topic->source.drill && !is_of_here;
     topic->source.copies_us = is_of_here && topic->source.mirrors && !in->waits && r->peer.tells_waits;
     topic->source.offered = topic->source.from_here && is_giving(r) && slice_equal(m->name, r->mirror.name) &&
                             mirror_switch_covers(&r->sw, topic->name);

@@ -33,6 +33,7 @@ struct sync_topic {
         int16_t replicas; // the fewest that a partition has
         bool matches;
         bool mirrors;        // the topic is a copy there, and not promoted
+        bool relays;         // it is a copy of a third cluster, whose writes reach it
         bool from_here;      // it is or was a copy of the local topic
         bool copies_us;      // it has been filled from a topic of this cluster, and is not promoted
         bool drill;          // it is promoted there for a drill, and counts as a copy

@@ -231,7 +231,7 @@ static bool is_compared(const struct sync_task *t, const struct sync_topic *topi
     if (topic->source.partitions == 0)
         return false;
     if (topic->local.promoted)
-        return !topic->source.mirrors;
+        return !topic->source.mirrors || topic->source.relays;
     return topic->local.ours && s->phase <= SWITCH_READY && mirror_switch_covers(s, topic->name);
 }
 

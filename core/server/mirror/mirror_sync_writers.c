@@ -73,11 +73,12 @@ static bool has_namesake(const struct sync_task *t, const struct sync_topic *top
 
 // ---- twice
 
-// Whether the source still has the topic as its own. A source without topic ids cannot tell that it is
-// another.
+// Whether the source still has the topic as its own, or copies it from a third cluster. A source without
+// topic ids cannot tell that it is another.
 static bool is_original_writable(const struct sync_topic *topic)
 {
-    return topic->local.promoted && topic->source.partitions > 0 && !topic->source.mirrors &&
+    return topic->local.promoted && topic->source.partitions > 0 &&
+           (!topic->source.mirrors || topic->source.relays) &&
            (uuid_is_zero(topic->local.source_id) || !sync_topic_is_recreated(topic));
 }
 
@@ -128,9 +129,10 @@ static bool find_twice(struct sync_task *t)
         all = ahead < AHEAD_MAX - all ? all + ahead : AHEAD_MAX;
         if (namesake)
             continue;
+        bool may_have_clients = (origin.promotion == PROMOTION_FORCED || origin.adopted > 0) &&
+                                r->peer.answered && !topic->source.relays;
         // A source whose own mirror has promoted the topic has been made writable on purpose.
-        if (ahead > 0 || topic->source.from_here ||
-            ((origin.promotion == PROMOTION_FORCED || origin.adopted > 0) && r->peer.answered))
+        if (ahead > 0 || topic->source.from_here || may_have_clients)
             add(&found, topic->name);
     }
     if (complete || all > t->source_ahead)

@@ -193,6 +193,21 @@ def test_health_hides_no_topic_that_is_writable_twice_after_a_promotion_or_resta
     assert until('a round', lambda: (verdict := check()) != 'unchecked' and verdict) == 'twice'
 
 
+def test_a_promoted_standby_reports_the_writes_that_reach_its_source_from_a_third_site(east, west, cluster):
+    north = Site([cluster.single(extra=dict(SINGLE))])
+    east.create_topic('third', [[1]])
+    east.write('third', b'all')
+    west.mirror('third', east)
+    wait_equal(east, west, 'third')
+    north.mirror('third', west)
+    wait_equal(west, north, 'third')
+    north.promote('third', '--force')
+    until('a clean check', lambda: not north.status('third')['problems'])
+    east.write('third', b'lacking')
+    until('the problem', lambda: 'mirror_writable_twice' in str(north.status('third')['problems']))
+    assert 'that this cluster lacks' in north.admin('mirror', 'delete', 'third', check=False).stderr
+
+
 def test_two_sites_that_were_both_promoted_say_so_and_meet_at_the_first_fork(east, west):
     east.create_topic('brain', [[1]])
     east.write('brain', b'both')
