@@ -119,6 +119,10 @@ static void screen_partitions(struct shard *s, const struct shard_call *call, st
                 error = KE_OFFSET_METADATA_TOO_LARGE;
             if (error == KE_NONE && is_overtaken(s, c->in->group_id, t, p))
                 error = KE_UNSTABLE_OFFSET_COMMIT;
+            if (error == KE_NONE && has_mirrors &&
+                switched_offsets_is_cut_off(s->image, topic_id(t), p->partition_index, p->committed_offset,
+                                            p->committed_leader_epoch))
+                error = KE_OFFSET_OUT_OF_RANGE;
             out->topics[i].partitions[j].error_code = error;
             if (error != KE_NONE)
                 continue;

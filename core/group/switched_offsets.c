@@ -58,6 +58,16 @@ void switched_offsets_limit(struct group *g)
 
 // ---- cuts
 
+// After a promotion, clients bring along the epochs of the other site, which say nothing here.
+bool switched_offsets_is_cut_off(const struct image *image, struct uuid topic, partition_id index,
+                                 log_offset offset, leader_epoch epoch)
+{
+    struct mirrored_partition p = mirrored_partition_in(image, topic, index);
+    if (p.mode != MIRROR_MODE_COPY || p.recopies)
+        return false;
+    return epoch >= 0 && epoch < p.cut_epoch && offset > p.cut_offset;
+}
+
 // -1 unless the partition has become a copy since the commit, and keeps what lies beyond as a tail.
 static log_offset new_cut(const struct image *before, const struct image *image,
                           const struct committed_offset *o)

@@ -10,6 +10,10 @@
 // topic then counts as unknown.
 bool switched_offsets_come_late(const struct image *image, const struct image_topic *t,
                                 const struct kp_unknown_tags *tags);
+// Whether the leader epoch of a client's commit shows that it has read records which a failback or a discard
+// has cut off since.
+bool switched_offsets_is_cut_off(const struct image *image, struct uuid topic, partition_id index,
+                                 log_offset offset, leader_epoch epoch);
 
 // To the fork of a promotion. A copy that was made anew, or has lost records, can end below the
 // offsets that a mirror has written for it.

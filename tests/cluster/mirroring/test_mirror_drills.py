@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """A drill leaves nothing behind, and a switch says what it takes along."""
+import contextlib
 import json
 
 import monitoring
 import pytest
 import txn_wire
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, KafkaException, TopicPartition
 from sites import until, wait_equal
 from test_mirror_owners import config, principals, wait_listed, wait_whole_round
 
@@ -227,6 +228,35 @@ def test_offsets_wait_for_a_topic_in_a_drill(east, west):
     west.admin('mirror', 'discard', 'job')
     until('the offset', lambda: west.committed('job', 'job-in') == 5)
     assert west.values('job-out') == ['out']
+
+
+@pytest.mark.parametrize('cut', ['discard', 'reverse'])
+def test_a_commit_of_records_that_were_cut_off_is_refused(east, west, cut):
+    name = f'stale{cut}'
+    east.create_topic(name, [[1]])
+    east.write(name, b'both')
+    west.mirror(name, east)
+    wait_equal(east, west, name)
+    west.admin('mirror', *(['drill'] if cut == 'discard' else ['promote', '--force']), name)
+    source, copy = (east, west) if cut == 'discard' else (west, east)
+    copy.write(name, b'cut off')
+    source.write(name, *[b'real'] * 5)
+
+    def read(offset):
+        consumer.assign([TopicPartition(name, 0, offset)])
+        return until('a record', lambda: consumer.poll(1))
+
+    with contextlib.closing(Consumer({'bootstrap.servers': copy.bootstrap, 'group.id': name, 'enable.auto.commit': False})) as consumer:
+        shared, gone = read(0), read(1)
+        consumer.unassign()
+        west.admin('mirror', cut, name)
+        wait_equal(source, copy, name)
+        consumer.commit(shared, asynchronous=False)
+        with pytest.raises(KafkaException, match='OFFSET_OUT_OF_RANGE'):
+            consumer.commit(gone, asynchronous=False)
+        assert copy.committed(name, name) == 1
+        consumer.commit(read(3), asynchronous=False)
+    assert copy.committed(name, name) == 4
 
 
 def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, west):
