@@ -6,6 +6,7 @@
 // snapshot until the copies have reached those ends. The next one is taken when it has been written.
 //
 // - A stopped partition is not waited for. The groups are listed as ahead of it.
+// - So they are of a partition that is being copied anew, since earlier snapshots counted on its old records.
 // - A group without an offset might begin at the log end. So during a long wait it gets the log start.
 // - A topic in a drill is not copied, and its ends here mean nothing until the discard has cut it. A snapshot
 //   from that time is never reached. It only gives groups the log start, and the next round takes a new one.
@@ -142,6 +143,24 @@ static const char *first_awaited(struct sync_task *t)
     return NULL;
 }
 
+// The same of one that a cut has emptied. A busy partition is always awaited in a snapshot's first round.
+static const char *first_refilling(struct sync_task *t)
+{
+    bool has_waited = t->offsets->taken != t->round.started;
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; has_waited && (topic = next_topic(t->offsets, &at));) {
+        for (int32_t i = 0; i < topic->partitions; i++) {
+            log_offset end = topic->now->partitions[i].high_watermark;
+            if (end < 0 || !is_awaited(topic, i))
+                continue;
+            struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
+            if (stored.recopies || end < stored.cut_offset)
+                return arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(topic->name), i);
+        }
+    }
+    return NULL;
+}
+
 static void build_ends(struct sync_task *t, void *data, void *request, int16_t version, struct arena *arena)
 {
     struct kp_list_offsets_request *out = request;
@@ -203,6 +222,11 @@ static void list_waits(struct sync_task *t)
         sync__omit(t,
                    "what groups have written to %s since it stopped, although their offsets are copied: %s",
                    stopped.text, names);
+    const char *refilling = first_refilling(t);
+    if (refilling)
+        sync__omit(
+            t, "the rest of the new copy of %s, so these groups may resume beyond what they wrote there: %s",
+            refilling, names);
     if (s->drilled)
         sync__omit(t, "the newest offsets of these groups, until the drill of %s is discarded: %s",
                    s->drilled, names);

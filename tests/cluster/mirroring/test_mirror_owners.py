@@ -264,6 +264,22 @@ def test_a_new_copy_of_one_partition_rewinds_no_share_group_and_a_deleted_group_
     until('no row', lambda: b'anew-jobs' not in remembered(west, 'anew'))
 
 
+def test_a_forced_promotion_names_the_groups_that_are_ahead_of_a_new_copy(east, west):
+    for topic in 'refill-in', 'refill-out':
+        east.create_topic(topic, [[1]])
+    east.write('refill-in', b'in')
+    for _ in range(20):
+        east.write('refill-out', bytes(500000))
+    monitoring.commit(east.nodes, 'refill-job', 'refill-in', 1)
+    west.mirror('refill', east, '--groups', 'refill-job')
+    until('the offset', lambda: west.committed('refill-job', 'refill-in') == 1)
+    west.admin('mirror', 'alter', 'refill', '--throttle', '20KB')
+    west.admin('mirror', 'recopy', 'refill', 'refill-out', '-p', '0')
+    line = 'new copy of refill-out-0, so these groups may resume beyond what they wrote there: refill-job'
+    wait_listed(west, 'refill', line)
+    assert line in west.admin('mirror', 'promote', 'refill', '--force').stdout
+
+
 def test_a_skip_is_counted_although_its_leader_dies_before_the_controller_answers(east, cluster):
     controller = cluster.single(node_id=9, roles='controller')
     leader = cluster.add(1, roles='broker', bootstrap=f'{kraft.HOST}:{controller.controller_port}',
