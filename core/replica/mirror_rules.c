@@ -226,6 +226,9 @@ struct mirror_move mirror_on_fetch(struct mirror_position *at, const struct mirr
     struct mirror_move move = {.records = r->records, .restart = -1, .age_ms = r->age_ms};
     if (r->error == KE_OFFSET_OUT_OF_RANGE)
         move.step = MIRROR_STEP_ASK_START;
+    else if (r->error == KE_POLICY_VIOLATION)
+        move.step =
+            retry(why, "POLICY_VIOLATION; the source refuses mirrors of a topic that is in a drill there");
     else if (r->error != KE_NONE)
         move.step = retry(why, kafka_error_name(r->error));
     else if (r->diverging)

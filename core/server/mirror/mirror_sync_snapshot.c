@@ -53,7 +53,7 @@ static bool is_in_drill(const struct sync_round *r, const struct sync_topic *top
     if (!(topic->local.ours || topic->local.promoted) ||
         !mirrored_topic_of(r->image, topic->local.id, &origin))
         return false;
-    if (origin.promotion == PROMOTION_DRILL)
+    if (origin.promotion == PROMOTION_DRILL || (topic->local.ours && topic->source.drill))
         return true;
     for (int32_t i = 0; topic->local.ours && i < topic->local.partitions; i++) {
         struct mirrored_partition p = mirrored_partition_of(r->image, topic->local.id, &origin, i);

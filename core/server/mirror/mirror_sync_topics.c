@@ -374,6 +374,8 @@ static enum sync_action plan(struct sync_task *t, const struct sync_topic *topic
                    SLICE_ARG(topic->name));
         return SYNC_IGNORE;
     }
+    if (action == SYNC_FOLLOW && topic->source.drill) // its configs are the drill's
+        return SYNC_IGNORE;
     bool grows = topic->source.partitions > topic->local.partitions;
     return action == SYNC_FOLLOW && !grows && !t->round.thorough ? SYNC_IGNORE : action;
 }

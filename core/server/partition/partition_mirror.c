@@ -375,6 +375,12 @@ enum mirror_verdict partition_mirror_admit_locked(struct partition *p, bool is_m
     }
 }
 
+bool partition_mirror_is_in_drill_locked(struct partition *p)
+{
+    MUST_HOLD(&p->lock);
+    return p->mirror->role.drill;
+}
+
 int16_t partition_mirror_check_trim_locked(struct partition *p)
 {
     MUST_HOLD(&p->lock);

@@ -95,6 +95,8 @@ bool partition_mirror_is_unsettled_locked(struct partition *p);
 // would never learn of it. A partition that has stopped stays readable, so that its records can be
 // saved.
 bool partition_mirror_holds_readers_locked(struct partition *p);
+// No other cluster may copy such a partition, since the discard takes its newest records back.
+bool partition_mirror_is_in_drill_locked(struct partition *p);
 // Whether a follower's truncation is its part in a cut. If so, it says in `keep` how the records are kept.
 struct plog_keep;
 bool partition_mirror_keeps_locked(struct partition *p, struct plog_keep *keep);

@@ -286,6 +286,10 @@ void partition_read(struct partition *p, const struct partition_read_args *args,
         partition_mirror_holds_readers_locked(p)) {
         error = KE_NOT_LEADER_OR_FOLLOWER;
     }
+    if (error == KE_NONE && args->reader == READER_MIRROR && p->mirror != NULL &&
+        partition_mirror_is_in_drill_locked(p)) {
+        error = KE_POLICY_VIOLATION;
+    }
     bool repairs = reader_is_repair(args->reader);
     if (error == KE_NONE && partition_is_apart_locked(p) && !(repairs && p->adoption.may_repair)) {
         error = KE_NOT_LEADER_OR_FOLLOWER;

@@ -7,7 +7,7 @@ import monitoring
 import pytest
 import txn_wire
 from confluent_kafka import Consumer, KafkaException, TopicPartition
-from sites import until, wait_equal
+from sites import SINGLE, Site, until, wait_equal
 from test_mirror_owners import config, principals, wait_listed, wait_whole_round
 
 pytestmark = pytest.mark.slow
@@ -257,6 +257,23 @@ def test_a_commit_of_records_that_were_cut_off_is_refused(east, west, cut):
         assert copy.committed(name, name) == 1
         consumer.commit(read(3), asynchronous=False)
     assert copy.committed(name, name) == 4
+
+
+def test_a_mirror_of_the_standby_copies_nothing_of_a_drill(east, west, cluster):
+    north = Site([cluster.single(extra=dict(SINGLE))])
+    east.create_topic('chain', [[1]])
+    east.write('chain', b'before')
+    west.mirror('chain', east)
+    wait_equal(east, west, 'chain')
+    north.mirror('chain', west)
+    wait_equal(west, north, 'chain')
+    west.admin('mirror', 'drill', 'chain')
+    west.write('chain', b'test')
+    until('the refusal', lambda: 'in a drill there' in str(north.status('chain')['problems']))
+    assert north.offset('chain') == 1
+    west.admin('mirror', 'discard', 'chain')
+    east.write('chain', b'after')
+    wait_equal(east, north, 'chain')
 
 
 def test_a_planned_switch_during_a_drill_takes_the_newest_offsets_along(east, west):
