@@ -79,6 +79,10 @@ static void describe_partition(struct mirror_service *s, struct uuid topic,
         add_progress(&status, arena, out);
         if (c && c->source && !c->stop && (c->state == COPY_HELD || !status.reason[0]))
             name_full_follower(p, arena, out);
+        out->under_min_isr = status.phase == MIRROR_PHASE_PROMOTED && partition_snapshot(p).under_min_isr;
+        if (out->under_min_isr && !status.reason[0])
+            out->reason = SLICE_LIT("it has too few replicas in sync for acks=all; start the others, or "
+                                    "lower min.insync.replicas");
     }
     partition_unref(p);
     add_fork(state, out);

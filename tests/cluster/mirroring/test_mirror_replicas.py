@@ -136,6 +136,10 @@ def test_a_forced_promotion_fails_until_its_last_copies_can_be_committed(east, w
         outcome, = west.promote('short', '--force')['partitions']
         assert outcome['fork_offset'] == 1
         assert west.values('short') == ['uncommitted']
+        west.admin('topics', 'alter', 'short', '-c', 'min.insync.replicas=3')
+        until('the reason', lambda: 'too few replicas in sync' in str(west.status('short')['partitions']))
+        done = west.admin('mirror', 'promote', 'short', '--force', '--wait', '0', check=False)
+        assert done.returncode == 1 and '0 of 1 partition can be written' in done.stdout
     finally:
         absent.start()
     west.wait_isr('short', ALL)

@@ -9,9 +9,23 @@ static bool is_promoted(const mirror_partition_report *p)
     return slice_equal_str(p->state, "promoted");
 }
 
+static bool is_writable(const mirror_partition_report *p)
+{
+    return is_promoted(p) && p->leader_id >= 0 && !p->under_min_isr;
+}
+
+static json_int_t count_writable(const mirror_report *m)
+{
+    json_int_t count = 0;
+    for (const mirror_topic_report *t = m->topics; t < m->topics + m->topics_count; t++)
+        for (int32_t i = 0; i < t->partitions_count; i++)
+            count += is_writable(&t->partitions[i]);
+    return count;
+}
+
 const char *mirror_until_writable(struct admin *a, const mirror_report *m, void *data, bool *hopeless)
 {
-    return mirror_first_failing(a, mirror_narrow(a, m, data), is_promoted);
+    return mirror_first_failing(a, mirror_narrow(a, m, data), is_writable);
 }
 
 static json_t *transactions_json(const mirror_partition_report *p)
@@ -67,7 +81,7 @@ static json_t *partitions_json(struct admin *a, const mirror_report *before, con
             int64_t missing = forced ? count_missing(p, end) : 0;
             json_array_append_new(
                 rows, json_pack("{s:o, s:i, s:b, s:o, s:o, s:o}", "topic", admin_text(t->name), "partition",
-                                p->partition_index, "writable", is_promoted(p), "fork_offset",
+                                p->partition_index, "writable", is_writable(p), "fork_offset",
                                 mirror_number(p->fork_offset), "missing_records", mirror_number(missing),
                                 "aborted_transactions", transactions_json(p)));
         }
@@ -122,8 +136,8 @@ static int report(struct admin *a, const mirror_report *before, const mirror_rep
     struct mirror_sum sum = mirror_sum_of(m);
     json_t *outcome =
         json_pack("{s:o, s:b, s:I, s:I, s:I, s:o}", "mirror", admin_text(m->name), "forced", forced,
-                  "partition_count", (json_int_t)sum.partitions, "writable", (json_int_t)sum.promoted,
-                  "lag_ms", (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions",
+                  "partition_count", (json_int_t)sum.partitions, "writable", count_writable(m), "lag_ms",
+                  (json_int_t)(forced ? mirror_sum_of(before).lag_ms : 0), "partitions",
                   partitions_json(a, before, m, forced));
     json_object_set_new(outcome, "not_copied", mirror_not_copied(before));
     int status = admin_print(a, json_incref(outcome), &view);
