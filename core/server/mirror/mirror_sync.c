@@ -41,7 +41,7 @@ static const stage_start stages[SYNC_STAGES] = {
     sync__list_topics,  sync__read_source_mirrors, sync__read_copied,  sync__copy_topics,
     sync__store_copied, sync__read_status,         sync__bound_cuts,   sync__lower_groups,
     sync__cut,          sync__copy_group_configs,  sync__copy_groups,  sync__copy_acls,
-    sync__store_copied, sync__list_users,          sync__compare_ends,
+    sync__store_copied, sync__list_users,          sync__compare_ends, sync__list_new_topics,
 };
 
 static struct node_loop *loop_of(const struct sync_task *t)
@@ -122,8 +122,8 @@ static void publish_problems(struct sync_task *t)
 // The list outlasts the source, so that a forced promotion can show it.
 static void publish_omissions(struct sync_task *t)
 {
-    if (t->round.knows_copied && !t->round.local && !t->round.aborted &&
-        (t->found.count == 0 || t->omitted.count > 0)) {
+    bool has_looked = t->round.knows_copied || stages[t->stage] == sync__list_new_topics;
+    if (has_looked && !t->round.local && !t->round.aborted && (t->found.count == 0 || t->omitted.count > 0)) {
         clear_problems(&t->omissions[t->stage]);
         t->omissions[t->stage] = t->omitted;
         t->omitted = (struct sync_problems){0};
@@ -151,7 +151,7 @@ static void end_round(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
     mono_us now = node_now(loop_of(t));
-    if (!r->local)
+    if (!r->local && !t->only_lists)
         sync__judge_writers(t);
     if (r->thorough) {
         mono_us pause = r->aborted || t->state == MIRROR_PROMOTED ? 0 : (now - r->started) * PAUSE_FACTOR;
@@ -163,7 +163,7 @@ static void end_round(struct sync_task *t)
     if (r->aborted)
         t->level = 0;
     uint64_t pause_ms = t->thorough_due > now ? (t->thorough_due - now) / 1000 + 1 : 0;
-    if (!r->aborted && (r->changed || r->waiting || mirror_switch_is_open(&r->sw)))
+    if (!r->aborted && !t->only_lists && (r->changed || r->waiting || mirror_switch_is_open(&r->sw)))
         pause_ms = r->changed || now < t->urgent_until ? URGENT_PAUSE_MS : PAUSE_US_MIN / 1000;
     if (r->changed)
         t->urgent_until = now + URGENT_US;
@@ -173,7 +173,11 @@ static void end_round(struct sync_task *t)
 
 static bool runs_stage(const struct sync_task *t, stage_start stage)
 {
-    if (stage == sync__list_topics || stage == sync__compare_ends)
+    if (stage == sync__list_topics || stage == sync__list_new_topics)
+        return true;
+    if (t->only_lists)
+        return false;
+    if (stage == sync__compare_ends)
         return true;
     if (t->state == MIRROR_PAUSED) // it only watches the source of its promoted topics
         return stage == sync__read_source_mirrors;
@@ -216,7 +220,7 @@ static void start_round(struct node_timer *timer)
     }
     r->sw = mirror_switch_of(r->image, &r->mirror);
     r->started = node_now(loop_of(t));
-    r->local = t->was_local = r->sw.phase == SWITCH_REWINDING && !t->was_local;
+    r->local = t->was_local = r->sw.phase == SWITCH_REWINDING && !t->was_local && !t->only_lists;
     r->thorough = !r->local && (r->started >= t->thorough_due || t->level > 0);
     t->stage = 0;
     t->next = stages[0];
@@ -351,12 +355,11 @@ static void restart_task(struct sync_task *t, const struct image *image, const s
     if (m->source_cluster.len == 0 || m->id != t->mirror_id)
         forget_source(t);
     t->mirror_id = m->id;
+    t->only_lists = m->state == MIRROR_PAUSED && !watches_while_paused(image, m);
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
         sync__forget_nowhere(t);
-        if (!watches_while_paused(image, m)) {
+        if (t->only_lists)
             t->writers_check = WRITERS_CHECKED; // the report itself shows which topics wait
-            return;
-        }
     }
     if (m->state == MIRROR_PROMOTING) {
         sync__forget_writers(t);

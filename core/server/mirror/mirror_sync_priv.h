@@ -13,7 +13,7 @@
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 15
+#define SYNC_STAGES 16
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -123,6 +123,7 @@ struct sync_task {
     char *users[SYNC_USERS_MAX];
     size_t users_count;
     bool has_seen_source;  // a round has found out which topics it takes writes to
+    bool only_lists;       // it is paused and has promoted nothing, so it needs no answer from its source
     bool was_local;        // the last round
     bool users_refused;    // by the source, so it is not asked again
     bool asked_for_groups; // a coordinator was looked up here
@@ -161,7 +162,7 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
 sync_step sync__bound_cuts, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
-    sync__list_users, sync__compare_ends;
+    sync__list_users, sync__compare_ends, sync__list_new_topics;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
 // ---- switches

@@ -143,7 +143,8 @@ static void build_metadata(struct sync_task *t, void *data, void *request, int16
 
 static void fail_metadata(struct sync_task *t, const char *why)
 {
-    sync__fail(t, "cannot list the source's topics: %s", why);
+    if (!t->only_lists)
+        sync__fail(t, "cannot list the source's topics: %s", why);
     t->round.aborted = true;
 }
 
@@ -191,6 +192,29 @@ void sync__list_topics(struct sync_task *t)
     t->round.cluster = t->round.mirror.source_cluster;
     add_own_topics(t);
     sort_topics(&t->round);
+}
+
+// The lag of a paused mirror covers only the partitions that it has.
+void sync__list_new_topics(struct sync_task *t)
+{
+    struct sync_round *r = &t->round;
+    struct sync_names created = {0}, grown = {0};
+    if (t->state != MIRROR_PAUSED)
+        return;
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        if (topic->source.partitions <= topic->local.partitions)
+            continue;
+        if (topic->local.ours)
+            sync_names_add(&grown, topic->name);
+        else if (topic->source.matches && topic->local.partitions == 0)
+            sync_names_add(&created, topic->name);
+    }
+    if (created.count > 0)
+        sync__omit(t, "new topics, because of the pause: %s", sync_names_text(&created, &r->arena));
+    if (grown.count > 0)
+        sync__omit(t, "new partitions of these topics, because of the pause: %s",
+                   sync_names_text(&grown, &r->arena));
 }
 
 // ---- commits

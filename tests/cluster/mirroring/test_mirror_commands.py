@@ -66,6 +66,18 @@ def test_a_switch_that_would_leave_a_topic_out_changes_nothing(east, west):
     east.write('narrow', b'still writable')
 
 
+def test_a_paused_mirror_lists_the_topics_and_partitions_that_it_lacks(east, west):
+    east.create_topic('idle', [[1]])
+    west.mirror('idle', east)
+    west.admin('mirror', 'pause', 'idle')
+    east.create_topic('idle-new', [[1]])
+    east.admin('topics', 'alter', 'idle', '-p', '2')
+    lines = {'new topics, because of the pause: idle-new', 'new partitions of these topics, because of the pause: idle'}
+    until('both lines', lambda: lines <= set(west.status('idle')['not_copied']))
+    west.admin('mirror', 'resume', 'idle')
+    until('neither line', lambda: not lines & set(west.status('idle')['not_copied']))
+
+
 def test_a_paused_mirror_copies_nothing_and_only_a_promoted_one_can_be_deleted(east, west):
     east.create_topic('pause', [[1]])
     west.mirror('pause', east)
