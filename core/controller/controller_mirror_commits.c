@@ -277,12 +277,24 @@ static void take_report(struct controller *c, const struct kp_commit_mirror_requ
     }
 }
 
+static void take_finding(struct controller *c, const struct kp_commit_mirror_request_finding *f,
+                         struct record_list *records)
+{
+    struct mirrored_topic origin;
+    if (mirrored_topic_of(c->image, f->topic_id, &origin) && origin.promoted &&
+        mirrored_partition_of(c->image, f->topic_id, &origin, 0).fork_epoch == f->fork_epoch &&
+        mirrored_topic_source_ahead(c->image, f->topic_id) != f->source_ahead)
+        mirrored_topic_write_source_ahead(records, f->topic_id, f->fork_epoch, f->source_ahead);
+}
+
 void controller_commit_mirror(struct controller *c, const struct kp_commit_mirror_request *in,
                               struct kp_commit_mirror_response *out, struct record_list *records)
 {
     if (slice_is_null(in->name)) {
         for (int32_t i = 0; i < in->reports_count && records->count < RECORDS_MAX; i++)
             take_report(c, &in->reports[i], records);
+        for (int32_t i = 0; i < in->findings_count && records->count < RECORDS_MAX; i++)
+            take_finding(c, &in->findings[i], records);
         return;
     }
     struct refusal no = commit(c, in, out, records);

@@ -8,6 +8,7 @@
 // 0.3.0 reads these rows too, so what came later has keys of its own beside them:
 //
 //   topic      promotion: ROUND KIND     before: SWITCH-ID and the row that the topic had, if any
+//              twice: FORK-EPOCH SOURCE-AHEAD
 //   partition  discard: CUT-EPOCH        recopy: CUT-EPOCH     epochs: ROUND FOLLOWED COPIED SHARED-EPOCH
 #include "core/metadata/mirrors.h"
 
@@ -29,6 +30,7 @@
 #define PROMOTION SLICE_LIT("promotion")
 #define EPOCHS SLICE_LIT("epochs")
 #define BEFORE SLICE_LIT("before")
+#define TWICE SLICE_LIT("twice")
 #define DISCARD SLICE_LIT("discard")
 #define RECOPY SLICE_LIT("recopy")
 #define SETTING_BYTES_MAX 8192
@@ -286,6 +288,15 @@ static bool find_row(const struct image *image, struct slice section, struct sli
     return !slice_is_null(*row) && take_number(row) == round;
 }
 
+int64_t mirrored_topic_source_ahead(const struct image *image, struct uuid topic)
+{
+    char section[MIRROR_SECTION_BYTES];
+    struct slice row;
+    leader_epoch fork_epoch = mirrored_partition_in(image, topic, 0).fork_epoch;
+    return find_row(image, mirrored_section(topic, -1, section), TWICE, fork_epoch, &row) ? take_number(&row)
+                                                                                          : -1;
+}
+
 static struct mirrored_partition read_partition(const struct image *image, struct slice section,
                                                 int32_t round)
 {
@@ -486,6 +497,14 @@ void mirrored_topic_write(struct record_list *records, struct uuid topic, const 
         slice_str(arena_printf(records->arena, SLICE_FMT " %" PRId64 " %s %d %d %d %" PRId64 " " SLICE_FMT,
                                SLICE_ARG(t->mirror), t->mirror_id, source, t->promoted, t->round, t->adopted,
                                t->created, SLICE_ARG(t->source_cluster))));
+}
+
+void mirrored_topic_write_source_ahead(struct record_list *records, struct uuid topic,
+                                       leader_epoch fork_epoch, int64_t ahead)
+{
+    char section[MIRROR_SECTION_BYTES];
+    put(records, mirrored_section(topic, -1, section), TWICE,
+        ahead < 0 ? SLICE_NULL : slice_str(arena_printf(records->arena, "%d %" PRId64, fork_epoch, ahead)));
 }
 
 void mirrored_partition_write(struct record_list *records, struct uuid topic, const struct mirrored_topic *t,

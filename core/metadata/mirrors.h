@@ -122,6 +122,9 @@ struct mirrored_topic {
     time_ms created;             // as an empty copy; 0 after a failback
     enum promotion promotion;    // set before the first partition is promoted
 };
+// -1 unless the old source was last seen to take writes to this promoted topic too. Otherwise it had at least
+// so many records beyond the fork.
+int64_t mirrored_topic_source_ahead(const struct image *image, struct uuid topic);
 // False: the topic has never been mirrored.
 bool mirrored_topic_of(const struct image *image, struct uuid topic, struct mirrored_topic *out);
 // Walks the topics of a mirror, promoted ones too: NULL first, then the last answer. Costs all topics.
@@ -193,6 +196,9 @@ void mirrored_partition_write(struct record_list *records, struct uuid topic, co
                               partition_id index, const struct mirrored_partition *p);
 void mirrored_topic_write_promotion(struct record_list *records, struct uuid topic,
                                     const struct mirrored_topic *t);
+// It holds for the promotion that gave the first partition this epoch.
+void mirrored_topic_write_source_ahead(struct record_list *records, struct uuid topic,
+                                       leader_epoch fork_epoch, int64_t ahead);
 // Stores `followed`, `copied` and `shared_epoch`, which 0.3.0 does not know.
 void mirrored_partition_write_epochs(struct record_list *records, struct uuid topic,
                                      const struct mirrored_topic *t, partition_id index,

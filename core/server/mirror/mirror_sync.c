@@ -38,10 +38,11 @@ struct sync_call {
 
 typedef sync_step *stage_start;
 static const stage_start stages[SYNC_STAGES] = {
-    sync__list_topics,  sync__read_source_mirrors, sync__read_copied,  sync__copy_topics,
-    sync__store_copied, sync__read_status,         sync__bound_cuts,   sync__lower_groups,
-    sync__cut,          sync__copy_group_configs,  sync__copy_groups,  sync__copy_acls,
-    sync__store_copied, sync__list_users,          sync__compare_ends, sync__list_new_topics,
+    sync__list_topics,   sync__read_source_mirrors, sync__read_copied,  sync__copy_topics,
+    sync__store_copied,  sync__read_status,         sync__bound_cuts,   sync__lower_groups,
+    sync__cut,           sync__copy_group_configs,  sync__copy_groups,  sync__copy_acls,
+    sync__store_copied,  sync__list_users,          sync__compare_ends, sync__list_new_topics,
+    sync__store_writers,
 };
 
 static struct node_loop *loop_of(const struct sync_task *t)
@@ -177,7 +178,7 @@ static bool runs_stage(const struct sync_task *t, stage_start stage)
         return true;
     if (t->only_lists)
         return false;
-    if (stage == sync__compare_ends)
+    if (stage == sync__compare_ends || stage == sync__store_writers)
         return true;
     if (t->state == MIRROR_PAUSED) // it only watches the source of its promoted topics
         return stage == sync__read_source_mirrors;
@@ -307,7 +308,6 @@ static void stop_task(struct sync_task *t)
     hmap_init(&t->transactions, HMAP_U64);
     t->knows_transactions = false;
     t->thorough_due = 0;
-    t->source_ahead = 0;
     t->writers_check = WRITERS_PENDING;
     t->users_refused = t->was_local = false;
     t->copied_refused_until = t->group_configs_refused_until = 0;
@@ -355,6 +355,7 @@ static void restart_task(struct sync_task *t, const struct image *image, const s
     if (m->source_cluster.len == 0 || m->id != t->mirror_id)
         forget_source(t);
     t->mirror_id = m->id;
+    sync__recall_writers(t, image);
     t->only_lists = m->state == MIRROR_PAUSED && !watches_while_paused(image, m);
     if (m->state == MIRROR_PAUSED) { // a pause ends no writes at the source
         sync__forget_nowhere(t);

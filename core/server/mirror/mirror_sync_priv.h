@@ -13,7 +13,7 @@
 #include "core/server/mirror/mirror_sync_copied.h"
 #include "core/server/mirror/mirror_sync_rules.h"
 
-#define SYNC_STAGES 16
+#define SYNC_STAGES 17
 #define SYNC_LINES_MAX 8 // problems that one stage lists
 #define SYNC_USERS_MAX 100
 
@@ -162,7 +162,7 @@ void sync__commit(struct sync_task *t, struct kp_commit_mirror_request *request)
 // The stages, in their order.
 sync_step sync__list_topics, sync__read_source_mirrors, sync__copy_topics, sync__read_status;
 sync_step sync__bound_cuts, sync__lower_groups, sync__cut, sync__copy_groups, sync__copy_acls,
-    sync__list_users, sync__compare_ends, sync__list_new_topics;
+    sync__list_users, sync__compare_ends, sync__list_new_topics, sync__store_writers;
 sync_step sync__read_copied, sync__store_copied, sync__copy_group_configs; // between those
 
 // ---- switches
@@ -190,6 +190,8 @@ sync_step sync__note_unshared;                 // the matching topics that a pro
 void sync__judge_writers(struct sync_task *t); // at the end of every round
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena);
+void sync__recall_writers(struct sync_task *t,
+                          const struct image *image); // from what earlier rounds have stored
 void sync__forget_nowhere(struct sync_task *t);
 void sync__forget_writers(struct sync_task *t);
 

@@ -94,6 +94,11 @@ static log_offset fork_at_source(const struct sync_round *r, const struct sync_t
     return mirrored_partition_is_added(&own) ? 0 : own.fork_offset;
 }
 
+static int64_t add_ahead(int64_t sum, int64_t more)
+{
+    return more < AHEAD_MAX - sum ? sum + more : AHEAD_MAX;
+}
+
 // Clears *complete if an end is unknown.
 static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *topic,
                            const struct mirrored_topic *origin, bool *complete)
@@ -104,9 +109,31 @@ static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *
         log_offset end = topic->partitions[i].source_end;
         *complete &= end >= 0;
         if (fork >= 0 && end > fork)
-            ahead = end - fork < AHEAD_MAX - ahead ? ahead + (end - fork) : AHEAD_MAX;
+            ahead = add_ahead(ahead, end - fork);
     }
     return ahead;
+}
+
+struct sighting {
+    bool twice;
+    bool complete; // the source has told all ends
+    int64_t ahead;
+};
+
+static struct sighting look_at(const struct sync_task *t, const struct sync_topic *topic)
+{
+    const struct sync_round *r = &t->round;
+    struct mirrored_topic origin;
+    struct sighting seen = {.twice = has_namesake(t, topic), .complete = true};
+    if (!(seen.twice || is_original_writable(topic)) ||
+        !mirrored_topic_of(r->image, topic->local.id, &origin) || origin.promotion == PROMOTION_DRILL)
+        return seen;
+    seen.ahead = count_ahead(r, topic, &origin, &seen.complete);
+    bool may_have_clients = (origin.promotion == PROMOTION_FORCED || origin.adopted > 0) &&
+                            r->peer.answered && !topic->source.relays;
+    // A source whose own mirror has promoted the topic has been made writable on purpose.
+    seen.twice |= seen.ahead > 0 || topic->source.from_here || may_have_clients;
+    return seen;
 }
 
 // Returns whether the source has told all ends.
@@ -117,23 +144,11 @@ static bool find_twice(struct sync_task *t)
     int64_t all = 0;
     bool complete = true;
     for (size_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = r->topics[i];
-        struct mirrored_topic origin;
-        bool namesake = has_namesake(t, topic);
-        if (namesake)
-            add(&found, topic->name);
-        if (!(namesake || is_original_writable(topic)) ||
-            !mirrored_topic_of(r->image, topic->local.id, &origin) || origin.promotion == PROMOTION_DRILL)
-            continue;
-        int64_t ahead = count_ahead(r, topic, &origin, &complete);
-        all = ahead < AHEAD_MAX - all ? all + ahead : AHEAD_MAX;
-        if (namesake)
-            continue;
-        bool may_have_clients = (origin.promotion == PROMOTION_FORCED || origin.adopted > 0) &&
-                                r->peer.answered && !topic->source.relays;
-        // A source whose own mirror has promoted the topic has been made writable on purpose.
-        if (ahead > 0 || topic->source.from_here || may_have_clients)
-            add(&found, topic->name);
+        struct sighting seen = look_at(t, r->topics[i]);
+        if (seen.twice)
+            add(&found, r->topics[i]->name);
+        all = add_ahead(all, seen.ahead);
+        complete &= seen.complete;
     }
     if (complete || all > t->source_ahead)
         t->source_ahead = all;
@@ -155,6 +170,59 @@ static void find_promoted_later(struct sync_task *t)
         if (t->round.topics[i]->source.promoted_later)
             add(&found, t->round.topics[i]->name);
     replace(t, &t->promoted_later, found, 0);
+}
+
+// ---- the stored findings, which outlast this broker if the source falls silent
+
+// A busy source must not cost a metadata record in every round, so the count waits until it has doubled.
+static bool is_news(struct sighting seen, int64_t stored)
+{
+    if (!seen.twice)
+        return seen.complete && stored >= 0;
+    if (seen.ahead > stored)
+        return seen.ahead / 2 >= stored;
+    return seen.complete && seen.ahead < stored;
+}
+
+// The next round finds in its image whether they were stored.
+static void take_stored(struct sync_task *t, void *data, const void *response, int16_t version) {}
+
+void sync__store_writers(struct sync_task *t)
+{
+    static const struct sync_api api = {.key = KP_API_COMMIT_MIRROR, .take = take_stored};
+    struct sync_round *r = &t->round;
+    if (r->local || !sync__stores_rows(t))
+        return;
+    struct kp_commit_mirror_request q = {.findings = SYNC_ARRAY(&r->arena, q.findings, r->topics_count + 1)};
+    for (size_t i = 0; i < r->topics_count; i++) {
+        const struct sync_topic *topic = r->topics[i];
+        struct sighting seen = look_at(t, topic);
+        if (topic->local.promoted && is_news(seen, mirrored_topic_source_ahead(r->image, topic->local.id)))
+            q.findings[q.findings_count++] = (struct kp_commit_mirror_request_finding){
+                .topic_id = topic->local.id,
+                .fork_epoch = mirrored_partition_in(r->image, topic->local.id, 0).fork_epoch,
+                .source_ahead = seen.twice ? seen.ahead : -1};
+    }
+    if (q.findings_count > 0)
+        sync__forward(t, &api, &q, NULL);
+}
+
+void sync__recall_writers(struct sync_task *t, const struct image *image)
+{
+    struct mirrored_topic origin;
+    bool is_blank = t->twice.count == 0 && !t->has_seen_source;
+    t->source_ahead = 0;
+    for (const struct image_topic *local = NULL;
+         (local = mirrored_topic_next(image, slice_str(t->name), local, &origin));) {
+        int64_t ahead = origin.promoted ? mirrored_topic_source_ahead(image, topic_id(local)) : -1;
+        if (ahead < 0)
+            continue;
+        t->source_ahead = add_ahead(t->source_ahead, ahead);
+        if (is_blank) {
+            add(&t->twice, topic_name(local));
+            t->twice.sounds = true;
+        }
+    }
 }
 
 // ---- nowhere
@@ -251,6 +319,7 @@ void sync__forget_nowhere(struct sync_task *t)
 void sync__forget_writers(struct sync_task *t)
 {
     clear(&t->twice);
+    t->has_seen_source = false;
     clear(&t->promoted_later);
     clear(&t->nowhere);
 }

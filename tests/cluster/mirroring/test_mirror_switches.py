@@ -185,12 +185,17 @@ def test_health_hides_no_topic_that_is_writable_twice_after_a_promotion_or_resta
     assert check() != 'clean'
     if paused:
         west.admin('mirror', 'pause', name)
+    east.write(name, b'tail')
+    until('the tail', lambda: west.status(name)['source_ahead'] == 1)
     west[1].stop()
     with kraft.frozen(east[1]):
         west[1].start()
-        assert check() == 'unchecked'
-        assert 'mirror_sync' in str(west.status(name)['problems'])
-    assert until('a round', lambda: (verdict := check()) != 'unchecked' and verdict) == 'twice'
+        report = json.loads(west.admin('health', '-o', 'json', check=False).stdout)
+        assert not report['complete'] and name in str(report['not_checked'])
+        assert check() == 'twice'
+        assert west.status(name)['source_ahead'] == 1
+    until('a round', lambda: west.status(name)['writers_checked'])
+    assert check() == 'twice'
 
 
 def test_a_promoted_standby_reports_the_writes_that_reach_its_source_from_a_third_site(east, west, cluster):
