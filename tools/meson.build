@@ -58,6 +58,7 @@ admin_sources = files(
   'kraft-admin/records/consume.c', 'kraft-admin/records/consumer.c', 'kraft-admin/records/consumer_seek.c',
   'kraft-admin/records/filter_warnings.c',
   'kraft-admin/records/group_member.c', 'kraft-admin/records/produce.c', 'kraft-admin/records/producer.c',
+  'kraft-admin/records/producer_transaction.c',
   'kraft-admin/records/record_decoding.c', 'kraft-admin/records/record_encoding.c', 'kraft-admin/records/record_text.c',
     'kraft-admin/records/registry_properties.c', 'kraft-admin/records/share_consumer.c',
   'kraft-admin/apply/acls.c', 'kraft-admin/apply/command.c', 'kraft-admin/apply/document.c',

@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a failback must not leave behind, and the advice that goes with it."""
+import gzip
 import json
 import os
+import random
+import signal
 import subprocess
+import time
 from pathlib import Path
 
 import kraft
@@ -338,6 +342,78 @@ def test_a_batch_that_spans_the_fork_is_replayed_whole(west, tmp_path):
     tail.write_bytes(wire.batch([b'shared']) + (1).to_bytes(8, 'big') + wire.batch([b'd', b'e'])[8:])
     west.admin('replay', '--topic', 'spans', tail)
     assert west.values('spans')[3:] == ['d', 'e']
+
+
+def stored(key, value, producer=-1):
+    """The arguments of wire.batch for one record, which is in a transaction if it has a producer."""
+    return {'records': wire.record(0, value, key), 'attributes': 0x10 * (producer >= 0), 'producer': (producer, 0, 0)}
+
+
+def ended(producer, commit=True):
+    return stored(bytes([0, 0, 0, commit]), bytes(6), producer) | {'attributes': 0x30}
+
+
+def tail_file(directory, fork, *batches):
+    path = directory / f'{0:020}.committed-1-{"from-0-" if fork else ""}fork-{fork}.cutoff'
+    path.write_bytes(b''.join(wire.batch(base=offset, time=int(time.time() * 1000), **batch) for offset, batch in enumerate(batches)))
+    return path
+
+
+def test_a_transaction_that_spans_the_fork_undoes_nothing_that_followed_it_below_the_fork(west, tmp_path):
+    west.create_topic('undo', [[1]], {'cleanup.policy': 'compact'})
+    west.create_topic('undo-events', [[1]])
+    below = [stored(key, key, 1) for key in (b'written', b'deleted', b'committed', b'aborted')]
+    below += [stored(b'written', b'new'), {'records': keyed(b'deleted', None)[61:]}, stored(b'committed', b'new', 2), ended(2),
+              stored(b'aborted', b'new', 3), ended(3, commit=False), stored(b'earlier', b'old'), stored(b'earlier', b'earlier', 1)]
+    west.admin('produce', 'undo', '--key-separator', '=', input='copied=copied\n' * len(below))
+    replay = ('replay', '-p', '0', '-o', 'json', tail_file(tmp_path, len(below), *below, ended(1)), '--topic')
+    assert json.loads(west.admin(*replay, 'undo-events').stdout)['records'] == 5
+    assert json.loads(west.admin(*replay, 'undo', '--overwrite', '--dry-run').stdout)['replaced'] == 3
+    west.admin(*replay, 'undo')
+    assert west.values('undo')[len(below):] == ['aborted', 'earlier']
+    tail_file(tmp_path, len(below), *below[:4])
+    assert 'lack records below the fork' in west.admin(*replay, 'undo', '--include-undecided', check=False).stderr
+
+
+def test_replay_compresses_a_record_as_tightly_as_it_was_stored(west, tmp_path):
+    value = bytes(random.Random(1).choices(b'ab', k=50000))
+    packed = gzip.compress(wire.record(0, value), 9)
+    west.create_topic('tight', [[1]], {'max.message.bytes': len(packed) + 100})
+    west.admin('replay', '--topic', 'tight', tail_file(tmp_path, 0, stored(None, b'plain'), {'records': packed, 'attributes': 1}))
+    assert west.values('tight') == ['plain', value.decode()]
+
+
+def test_a_replay_that_fails_leaves_no_half_transaction(west, tmp_path):
+    west.create_topic('half', [[1]], {'max.message.bytes': 1000})
+    replay = ('replay', '--topic', 'half', tail_file(tmp_path, 0, stored(None, b'debit', 1), stored(None, bytes(2000), 1), ended(1)))
+    done = west.admin(*replay, check=False)
+    assert done.returncode == 1 and 'Produced 0' in done.stdout and 'MESSAGE_TOO_LARGE' in done.stderr and 'get none' in done.stderr
+    west.write('half', b'later')
+    assert west.values('half') == ['later']
+    assert 'nothing was sent' in west.admin(*replay, '--transaction-timeout', '901', check=False).stderr
+    west.admin(*replay, '--no-transaction', check=False)
+    assert west.values('half') == ['later', 'debit']
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(('ending', 'atomic'), [(signal.SIGTERM, True), (signal.SIGKILL, True), (signal.SIGTERM, False)])
+def test_a_replay_that_is_interrupted_leaves_nothing_or_says_where_to_continue(west, tmp_path, ending, atomic):
+    """A quota holds it up after its first record."""
+    name = f'{ending.name}-{atomic}'
+    west.create_topic(name, [[1]], {'cleanup.policy': 'compact' if atomic else 'delete'})
+    tail = tail_file(tmp_path, 0, *[stored(b'%d' % i, b'x' * 260000, 1 if atomic else -1) for i in range(4)], ended(1))
+    replay = ('replay', '--topic', name, '-p', '0', tail)
+    quota = ('quotas', 'set', '--client', name, '--quota')
+    west.admin(*quota, 'producer_byte_rate=18000')
+    with subprocess.Popen([kraft.tool('kraft-admin'), *replay, '-b', west.bootstrap, '--client-id', name], stderr=subprocess.PIPE, text=True) as command:
+        until('the first record', lambda: west.offset(name) > 0)
+        command.send_signal(ending)
+        west.admin(*quota, 'producer_byte_rate=1G')
+        advice = command.communicate()[1].partition('continue with')[2].split()
+    assert command.returncode == (1 if ending == signal.SIGTERM else -ending)
+    assert (west.values(name) == []) == atomic
+    west.admin(*replay, *advice)
+    assert len(west.values(name)) == 4
 
 
 def test_replay_warns_of_either_bound_inside_a_committed_transaction(west, tmp_path):

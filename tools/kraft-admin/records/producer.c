@@ -4,7 +4,7 @@
 // At most one request per leader is in flight, which keeps each partition in order. After a retriable error
 // the same batch goes to the current leader. A batch that is refused for its size or for one of its records
 // is sent again in smaller parts. A permanent failure ends that partition, but the others finish, so every
-// line before the reported one is stored.
+// line before the reported one is stored. In a transaction, it ends them all.
 #include "tools/kraft-admin/records/producer.h"
 
 #include "core/base/hash.h"
@@ -21,18 +21,25 @@
 #define PRODUCE_VERSION_MAX 12                // the last version that names topics
 #define LEADERS_MAX 64                        // contacted in one round
 #define GATHERED_BYTES_MAX ((size_t)16 << 20) // in all lanes, unless batch_bytes is more; bounds a request
+#define SQUEEZE_ZSTD_LEVEL 19                 // higher ones need a larger window in every reader
+
+struct origin {
+    int64_t line;     // of the input
+    enum codec codec; // for a batch that begins with this record
+};
 
 struct lane {
     struct builder gathered; // all records of this flush
     struct builder part;     // some of them, after a split
     struct slice whole;      // `gathered` as a finished batch
     struct slice batch;      // what to send next: `whole`, the finished `part`, or null
-    int64_t *lines;          // the input line of each gathered record
-    size_t lines_room;       // capacity of `lines`
+    struct origin *origins;  // of each gathered record
+    size_t origins_room;     // capacity of `origins`
     int32_t done;            // gathered records that are acknowledged
     int32_t leader;          // -1 if unknown
     int32_t sequence;        // of the first unacknowledged record
     int16_t error;           // of the last attempt
+    bool enlisted;           // the transaction has this partition
 };
 
 struct header_list {
@@ -60,9 +67,9 @@ static void lane_clear(struct producer *p, struct lane *l)
         builder_fini(&l->part);
         builder_init(&l->gathered, &p->opts);
         builder_init(&l->part, &p->opts);
-        mem_free(l->lines);
-        l->lines = NULL;
-        l->lines_room = 0;
+        mem_free(l->origins);
+        l->origins = NULL;
+        l->origins_room = 0;
     }
     builder_reset(&l->gathered, &p->opts);
     l->batch = l->whole = SLICE_NULL;
@@ -76,14 +83,15 @@ static const char *position_name(const struct producer *p)
 
 static void lane_fail(struct producer *p, struct lane *l, const char *what, struct slice why)
 {
-    p->status =
-        admin_refused(p->a, "%s %lld: %s-%d: %s: " SLICE_FMT, position_name(p), (long long)l->lines[l->done],
-                      p->topic, (int)(l - p->lanes), what, SLICE_ARG(why));
+    p->status = admin_refused(p->a, "%s %lld: %s-%d: %s: " SLICE_FMT, position_name(p),
+                              (long long)l->origins[l->done].line, p->topic, (int)(l - p->lanes), what,
+                              SLICE_ARG(why));
     lane_clear(p, l);
 }
 
 static void seal(struct producer *p, struct lane *l, struct builder *b)
 {
+    b->opts.codec = l->origins[l->done].codec;
     b->opts.base_sequence = p->idempotent ? l->sequence : -1;
     if (builder_finish(b, &l->batch, &p->a->err))
         lane_fail(p, l, "cannot build a batch", slice_str(p->a->err.text));
@@ -117,12 +125,13 @@ static struct producer_record unpack(const struct record *r, struct header_list 
     return (struct producer_record){r->timestamp, r->key, r->value, list->items, r->headers_count, -1};
 }
 
-static void build_next_part(struct producer *p, struct lane *l)
+static void build_next_part(struct producer *p, struct lane *l, int level)
 {
     struct record_iter it;
     struct record r;
     struct codec_cache *cache = codec_cache_create();
     builder_reset(&l->part, &p->opts);
+    l->part.opts.level = level;
     record_iter_init(&it, l->whole.data, cache, NULL);
     struct header_list headers = {0};
     while (record_iter_next(&it, &r, &p->a->err) == 0) {
@@ -154,21 +163,38 @@ static void acknowledge(struct producer *p, struct lane *l)
     l->sequence = (int32_t)(((int64_t)l->sequence + count) & INT32_MAX);
     l->done += count;
     if (l->done < l->gathered.count)
-        build_next_part(p, l);
+        build_next_part(p, l, p->opts.level);
     else
         lane_clear(p, l);
 }
 
+static int squeeze_level(enum codec codec)
+{
+    switch (codec) {
+    case CODEC_GZIP:
+        return CODEC_GZIP_LEVEL_MAX;
+    case CODEC_LZ4:
+        return CODEC_LZ4_LEVEL_MAX;
+    case CODEC_ZSTD:
+        return SQUEEZE_ZSTD_LEVEL;
+    default:
+        return CODEC_LEVEL_DEFAULT;
+    }
+}
+
 static void take_result(struct producer *p, struct lane *l, int16_t error, struct slice message)
 {
-    bool splittable =
-        error == KE_MESSAGE_TOO_LARGE || error == KE_RECORD_LIST_TOO_LARGE || error == KE_INVALID_RECORD;
+    const struct builder_options *sent = &in_flight(l)->opts;
+    bool too_large = error == KE_MESSAGE_TOO_LARGE || error == KE_RECORD_LIST_TOO_LARGE;
+    bool splittable = too_large || error == KE_INVALID_RECORD;
     l->error = KE_NONE;
     if (error == KE_NONE || error == KE_DUPLICATE_SEQUENCE_NUMBER) {
         acknowledge(p, l);
     } else if (splittable && in_flight(l)->count > 1) {
         p->batch_bytes = builder_size(in_flight(l)) / 2;
-        build_next_part(p, l);
+        build_next_part(p, l, p->opts.level);
+    } else if (p->squeezes && too_large && sent->level != squeeze_level(sent->codec)) {
+        build_next_part(p, l, squeeze_level(sent->codec));
     } else if (kafka_error_is_retriable(error)) {
         l->error = error;
     } else {
@@ -188,6 +214,8 @@ static int send_to(struct producer *p, int32_t leader, int *version)
         arena_alloc(&p->a->arena, (size_t)p->lanes_count * sizeof(*rows));
     kp_produce_request_init(&q);
     kp_produce_request_topic_produce_data_init(&topic);
+    if (p->transaction)
+        q.transactional_id = slice_str(p->transaction->client.id);
     q.acks = p->acks;
     q.timeout_ms = p->a->client->opts.timeout_ms;
     topic.name = slice_str(p->topic);
@@ -204,7 +232,8 @@ static int send_to(struct producer *p, int32_t leader, int *version)
     int rc = kclient_node(p->a->client, leader, &conn, &p->a->err);
     if (rc)
         return rc;
-    *version = kclient_version(conn, KP_API_PRODUCE, PRODUCE_VERSION_MAX);
+    *version = kclient_version(conn, KP_API_PRODUCE,
+                               p->transaction ? TRANSACTION_PRODUCE_VERSION : PRODUCE_VERSION_MAX);
     if (*version < 0)
         return err_set(&p->a->err, ERR_UNSUPPORTED,
                        "broker %d and this tool have no version of Produce in common", leader);
@@ -301,7 +330,7 @@ static struct lane *oldest_pending(const struct producer *p)
 {
     struct lane *oldest = NULL;
     for (struct lane *l = p->lanes; l < p->lanes + p->lanes_count; l++)
-        if (l->batch.data && (!oldest || l->lines[l->done] < oldest->lines[oldest->done]))
+        if (l->batch.data && (!oldest || l->origins[l->done].line < oldest->origins[oldest->done].line))
             oldest = l;
     return oldest;
 }
@@ -317,13 +346,24 @@ static bool prepare_retry(struct producer *p, struct lane *l, int64_t *failing_s
     if (in_time && rc != ERR_NOTFOUND)
         return true;
     if (rc) {
-        err_prefix(&p->a->err, "%s %lld", position_name(p), (long long)l->lines[l->done]);
+        err_prefix(&p->a->err, "%s %lld", position_name(p), (long long)l->origins[l->done].line);
         p->status = admin_failed(p->a, rc);
     } else {
         lane_fail(p, l, "not accepted in time",
                   slice_str(l->error == KE_NETWORK_EXCEPTION ? p->a->err.text : kafka_error_name(l->error)));
     }
     return false;
+}
+
+// Adds the partitions of the next round to the transaction. False if that can no longer commit.
+static bool enlist_lanes(struct producer *p)
+{
+    for (int32_t i = 0; p->status == ADMIN_OK && i < p->lanes_count; i++)
+        if (p->lanes[i].batch.data && !p->lanes[i].enlisted) {
+            p->status = producer_transaction_add(p->transaction, p->topic, i);
+            p->lanes[i].enlisted = true;
+        }
+    return p->status == ADMIN_OK;
 }
 
 int producer_flush(struct producer *p)
@@ -339,6 +379,8 @@ int producer_flush(struct producer *p)
         l->error = KE_NONE;
     }
     for (struct lane *l; (l = oldest_pending(p)); send_round(p)) {
+        if (p->transaction && !enlist_lanes(p))
+            break;
         if (l->error == KE_NONE)
             failing_since = 0;
         else if (!prepare_retry(p, l, &failing_since))
@@ -385,11 +427,11 @@ int producer_add(struct producer *p, const struct producer_record *r, int64_t po
         p->turn = (p->turn + 1) % p->lanes_count;
         l = &p->lanes[choose_lane(p, r)];
     }
-    if ((size_t)l->gathered.count == l->lines_room) {
-        l->lines_room = 2 * l->lines_room + 16;
-        l->lines = mem_realloc(l->lines, l->lines_room * sizeof *l->lines);
+    if ((size_t)l->gathered.count == l->origins_room) {
+        l->origins_room = 2 * l->origins_room + 16;
+        l->origins = mem_realloc(l->origins, l->origins_room * sizeof *l->origins);
     }
-    l->lines[l->gathered.count] = position;
+    l->origins[l->gathered.count] = (struct origin){position, p->opts.codec};
     p->gathered_bytes += bytes_of(r);
     append(&l->gathered, r);
     return ADMIN_OK;
@@ -406,6 +448,12 @@ int producer_add_record(struct producer *p, const struct record *r, int64_t posi
 
 static int take_producer_id(struct producer *p)
 {
+    if (p->transaction) {
+        p->opts.transactional = true;
+        p->opts.producer_id = p->transaction->producer_id;
+        p->opts.producer_epoch = p->transaction->producer_epoch;
+        return ADMIN_OK;
+    }
     struct kp_init_producer_id_request q;
     struct kp_init_producer_id_response r;
     kp_init_producer_id_request_init(&q);
@@ -475,7 +523,7 @@ void producer_close(struct producer *p)
     for (int32_t i = 0; i < p->lanes_count; i++) {
         builder_fini(&p->lanes[i].gathered);
         builder_fini(&p->lanes[i].part);
-        mem_free(p->lanes[i].lines);
+        mem_free(p->lanes[i].origins);
     }
     mem_free(p->lanes);
 }

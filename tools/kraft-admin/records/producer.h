@@ -4,6 +4,7 @@
 #define KRAFT_TOOLS_ADMIN_PRODUCER_H
 
 #include "core/record/builder.h"
+#include "tools/kraft-admin/records/producer_transaction.h"
 #include "tools/kraft-admin/session/admin.h"
 
 struct producer_record {
@@ -18,13 +19,15 @@ struct producer {
     // Set by the caller before producer_open.
     struct admin *a;             // the command
     const char *topic;           // its name
-    struct builder_options opts; // of every batch
+    struct builder_options opts; // of every batch; the codec may change between records
     int32_t only;                // the partition of all records; -1 to leave it to each
     int16_t acks;                // as on the wire
     bool idempotent;             // asks for a producer id
     bool auto_create;            // lets the broker create a missing topic
     size_t batch_bytes;          // before compression; shrinks when the broker refuses a batch
     const char *position_name;   // what error messages call the position of a record; NULL: "line"
+    bool squeezes;               // compresses a record harder if it is refused for its size
+    struct producer_transaction *transaction; // the caller's, or NULL; needs `idempotent`
 
     struct lane *lanes;     // one per partition
     int32_t lanes_count;    // partitions

@@ -4,7 +4,8 @@
 #include "tools/kraft-admin/records/producer.h"
 #include "tools/kraft-admin/storage/replay_tail.h"
 
-#define BATCH_BYTES 500000 // as in kraft-admin produce
+#define BATCH_BYTES 500000     // as in kraft-admin produce
+#define TRANSACTION_SECONDS 60 // as in Java clients; a replay that is killed holds up readers for so long
 
 struct replay {
     struct producer producer;                // sends the records
@@ -17,16 +18,39 @@ struct replay {
     log_offset cut_until;   // their last record that --to has left out; -1 none
     struct replay_tail tail;
     int64_t replaced; // records of a tail that were left out for a newer value of their key
+    struct producer_transaction transaction; // around a tail that has transactions
+    int64_t transaction_seconds;             // its timeout
 };
+
+static volatile sig_atomic_t interrupted;
+
+static void note_signal(int number)
+{
+    interrupted = 1;
+}
+
+// A second one ends the process.
+static void catch_signal(int number)
+{
+    struct sigaction before, action = {.sa_handler = note_signal, .sa_flags = (int)SA_RESETHAND};
+    if (sigaction(number, NULL, &before) == 0 && before.sa_handler != SIG_IGN) // as under nohup
+        (void)sigaction(number, &action, NULL);
+}
+
+static bool is_wanted(const struct replay *c, enum batch_outcome outcome)
+{
+    return outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
+}
 
 static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from, log_offset to,
                         enum batch_outcome outcome)
 {
     struct admin *a = c->producer.a;
-    bool wanted = outcome == BATCH_VISIBLE || (outcome == BATCH_UNDECIDED && c->undecided);
+    bool wanted = is_wanted(c, outcome);
     struct record_iter it;
     struct record r;
     int err = 0, status = ADMIN_OK;
+    c->producer.opts.codec = batch_codec(batch);
     record_iter_init(&it, batch, c->codecs, NULL);
     while (status == ADMIN_OK && (err = record_iter_next(&it, &r, &a->err)) == 0) {
         if (r.offset < from || r.offset > to)
@@ -44,6 +68,12 @@ static int replay_batch(struct replay *c, const uint8_t *batch, log_offset from,
     if (status != ADMIN_OK || err == ERR_NOTFOUND)
         return status;
     struct errmsg why = a->err;
+    if (c->producer.transaction)
+        return admin_refused(a,
+                             "the batch at offset %lld cannot be read: %s; --to and --from send the records "
+                             "around it, which go on at %lld",
+                             (long long)batch_base_offset(batch), why.text,
+                             (long long)batch_next_offset(batch));
     (void)producer_flush(&c->producer);
     return admin_refused(a, "the batch at offset %lld cannot be read: %s; continue with --from %lld",
                          (long long)batch_base_offset(batch), why.text, (long long)batch_next_offset(batch));
@@ -74,10 +104,20 @@ static log_offset find_end(struct replay *c, const uint8_t *batch, log_offset co
     return c->to;
 }
 
+static int stop_before(struct replay *c, log_offset next)
+{
+    int status = producer_flush(&c->producer);
+    return status ? status
+                  : admin_refused(c->producer.a, "interrupted; continue with --from %lld%s", (long long)next,
+                                  c->whole ? " and without --whole-transactions" : "");
+}
+
 static int replay_files(struct replay *c, const struct batch_files *files)
 {
     int status = ADMIN_OK;
     for (struct batch_cursor at = {0}; status == ADMIN_OK && batch_files_next(files, &at);) {
+        if (interrupted && c->producer.transaction)
+            break;
         log_offset from = c->whole && batch_files_decided_at(files, &at) >= c->from ? 0 : c->from;
         log_offset missing = replay_tail_first_missing(&c->tail, files, &at);
         from = missing > from ? missing : from;
@@ -86,10 +126,19 @@ static int replay_files(struct replay *c, const struct batch_files *files)
             continue;
         log_offset to =
             find_end(c, at.batch, outcome == BATCH_VISIBLE ? batch_files_decided_at(files, &at) : -1);
-        if (batch_base_offset(at.batch) <= to)
-            status = replay_batch(c, at.batch, from, to, outcome);
+        if (batch_base_offset(at.batch) > to)
+            continue;
+        if (interrupted && !c->producer.transaction && batch_base_offset(at.batch) >= c->from)
+            return stop_before(c, batch_base_offset(at.batch));
+        status = replay_batch(c, at.batch, from, to, outcome);
     }
-    return status == ADMIN_OK ? producer_flush(&c->producer) : status;
+    if (status == ADMIN_OK)
+        status = producer_flush(&c->producer);
+    if (status == ADMIN_OK && interrupted && c->producer.transaction)
+        status = admin_refused(c->producer.a, "interrupted");
+    if (c->producer.transaction && (status = producer_transaction_end(&c->transaction, status)) != ADMIN_OK)
+        c->producer.records = 0;
+    return status;
 }
 
 static void report(struct replay *c, const struct batch_files *files)
@@ -107,7 +156,7 @@ static void report(struct replay *c, const struct batch_files *files)
                   "damaged_bytes", (json_int_t)files->damaged_bytes, "replaced", (json_int_t)c->replaced),
         &view);
     if (c->replaced > 0 && !p->a->json)
-        printf("Also left out: %lld whose key has been written since the fork.\n", (long long)c->replaced);
+        printf("Also left out: %lld whose key has been written again.\n", (long long)c->replaced);
     if (c->tail.start > 0 && !p->a->json)
         printf("The old source had deleted its records below offset %lld, so none of those is sent.\n",
                (long long)c->tail.start);
@@ -131,6 +180,32 @@ static void warn_of_halves(const struct replay *c, const struct batch_files *fil
                       (long long)c->to + 1, (long long)c->cut_until);
 }
 
+// The id is the same for each replay of these files, so it aborts what a killed one has left open. That must
+// precede the search for newer keys. The checksum tells tails apart that are sent without --partition.
+static int open_transaction(struct replay *c, const struct batch_files *files)
+{
+    struct admin *a = c->producer.a;
+    struct batch_cursor at = {0};
+    bool needed = false;
+    while (!needed && batch_files_next(files, &at))
+        needed = batch_is_transactional(at.batch) && !batch_is_control(at.batch) &&
+                 is_wanted(c, batch_files_outcome(files, &at));
+    if (!needed)
+        return ADMIN_OK;
+    const char *id =
+        arena_printf(&c->tail.arena, "kraft-replay-%s-%d-%08x", c->producer.topic,
+                     c->tail.partition < 0 ? 0 : c->tail.partition, (unsigned)batch_crc(at.batch));
+    c->producer.transaction = &c->transaction;
+    int status = producer_transaction_open(&c->transaction, a, id, (int32_t)c->transaction_seconds * 1000);
+    if (status != ADMIN_OK)
+        (void)admin_refused(
+            a,
+            "nothing was sent: this tail has transactions, so it needs one itself, with "
+            "--transaction-timeout %lld. With --no-transaction, a failure can leave half of one",
+            (long long)c->transaction_seconds);
+    return status;
+}
+
 static int open_and_replay(struct replay *c)
 {
     struct admin *a = c->producer.a;
@@ -139,12 +214,19 @@ static int open_and_replay(struct replay *c)
     if (err == 0 && files.damaged_bytes > 0 && !batch_files_next(&files, &(struct batch_cursor){0}))
         err = err_set(&a->err, ERR_INVALID, "found no intact record batch; name .cutoff or .log files");
     int status = err == 0 ? ADMIN_OK : admin_usage(a, "%s", a->err.text);
-    if (status == ADMIN_OK && c->tail.fork >= 0 && !args_flag(&a->args, "overwrite"))
+    if (status == ADMIN_OK && c->tail.fork >= 0 && !c->dry_run && !args_flag(&a->args, "no-transaction"))
+        status = open_transaction(c, &files);
+    if (status == ADMIN_OK && c->tail.fork >= 0)
         status = replay_tail_find_newer(&c->tail, a, &files, c->producer.topic, c->producer.only);
     if (c->by_hash)
         c->producer.only = -1;
     if (status == ADMIN_OK)
         status = producer_open(&c->producer);
+    if (status == ADMIN_OK && c->tail.fork >= 0 && !c->dry_run) {
+        catch_signal(SIGINT);
+        catch_signal(SIGTERM);
+        catch_signal(SIGHUP);
+    }
     if (status == ADMIN_OK) {
         c->codecs = codec_cache_create();
         hmap_init_for_peers(&c->open_at_to, HMAP_U64);
@@ -155,6 +237,7 @@ static int open_and_replay(struct replay *c)
         codec_cache_destroy(c->codecs);
     }
     producer_close(&c->producer);
+    producer_transaction_close(&c->transaction);
     batch_files_close(&files);
     return status;
 }
@@ -166,6 +249,7 @@ static int replay(struct admin *a)
                                     .opts = BUILDER_OPTIONS_DEFAULT,
                                     .acks = -1,
                                     .idempotent = true,
+                                    .squeezes = true,
                                     .batch_bytes = BATCH_BYTES,
                                     .position_name = "offset"},
                        .cut_until = -1,
@@ -176,6 +260,8 @@ static int replay(struct admin *a)
     if (!c.producer.topic)
         return ADMIN_USAGE;
     if (!args_number(&a->args, "partition", 0, INT32_MAX, -1, &partition) ||
+        !args_number(&a->args, "transaction-timeout", 1, INT32_MAX / 1000, TRANSACTION_SECONDS,
+                     &c.transaction_seconds) ||
         !args_number(&a->args, "from", 0, INT64_MAX, 0, &c.from) ||
         !args_number(&a->args, "to", 0, INT64_MAX, INT64_MAX, &c.to))
         return admin_usage(a, "%s", a->args.error);
@@ -212,6 +298,10 @@ static const struct args_option options[] = {
      "as --overwrite, but only over values with a timestamp before the tail's and, unless partitions were "
      "added, before the promotion"},
     {"force", NULL, "send a tail although a compacted topic cannot show all keys that were changed since"},
+    {"transaction-timeout", "SECONDS",
+     "time limit for a tail with transactions, which is sent as one transaction (default: 60)"},
+    {"no-transaction", NULL,
+     "send such a tail as plain records; a failure can then leave half a transaction"},
     {"dry-run", NULL, "count the records, and send nothing"},
     {0},
 };

@@ -144,7 +144,7 @@ struct tail_key {
     uint64_t newest;     // the sum of its last record there
     time_ms time;        // of that record
     log_offset replaced; // the topic has the tail's records of it up to here, or newer ones; -1 none
-    log_offset settled;  // the highest `replaced` of the partitions so far
+    log_offset settled; // the highest `replaced` of the partitions so far, or its last offset that was copied
 };
 
 // Of one partition, from its fork to its present end.
@@ -190,6 +190,30 @@ static void add_key(struct replay_tail *t, const struct record *r)
     const struct tail_key key = {.replaced = -1, .settled = -1};
     if (!slice_is_null(r->key) && !key_of(t, r))
         (void)hmap_put(&t->keys, arena_dup_slice(&t->arena, r->key), arena_dup(&t->arena, &key, sizeof key));
+}
+
+// A transaction that was open at the fork can be older than records which the topic has below the fork. The
+// files have those too. Returns false if they may lack some.
+static bool settle_below_fork(struct replay_tail *t, const struct batch_files *files,
+                              struct codec_cache *codecs)
+{
+    struct batch_cursor at = {0};
+    log_offset next = 0;
+    for (; next < t->fork && batch_files_next(files, &at); next = batch_next_offset(at.batch)) {
+        if (batch_is_control(at.batch) || batch_files_outcome(files, &at) != BATCH_VISIBLE)
+            continue;
+        log_offset missing = replay_tail_first_missing(t, files, &at);
+        struct record_iter it;
+        struct record r;
+        record_iter_init(&it, at.batch, codecs, NULL);
+        while (record_iter_next(&it, &r, NULL) == 0 && r.offset < missing) {
+            struct tail_key *key = key_of(t, &r);
+            if (key)
+                key->settled = r.offset;
+        }
+        record_iter_fini(&it);
+    }
+    return next >= t->fork && at.breaks == 0;
 }
 
 // A replay that was interrupted has left one of the tail's own records as the newest. The later ones are due.
@@ -411,18 +435,32 @@ static void find_moved(struct replay_tail *t, const struct record *r)
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
                            const char *topic, int32_t partition)
 {
+    struct batch_cursor first = {0};
+    bool begins_below = batch_files_next(files, &first) && batch_base_offset(first.batch) < t->fork;
+    bool overwrites = args_flag(&a->args, "overwrite");
+    if (overwrites && !begins_below)
+        return ADMIN_OK;
     struct slice policy;
     int status = configs_value(a, CONFIG_RESOURCE_TOPIC, topic, "cleanup.policy", &policy);
     if (status != ADMIN_OK || policy.len == 0 ||
         !memmem(policy.data, policy.len, "compact", strlen("compact")))
         return status;
-    if (partition < 0)
+    if (partition < 0 && !overwrites)
         return admin_usage(
             a, "%s is compacted; give the tail's --partition, in which to look for newer values", topic);
     struct search own = {.tail = t, .topic = topic, .partition = partition, .fork = t->fork, .forked_at = -1};
     struct codec_cache *codecs = codec_cache_create();
     visit_records(t, files, codecs, add_key);
-    status = search_topic(&own, a, files, codecs);
+    bool has_gap = begins_below && !settle_below_fork(t, files, codecs);
+    // A transaction with records in front of a gap is undecided.
+    if (has_gap && args_flag(&a->args, "include-undecided") && !args_flag(&a->args, "force"))
+        status = admin_refused(a,
+                               "nothing was sent, because old values could come back to %s: the files lack "
+                               "records below the fork, which may be newer than an undecided transaction. "
+                               "--force leaves out only the keys that are seen to be newer",
+                               topic);
+    else if (!overwrites)
+        status = search_topic(&own, a, files, codecs);
     if (t->has_grown)
         visit_records(t, files, codecs, find_moved);
     codec_cache_destroy(codecs);

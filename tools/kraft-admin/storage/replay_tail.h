@@ -31,6 +31,7 @@ int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition);
 // If the topic is compacted, reads what the partition has beyond the fork, or all partitions if some were
 // added since. Without --force, it refuses unless that shows all keys that have been written or deleted
 // since. With added partitions, it also needs --placement if a key to be sent hashes to another one.
+// With --overwrite, only the newer values that the files have below the fork count.
 int replay_tail_find_newer(struct replay_tail *t, struct admin *a, const struct batch_files *files,
                            const char *topic, int32_t partition);
 void replay_tail_close(struct replay_tail *t);
