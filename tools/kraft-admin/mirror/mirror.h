@@ -103,9 +103,13 @@ mirror_obstacle mirror_until_writable; // its data is a mirror_selection
 // ---- mirror_plan.c
 
 // What a reversal does to the source. `theirs` is the source's mirror of this cluster, or NULL. Both reports
-// are narrowed. The plan has the arrays `topics`, `cuts`, `starts`, `configs`, `notes` and `obstacles`.
+// are narrowed. The plan has the arrays `topics`, `cuts`, `diverged`, `starts`, `configs`, `notes` and
+// `obstacles`.
 int mirror_plan(struct admin *here, struct admin *source, const mirror_report *ours,
                 const mirror_report *theirs, bool keeps, json_t **plan);
+
+// ---- mirror_plan_shown.c
+
 bool mirror_plan_covers(const json_t *shown, const json_t *plan); // it names nothing new
 void mirror_print_plan(json_t *plan, FILE *out);
 

@@ -5,15 +5,13 @@
 // Records are counted by their offsets, and their bytes are estimated from the size of the replica.
 #include "core/config/check.h"
 #include "core/config/resolve.h"
-#include "core/metadata/copied.h"
 #include "core/metadata/mirror_configs.h"
 #include "core/metadata/seen_configs.h"
-#include "core/protocol/gen/describe_copied_request.h"
-#include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/gen/describe_configs_request.h"
 #include "core/protocol/gen/describe_configs_response.h"
 #include "core/protocol/gen/offset_for_leader_epoch_request.h"
 #include "core/protocol/gen/offset_for_leader_epoch_response.h"
+#include "tools/kraft-admin/mirror/mirror_compare.h"
 #include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/session/inventory.h"
@@ -33,17 +31,19 @@ struct planner {
     json_t *plan;
     struct inventory sizes; // of the source
     bool measured;
-    const struct kp_metadata_response *all;  // the source's brokers and topics
-    struct kp_metadata_response own;         // this cluster's topics
-    struct kp_describe_copied_response seen; // what this cluster's mirror has last seen of the source
+    const struct kp_metadata_response *all; // the source's brokers and topics
+    struct kp_metadata_response own;        // this cluster's topics
+    struct seen_rows seen;
 };
 
 // One topic, as the source has it.
 struct original {
     const mirror_topic_report *copy;
     const listed_topic *listed;
+    bool follows;                                    // it has been cut already
     struct partition_offset *starts, *ends, *stable; // the last where its open transactions begin
-    log_offset *bounds; // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
+    log_offset *bounds;          // by partition: where its bounding epoch ends (mirror_fork.h); -1 nowhere
+    struct log_comparison *logs; // by partition
     topic_configs configs;
 };
 
@@ -110,19 +110,14 @@ static struct slice next_value(const struct planner *p, const topic_config *ther
     return here->value;
 }
 
-// What this cluster's mirror has last seen of a config. False: it has no row of the topic.
-static bool find_seen(const struct planner *p, struct slice topic, struct slice name, struct seen_config *out)
+// What was last seen of a config, with this cluster as the local one.
+static struct seen_config find_seen(const struct seen_row *r, struct slice name)
 {
-    for (int32_t i = 0; i < p->seen.rows_count; i++) {
-        struct slice text = p->seen.rows[i].value;
-        const uint8_t *space = text.len > 0 ? memchr(text.data, ' ', text.len) : NULL; // behind the era
-        if (p->seen.rows[i].kind != COPIED_TOPIC || p->seen.rows[i].part.len > 0 || !space ||
-            !slice_equal(p->seen.rows[i].name, topic))
-            continue;
-        *out = sync_seen_find(slice_of(space + 1, text.len - (size_t)(space + 1 - text.data)), false, name);
-        return true;
-    }
-    return false;
+    struct slice text = r->row.value;
+    const uint8_t *space = text.len > 0 ? memchr(text.data, ' ', text.len) : NULL; // behind the era
+    if (!space)
+        return (struct seen_config){0};
+    return sync_seen_find(slice_of(space + 1, text.len - (size_t)(space + 1 - text.data)), r->theirs, name);
 }
 
 static bool is_as_seen(const topic_config *c, struct seen_value seen)
@@ -152,21 +147,33 @@ static void plan_difference(struct planner *p, const struct original *o, const t
                        : ". Each site keeps its own.");
 }
 
-// The source takes over only what has changed here since the promotion. Without a row, it takes whatever
-// differs. Until the promotion, this cluster still takes what has changed there.
+// The source takes what has changed here while the topic was writable. Without a row, it takes whatever
+// differs, and a mirror that keeps records takes every longer retention.
+static bool is_taken_over(const struct planner *p, const struct seen_row *row, const topic_config *here,
+                          const topic_config *there, bool promoted)
+{
+    if (!row || (p->keeps && mirror_config_is_retention(here->name)))
+        return true;
+    struct seen_config seen = find_seen(row, here->name);
+    if (is_as_seen(here, seen.local))
+        return seen.local.unsent;
+    return promoted || (row->theirs && is_as_seen(there, seen.source));
+}
+
+// Until the promotion, this cluster still takes what has changed there.
 static int plan_configs(struct planner *p, const struct original *o, bool promoted)
 {
+    const struct seen_row *row = mirror_seen_topic(&p->seen, o->copy->name);
     topic_configs own;
     int status = read_configs(p->here, o->copy->name, &own);
     for (int32_t i = 0; status == ADMIN_OK && i < own.configs_count; i++) {
         const topic_config *here = &own.configs[i], *there = find_config(&o->configs, here->name);
         struct slice next =
             there && !slice_equal(there->value, here->value) ? next_value(p, there, here) : SLICE_NULL;
-        struct seen_config seen;
         if (slice_is_null(next))
             continue;
-        bool has_row = find_seen(p, o->copy->name, here->name, &seen);
-        if (!has_row || (is_as_seen(here, seen.local) ? seen.local.unsent : promoted))
+        struct seen_config seen = row ? find_seen(row, here->name) : (struct seen_config){0};
+        if (is_taken_over(p, row, here, there, promoted))
             (void)add_row(p, "configs", o->copy->name,
                           json_pack("{s:o, s:o, s:o}", "config", admin_text(here->name), "now",
                                     admin_text(there->value), "then", admin_text(next)));
@@ -261,14 +268,82 @@ static int read_bounds(struct planner *p, struct original *o)
     return status;
 }
 
+static const listed_topic *find_own(const struct planner *p, struct slice name)
+{
+    for (int32_t i = 0; i < p->own.topics_count; i++)
+        if (slice_equal(p->own.topics[i].name, name))
+            return &p->own.topics[i];
+    return NULL;
+}
+
+static log_offset shared_end(const struct planner *p, const struct original *o, partition_id index)
+{
+    return mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, o->copy->name), index),
+                            fork_of(o->copy, index));
+}
+
+// A source that was restored repeats its leader epochs, so only the batches below the cut show what it has
+// lost.
+static void compare_logs(struct planner *p, struct original *o)
+{
+    int32_t count = o->copy->partitions_count, failed = 0, first = 0;
+    o->logs = arena_zalloc(&p->source->arena, (size_t)count * sizeof *o->logs + 1);
+    for (int32_t at = 0; at < o->listed->partitions_count; at++) {
+        partition_id index = o->ends[at].partition;
+        if (index < 0 || index >= count || o->starts[at].error != KE_NONE || o->ends[at].error != KE_NONE)
+            continue;
+        log_offset start = o->starts[at].offset, own_start = o->copy->partitions[index].log_start;
+        log_offset cut = o->follows ? fork_of(o->copy, index).shared
+                                    : mirror_fork_bound(shared_end(p, o, index), o->bounds[index], start);
+        o->logs[index].start = start > own_start ? start : own_start;
+        o->logs[index].end = cut < o->ends[at].offset ? cut : o->ends[at].offset;
+    }
+    mirror_compare_logs((struct compared_topic){p->source, o->listed},
+                        (struct compared_topic){p->here, find_own(p, o->copy->name)}, o->logs, count);
+    for (int32_t i = 0; i < count; i++)
+        if (o->logs[i].failure && failed++ == 0)
+            first = i;
+    if (failed > 0)
+        say(p, "notes",
+            SLICE_FMT
+            " could not be compared in %d of %d partitions, and may differ below the fork. Partition %d: %s.",
+            SLICE_ARG(o->copy->name), failed, count, first, o->logs[first].failure);
+}
+
+// The source's own records in front of `end`, where its log is cut or ends.
+static void plan_divergence(struct planner *p, const struct original *o, int32_t at, log_offset end)
+{
+    partition_id index = o->ends[at].partition;
+    const struct log_comparison *log = &o->logs[index];
+    if (log->differs_from < 0 || log->differs_from >= end)
+        return;
+    log_offset start = o->starts[at].offset, from = log->differs_from > start ? log->differs_from : start;
+    log_offset equal_end = log->equal_end > start ? log->equal_end : start;
+    bool compacted = has_config(&o->configs, "cleanup.policy", "compact"),
+         anew = compacted && end < o->ends[at].offset;
+    bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
+                    try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= 0;
+    (void)add_row(p, "diverged", o->copy->name,
+                  json_pack("{s:i, s:I, s:I, s:b, s:b, s:b}", "partition", index, "from_offset",
+                            (json_int_t)from, "records", (json_int_t)(end - from), "compacted", compacted,
+                            "copied_anew", anew, "uploaded", uploaded));
+    if (equal_end < from)
+        say(p, "notes", SLICE_FMT "-%d may also differ at offsets %lld to %lld, which could not be compared.",
+            SLICE_ARG(o->copy->name), index, (long long)equal_end, (long long)(from - 1));
+    if (anew && !args_flag(&p->here->args, "saved"))
+        say(p, "obstacles",
+            SLICE_FMT "-%d is compacted, so the source would empty it and may lose its offsets %lld to %lld. "
+                      "Copy the partition's .log files from its leader there, then pass --saved",
+            SLICE_ARG(o->copy->name), index, (long long)from, (long long)(end - 1));
+}
+
 // Returns where the source's log will end.
 static log_offset plan_cut(struct planner *p, const struct original *o, int32_t at)
 {
     struct slice name = o->copy->name;
     partition_id index = o->ends[at].partition;
     log_offset end = o->ends[at].offset, start = o->starts[at].offset;
-    log_offset fork =
-        mirror_fork_meet(fork_of(mirror_find_topic(p->theirs, name), index), fork_of(o->copy, index));
+    log_offset fork = shared_end(p, o, index);
     log_offset cut = mirror_fork_bound(fork, o->bounds[index], start);
     if (cut < 0)
         say(p, "obstacles",
@@ -276,6 +351,8 @@ static log_offset plan_cut(struct planner *p, const struct original *o, int32_t 
             SLICE_ARG(name), index);
     if (cut < 0 || cut >= end)
         return end;
+    if (o->logs[index].differs_next > cut) // a batch is cut off whole
+        cut = o->logs[index].differs_from;
     if (cut < fork)
         say(p, "notes",
             SLICE_FMT "-%d was copied up to offset %lld, but the source may have lost records and reused "
@@ -314,14 +391,6 @@ static void plan_start(struct planner *p, const struct original *o, int32_t at, 
     (void)add_row(p, "starts", o->copy->name,
                   json_pack("{s:i, s:I, s:I, s:I}", "partition", index, "now", (json_int_t)from, "then",
                             (json_int_t)to, "records", (json_int_t)((to < end ? to : end) - from)));
-}
-
-static const listed_topic *find_own(const struct planner *p, struct slice name)
-{
-    for (int32_t i = 0; i < p->own.topics_count; i++)
-        if (slice_equal(p->own.topics[i].name, name))
-            return &p->own.topics[i];
-    return NULL;
 }
 
 // Whether this cluster has written something behind the marker at `fork` longer ago than tombstones stay.
@@ -365,7 +434,11 @@ static void plan_delays(struct planner *p, const struct original *o, int32_t at,
 
 static void plan_partition(struct planner *p, const struct original *o, int32_t at, bool promoted)
 {
-    log_offset end = promoted ? plan_cut(p, o, at) : o->ends[at].offset;
+    log_offset end = promoted && !o->follows ? plan_cut(p, o, at) : o->ends[at].offset;
+    if (promoted)
+        plan_divergence(p, o, at, end);
+    if (o->follows)
+        return;
     plan_start(p, o, at, end);
     if (promoted)
         plan_delays(p, o, at, end);
@@ -373,9 +446,17 @@ static void plan_partition(struct planner *p, const struct original *o, int32_t 
 
 // ---- topics
 
+// Whether the source's topic has been cut already.
+static bool follows(const struct planner *p, const mirror_topic_report *copy)
+{
+    const mirror_topic_report *back = mirror_find_topic(p->theirs, copy->name);
+    return back && mirror_report_is_promoted(p->ours, copy) && !mirror_report_is_promoted(p->theirs, back) &&
+           mirror_sum_of_topic(back).waiting == 0;
+}
+
 static int plan_topic(struct planner *p, const mirror_topic_report *copy, const listed_topic *listed)
 {
-    struct original o = {.copy = copy, .listed = listed};
+    struct original o = {.copy = copy, .listed = listed, .follows = follows(p, copy)};
     bool promoted = mirror_report_is_promoted(p->ours, copy);
     if (promoted && listed->partitions_count > copy->partitions_count) {
         say(p, "obstacles",
@@ -390,6 +471,8 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         (promoted && (status = read_bounds(p, &o)) != ADMIN_OK) ||
         (status = read_configs(p->source, copy->name, &o.configs)) != ADMIN_OK)
         return status;
+    if (promoted)
+        compare_logs(p, &o);
     for (int32_t at = 0; at < listed->partitions_count; at++) {
         partition_id index = o.ends[at].partition;
         if (o.starts[at].error != KE_NONE || o.ends[at].error != KE_NONE)
@@ -397,15 +480,7 @@ static int plan_topic(struct planner *p, const mirror_topic_report *copy, const 
         else if (index >= 0 && index < copy->partitions_count)
             plan_partition(p, &o, at, promoted);
     }
-    return plan_configs(p, &o, promoted);
-}
-
-// Whether the source's topic has been cut already.
-static bool follows(const struct planner *p, const mirror_topic_report *copy)
-{
-    const mirror_topic_report *back = mirror_find_topic(p->theirs, copy->name);
-    return back && mirror_report_is_promoted(p->ours, copy) && !mirror_report_is_promoted(p->theirs, back) &&
-           mirror_sum_of_topic(back).waiting == 0;
+    return o.follows ? ADMIN_OK : plan_configs(p, &o, promoted);
 }
 
 static bool has_copy(const mirrors_report *here, const listed_topic *listed)
@@ -472,23 +547,27 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
                 const mirror_report *theirs, bool keeps, json_t **plan)
 {
     struct planner p = {.here = here, .source = source, .ours = ours, .theirs = theirs, .keeps = keeps};
-    *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "starts", "configs",
-                               "notes", "obstacles");
-    const struct kp_describe_copied_request q = {.cluster_id = ours->source_cluster_id};
-    if (admin_call(here, KP_API_DESCRIBE_COPIED, &q, &p.seen) != 0)
-        p.seen.rows_count = 0;
+    *plan = p.plan = json_pack("{s:[], s:[], s:[], s:[], s:[], s:[], s:[]}", "topics", "cuts", "diverged",
+                               "starts", "configs", "notes", "obstacles");
     struct kp_metadata_response all;
     p.all = &all;
     int status = admin_metadata(source, NULL, &all);
     if (status == ADMIN_OK)
         status = admin_metadata(here, NULL, &p.own);
+    if (status == ADMIN_OK && !mirror_seen_read(here, p.own.cluster_id, source, all.cluster_id, &p.seen))
+        say(&p, "notes", "A cluster has not told what it has copied, so other configs and ACLs may change.");
     if (status == ADMIN_OK)
         status = plan_unshared(&p, &all);
     for (int32_t i = 0; status == ADMIN_OK && i < all.topics_count; i++) {
         const mirror_topic_report *copy = mirror_find_topic(ours, all.topics[i].name);
-        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id) || follows(&p, copy))
+        if (!copy || !uuid_equal(copy->source_topic_id, all.topics[i].topic_id))
             continue;
         const mirror_topic_report *back = mirror_find_topic(theirs, copy->name);
+        if (follows(&p, copy)) {
+            if (mirror_sum_of_topic(back).stopped > 0)
+                status = plan_topic(&p, copy, &all.topics[i]);
+            continue;
+        }
         if (back && slice_equal_str(back->promotion, promotion_name(PROMOTION_DRILL))) {
             say(&p, "obstacles",
                 SLICE_FMT " is in a drill at the source. Run 'kraft-admin mirror discard' there, or leave it "
@@ -501,86 +580,9 @@ int mirror_plan(struct admin *here, struct admin *source, const mirror_report *o
     }
     admin_sort(json_object_get(p.plan, "topics"), NULL);
     admin_sort(json_object_get(p.plan, "cuts"), "topic");
+    admin_sort(json_object_get(p.plan, "diverged"), "topic");
     admin_sort(json_object_get(p.plan, "starts"), "topic");
     admin_sort(json_object_get(p.plan, "configs"), "topic");
     const struct takeover rest = {here, source, ours, theirs, &all, &p.seen};
     return status == ADMIN_OK ? mirror_plan_takeover(&rest, p.plan) : status;
-}
-
-// ---- comparing two plans
-
-// A tail grows while clients write, and is kept. Retention goes on too, so a start may delete a tenth more.
-static bool is_as_shown(const json_t *row, const json_t *shown)
-{
-    static const char *const fixed[] = {"topic", "partition", "fork_offset", "copied_anew", "uploaded"};
-    if (!json_object_get(row, "partition"))
-        return json_equal(row, shown);
-    for (size_t i = 0; i < sizeof fixed / sizeof *fixed; i++) {
-        const json_t *value = json_object_get(row, fixed[i]);
-        if (value && !json_equal(value, json_object_get(shown, fixed[i])))
-            return false;
-    }
-    int64_t records = field_number(shown, "records");
-    return json_object_get(row, "fork_offset") || field_number(row, "records") - records <= records / 10;
-}
-
-// Both lists are in the same order.
-static bool is_part_of(const json_t *part, const json_t *whole)
-{
-    size_t found = 0;
-    for (size_t i = 0; i < json_array_size(whole) && found < json_array_size(part); i++)
-        found += is_as_shown(json_array_get(part, found), json_array_get(whole, i));
-    return found == json_array_size(part);
-}
-
-bool mirror_plan_covers(const json_t *shown, const json_t *plan)
-{
-    static const char *const lists[] = {"topics", "cuts",       "starts",   "configs",
-                                        "acls",   "new_topics", "obstacles"};
-    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
-        if (!is_part_of(json_object_get(plan, lists[i]), json_object_get(shown, lists[i])))
-            return false;
-    return true;
-}
-
-// ---- printing
-
-// With an obstacle, the plan has not looked at everything.
-static void print_part(json_t *plan, const char *list, const char *none, const char *some,
-                       const struct view *view, FILE *out)
-{
-    json_t *rows = json_object_get(plan, list);
-    if (json_array_size(rows) > 0 || !field_at(plan, "obstacles", 0))
-        (void)fprintf(out, "%s\n", json_array_size(rows) > 0 ? some : none);
-    if (json_array_size(rows) > 0)
-        view_print(view, rows, out);
-}
-
-void mirror_print_plan(json_t *plan, FILE *out)
-{
-    static const struct view head = {
-        .line = "The source makes {topics|no further topic} read-only, and follows this cluster."};
-    static const struct view cuts = {.columns = {{"TOPIC", "{topic}"},
-                                                 {"PARTITION", "{partition}"},
-                                                 {"FORK", "{fork_offset}"},
-                                                 {"RECORDS", "{records}"},
-                                                 {"ABOUT", "{bytes/size}"},
-                                                 {"COPIES", "{copied_anew?everything:what is new}"}}};
-    static const struct view starts = {.columns = {{"TOPIC", "{topic}"},
-                                                   {"PARTITION", "{partition}"},
-                                                   {"START", "{now}"},
-                                                   {"BECOMES", "{then}"},
-                                                   {"RECORDS", "{records}"}}};
-    static const struct view configs = {
-        .columns = {{"TOPIC", "{topic}"}, {"CONFIG", "{config}"}, {"VALUE", "{now}"}, {"BECOMES", "{then}"}}};
-    view_print(&head, plan, out);
-    print_part(plan, "cuts", "It cuts nothing off.",
-               "It cuts these tails off, and keeps them until you remove them:", &cuts, out);
-    print_part(plan, "starts", "No log start rises.",
-               "It deletes what this cluster no longer has, unless you pass --keep:", &starts, out);
-    print_part(plan, "configs", "No config changes.", "It takes over these configs:", &configs, out);
-    mirror_print_takeover(plan, out);
-    const json_t *note;
-    for (size_t i = 0; (note = field_at(plan, "notes", i)); i++)
-        (void)fprintf(out, "%s\n", json_string_value(note));
 }

@@ -30,6 +30,7 @@ struct reversal {
     int32_t deadline_ms;
     int64_t id; // of the switch
     json_t *plan;
+    bool has_stopped; // a partition of the old source
 };
 
 // ---- before the switch
@@ -126,6 +127,14 @@ static bool keeps(const struct reversal *r)
     for (int32_t i = 0; i < r->mirror->settings_count; i++)
         found |= mirror_config_cleans_up(mirror_config_key(r->mirror->settings[i].name));
     return found;
+}
+
+static int make_plan(struct admin *source, struct reversal *r)
+{
+    int status = check_source(source, r);
+    if (status != ADMIN_OK || (status = check_topics(r)) != ADMIN_OK)
+        return status;
+    return mirror_plan(r->here, source, r->mirror, r->theirs, keeps(r), &r->plan);
 }
 
 // ---- the switch
@@ -250,7 +259,7 @@ static bool is_copying(const mirror_partition_report *p)
 // Checks the source's mirror for the topics of the plan.
 static const char *until_following(struct admin *a, const mirror_report *all, void *data, bool *hopeless)
 {
-    const struct reversal *r = data;
+    struct reversal *r = data;
     const mirror_report *m = mirror_narrow(a, all, &r->selection);
     mirror_report planned = {.topics =
                                  arena_alloc(&a->arena, (size_t)m->topics_count * sizeof *m->topics + 1)};
@@ -264,6 +273,7 @@ static const char *until_following(struct admin *a, const mirror_report *all, vo
             planned.topics[planned.topics_count++] = *t;
     struct mirror_sum sum = mirror_sum_of(&planned);
     *hopeless = sum.stopped > 0 && sum.stopped + sum.copying == sum.partitions;
+    r->has_stopped = *hopeless;
     const char *failing = mirror_first_failing(a, &planned, is_copying);
     if (sum.waiting > 0 && m->problems_count > 0)
         return arena_printf(&a->arena, "%s, and it reports: " SLICE_FMT, failing, SLICE_ARG(m->problems[0]));
@@ -287,31 +297,77 @@ static int report(struct reversal *r, const char *outcome)
     return status;
 }
 
+// Says how a partition that differs below the fork follows, and how its records get here. Returns whether it
+// waits for that.
+static bool advise(struct reversal *r, const json_t *row)
+{
+    struct admin *a = r->here;
+    const char *topic = field_text(row, "topic");
+    long long index = field_number(row, "partition"), from = field_number(row, "from_offset");
+    const char *lead = arena_printf(&a->arena, "%s-%lld differs from offset %lld on.", topic, index, from);
+    const char *replay = arena_printf(&a->arena, "kraft-admin replay --topic %s --partition %lld --from %lld",
+                                      topic, index, from);
+    const char *caveat =
+        json_is_true(json_object_get(row, "compacted")) ? ", even over newer values of their keys" : "";
+    bool anew = json_is_true(json_object_get(row, "copied_anew"));
+    if (anew)
+        (void)admin_refused(a, "warning: %s '%s --to %lld' with the saved files sends those records here%s",
+                            lead, replay, from + field_number(row, "records") - 1, caveat);
+    else if (json_is_true(json_object_get(row, "uploaded")))
+        (void)admin_refused(a,
+                            "%s It is tiered, so save its records at the old source with 'consume --offset "
+                            "%lld', and the topic's tails. Then delete the topic there",
+                            lead, from);
+    else
+        (void)admin_refused(a,
+                            "%s Run 'kraft-admin mirror recopy %s %s -p %lld' at the old source. Then '%s' "
+                            "with its *.recopied-* files sends those records here%s",
+                            lead, r->name, topic, index, replay, caveat);
+    return !anew;
+}
+
+static int await_following(struct admin *source, struct reversal *r)
+{
+    const char *lead = "this cluster takes writes, but the old source does not follow";
+    int status = mirror_wait(source, r->name, r->limit_ms, until_following, r);
+    struct errmsg why = source->said;
+    if (status != ADMIN_OK && !r->has_stopped)
+        return admin_refused(r->here, "%s yet: %s. Run this command again to finish", lead, why.text);
+    if (status != ADMIN_OK && !field_at(r->plan, "diverged", 0)) { // it may have taken writes since the plan
+        json_decref(r->plan);
+        r->plan = NULL;
+        (void)make_plan(source, r);
+    }
+    bool waits = false;
+    const json_t *row;
+    for (size_t i = 0; (row = field_at(r->plan, "diverged", i)); i++)
+        waits |= advise(r, row);
+    if (waits)
+        return admin_refused(
+            r->here,
+            "%s until those partitions are copied anew. After that, this command finishes the reversal",
+            lead);
+    if (status != ADMIN_OK)
+        return admin_refused(r->here,
+                             "%s: %s. Waiting does not help; do what 'kraft-admin mirror status %s' says "
+                             "there. After that, this command finishes the reversal",
+                             lead, why.text, r->name);
+    return ADMIN_OK;
+}
+
 static int finish(struct admin *source, struct reversal *r)
 {
     struct admin *here = r->here;
     if (mirror_wait(here, r->name, r->limit_ms, mirror_until_writable, &r->selection) != ADMIN_OK)
         return admin_refused(here, "the switch is done, but %s. Run this command again to finish",
                              here->said.text);
-    if (mirror_wait(source, r->name, r->limit_ms, until_following, r) != ADMIN_OK)
-        return admin_refused(
-            here,
-            "this cluster takes writes, but the old source does not follow yet: %s. Run this "
-            "command again to finish",
-            source->said.text);
-    int status = r->selection.count > 0 ? ADMIN_OK : mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
+    int status = await_following(source, r);
+    if (status == ADMIN_OK && r->selection.count == 0)
+        status = mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
     return status == ADMIN_OK ? report(r, "reversed") : status;
 }
 
 // ---- the command
-
-static int make_plan(struct admin *source, struct reversal *r)
-{
-    int status = check_source(source, r);
-    if (status != ADMIN_OK || (status = check_topics(r)) != ADMIN_OK)
-        return status;
-    return mirror_plan(r->here, source, r->mirror, r->theirs, keeps(r), &r->plan);
-}
 
 static int show_plan(struct reversal *r)
 {
@@ -435,6 +491,7 @@ static const struct args_option options[] = {
     MIRROR_TOPICS_OPTION,
     {"dry-run", NULL, "show the plan, and change nothing"},
     {"keep", NULL, "the source keeps the records that this cluster has deleted"},
+    {"saved", NULL, "you have copied the files of the compacted partitions that differ below the fork"},
     {"deadline", "SECONDS", "after which both clusters undo an unfinished switch (default: as --wait)"},
     {"source-profile", "NAME", "reach the source with this profile"},
     {"source-config", "FILE", "or with these client properties (default: no login)"},

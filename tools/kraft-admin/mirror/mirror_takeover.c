@@ -124,8 +124,8 @@ static bool will_follow(const struct takeover *t, const struct image_acl *a, con
 static struct acl_list common_acls(const struct takeover *t)
 {
     struct acl_list common = {0};
-    for (int32_t i = 0; i < t->seen->rows_count; i++) {
-        const struct kp_describe_copied_response_row *row = &t->seen->rows[i];
+    for (size_t i = 0; i < t->seen->count; i++) {
+        const struct copied_row *row = &t->seen->items[i].row;
         struct image_acl acl = {0};
         if (row->kind == COPIED_ACL && slice_equal_str(row->value, "common") &&
             acl_text_parse(row->name, &acl))
@@ -168,6 +168,10 @@ int mirror_plan_takeover(const struct takeover *t, json_t *plan)
         if (line.len > of_group.len && slice_equal(slice_of(line.data, of_group.len), of_group))
             json_array_append_new(groups, admin_text(line));
     }
+    if (slice_equal_str(mirror_report_setting(t->ours, MIRROR_KEEP), "true"))
+        json_array_append_new(json_object_get(plan, "notes"),
+                              json_string("Its mirror gets keep=true, like this one. 'kraft-admin mirror "
+                                          "alter --unset keep' there ends that."));
     int status = plan_new_topics(t, names);
     if (status == ADMIN_OK && slice_equal_str(setting(t, MIRROR_ACLS), "true"))
         plan_acls(t, plan);

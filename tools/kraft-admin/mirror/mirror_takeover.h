@@ -3,16 +3,15 @@
 #ifndef KRAFT_TOOLS_ADMIN_MIRROR_TAKEOVER_H
 #define KRAFT_TOOLS_ADMIN_MIRROR_TAKEOVER_H
 
-#include "core/protocol/gen/describe_copied_response.h"
 #include "core/protocol/gen/metadata_response.h"
 #include "tools/kraft-admin/access/acls.h"
-#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/mirror/mirror_seen.h"
 
 struct takeover {
     struct admin *here, *source;
-    const mirror_report *ours, *theirs;             // as for mirror_plan
-    const struct kp_metadata_response *listed;      // by the source
-    const struct kp_describe_copied_response *seen; // by this cluster's mirror
+    const mirror_report *ours, *theirs;        // as for mirror_plan
+    const struct kp_metadata_response *listed; // by the source
+    const struct seen_rows *seen;
 };
 // Adds the arrays `new_topics`, `acls` and `groups` to a plan. ADMIN_OK, or an exit code after printing the
 // error.
