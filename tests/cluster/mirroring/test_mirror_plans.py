@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import time
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ from test_mirror_failbacks import mirrored
 from test_mirror_switches import cutoff_files
 
 pytestmark = pytest.mark.slow
+DESCRIBE_ACLS = 29
 
 
 def plan_of(site, name, *options):
@@ -123,3 +125,16 @@ def test_the_plan_lists_a_longer_retention_that_keep_takes_over(east, west):
     assert plan_of(west, 'longer', '--dry-run')['configs'] == []
     assert [row['then'] for row in plan_of(west, 'longer', '--keep')['configs']] == ['-1']
     until('the retention', lambda: 'retention.ms=-1' in east.admin('topics', 'describe', 'longer').stdout)
+
+
+def test_a_reversal_ends_only_when_the_old_source_has_revoked_a_right(east, west):
+    right = ('--principal', 'User:eve', '--operation', 'read', '--topic', 'revoked')
+    west.create_topic('revoked', [[1]])
+    west.admin('acls', 'add', *right)
+    east.mirror('revoked', west, '--acls')
+    until('the ACL', lambda: 'User:eve' in east.admin('acls', 'list').stdout)
+    east.promote('revoked')
+    east.admin('acls', 'remove', '--yes', *right)
+    east[1].link.before[DESCRIBE_ACLS] = lambda: time.sleep(2)
+    assert 'warning' not in east.admin('mirror', 'reverse', 'revoked', '--address', east[1].link.address).stderr
+    assert 'User:eve' not in west.admin('acls', 'list').stdout

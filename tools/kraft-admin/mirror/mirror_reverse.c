@@ -3,11 +3,11 @@
 //
 //   1. Show the plan, and wait until the copies are close behind.
 //   2. Store the switch here, and then at the source. From here on the two clusters finish it or undo it.
-//   3. Wait until the old source copies, and retire the mirror here unless it has other topics.
+//   3. Wait until the old source copies and has the ACLs. Retire the mirror here unless it has other topics.
 //
 // The clusters hold all progress, so the command can be run again.
 #include "core/metadata/mirror_configs.h"
-#include "tools/kraft-admin/mirror/mirror.h"
+#include "tools/kraft-admin/mirror/mirror_takeover.h"
 #include "tools/kraft-admin/session/group_client.h"
 #include "tools/kraft-admin/text/units.h"
 
@@ -355,6 +355,16 @@ static int await_following(struct admin *source, struct reversal *r)
     return ADMIN_OK;
 }
 
+// Only a warning, since a drill holds ACLs back, and an operator may have changed them since the plan.
+static void await_acls(struct admin *source, struct reversal *r)
+{
+    if (field_at(r->plan, "acls", 0) &&
+        waiting_poll(source, r->limit_ms, mirror_check_acls_taken, r->plan) != ADMIN_OK)
+        (void)admin_refused(r->here,
+                            "warning: the ACLs may differ: %s. See 'kraft-admin mirror status %s' there",
+                            source->said.text, r->name);
+}
+
 static int finish(struct admin *source, struct reversal *r)
 {
     struct admin *here = r->here;
@@ -362,6 +372,8 @@ static int finish(struct admin *source, struct reversal *r)
         return admin_refused(here, "the switch is done, but %s. Run this command again to finish",
                              here->said.text);
     int status = await_following(source, r);
+    if (status == ADMIN_OK)
+        await_acls(source, r);
     if (status == ADMIN_OK && r->selection.count == 0)
         status = mirror_alter(here, r->name, MIRROR_RETIRE, NULL, 0);
     return status == ADMIN_OK ? report(r, "reversed") : status;
