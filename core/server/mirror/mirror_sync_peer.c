@@ -219,17 +219,30 @@ static void take_fences(struct sync_task *t, void *data, const void *response, i
             take_fence(t, *(const broker_id *)data, m, &m->topics[i]);
 }
 
+static void miss_mirrors(struct sync_task *t, const char *why)
+{
+    t->round.peer.silent = true;
+    fail_mirrors(t, why);
+}
+
+static void mirrors_read(struct sync_task *t)
+{
+    if (!t->round.peer.answered)
+        fail_mirrors(t, "it does not serve DescribeMirrors");
+    else if (is_giving(&t->round))
+        sync__step_give(t);
+}
+
 void sync__read_source_mirrors(struct sync_task *t)
 {
     static const struct sync_api fences = {.key = KP_API_DESCRIBE_MIRRORS, .take = take_fences};
     static const struct sync_api mirrors = {
-        .key = KP_API_DESCRIBE_MIRRORS, .take = take_mirrors, .fail = fail_mirrors};
+        .key = KP_API_DESCRIBE_MIRRORS, .optional = true, .take = take_mirrors, .fail = miss_mirrors};
     t->round.peer.version = -1;
     for (size_t i = 0; t->state == MIRROR_DRAINING && i < t->round.brokers_count; i++)
         sync__send(t, t->source, t->round.brokers[i], &fences, &t->round.brokers[i]);
     sync__send(t, t->source, CLUSTER_ANY_BROKER, &mirrors, NULL);
-    if (is_giving(&t->round))
-        t->next = sync__step_give;
+    t->next = mirrors_read;
 }
 
 // ---- drills

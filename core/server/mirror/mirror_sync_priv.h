@@ -30,6 +30,7 @@ struct sync_problems {
 // What the source says of its own mirrors.
 struct sync_peer {
     bool answered;
+    bool silent;             // the call has failed, unlike with a source that refuses it or is not Kraft
     bool tells_waits;        // 0.3.0 does not
     int64_t version;         // of its mirror of this cluster that has this one's name; -1 none
     bool in_switch;          // that one has the other half of this one's switch,

@@ -116,7 +116,7 @@ static int64_t count_ahead(const struct sync_round *r, const struct sync_topic *
 
 struct sighting {
     bool twice;
-    bool complete; // the source has told all ends
+    bool complete; // the source has told all that this needs
     int64_t ahead;
 };
 
@@ -124,6 +124,8 @@ static struct sighting look_at(const struct sync_task *t, const struct sync_topi
 {
     const struct sync_round *r = &t->round;
     struct mirrored_topic origin;
+    if (topic->local.promoted && (r->peer.silent || topic->source.error != KE_NONE))
+        return (struct sighting){.complete = false};
     struct sighting seen = {.twice = has_namesake(t, topic), .complete = true};
     if (!(seen.twice || is_original_writable(topic)) ||
         !mirrored_topic_of(r->image, topic->local.id, &origin) || origin.promotion == PROMOTION_DRILL)
@@ -136,7 +138,7 @@ static struct sighting look_at(const struct sync_task *t, const struct sync_topi
     return seen;
 }
 
-// Returns whether the source has told all ends.
+// Returns whether all sightings are complete.
 static bool find_twice(struct sync_task *t)
 {
     const struct sync_round *r = &t->round;
