@@ -120,6 +120,7 @@ struct sync_task {
     struct hmap unstored;                                 // rows of mirror_sync_copied.c
     struct offset_snapshot *offsets, *lowered;            // that waits to be written; of a lowering
     mono_us offsets_taken;                                // of the last one that was written; 0: none
+    int64_t offsets_recopies;                             // what the partitions' new copies added up to then
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;

@@ -143,18 +143,36 @@ static const char *first_awaited(struct sync_task *t)
     return NULL;
 }
 
-// The same of one that a cut has emptied. A busy partition is always awaited in a snapshot's first round.
+// Changes whenever a partition has been emptied for a new copy.
+static int64_t sum_recopies(const struct sync_task *t)
+{
+    int64_t sum = 0;
+    size_t at = 0;
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
+        for (int32_t i = 0; i < topic->partitions; i++) {
+            struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
+            if (stored.recopies && stored.cut_done)
+                sum += stored.cut_epoch;
+        }
+    }
+    return sum;
+}
+
+// An awaited partition that a cut has emptied. A busy partition is always awaited in a snapshot's first
+// round.
 static const char *first_refilling(struct sync_task *t)
 {
-    bool has_waited = t->offsets->taken != t->round.started;
+    if (t->offsets->taken == t->round.started)
+        return NULL;
+    bool has_new_copy = sum_recopies(t) != t->offsets_recopies;
     size_t at = 0;
-    for (const struct snapshot_topic *topic; has_waited && (topic = next_topic(t->offsets, &at));) {
+    for (const struct snapshot_topic *topic; (topic = next_topic(t->offsets, &at));) {
         for (int32_t i = 0; i < topic->partitions; i++) {
             log_offset end = topic->now->partitions[i].high_watermark;
             if (end < 0 || !is_awaited(topic, i))
                 continue;
             struct mirrored_partition stored = mirrored_partition_in(t->round.image, topic->id, i);
-            if (stored.recopies || end < stored.cut_offset)
+            if ((stored.recopies && has_new_copy) || end < stored.cut_offset)
                 return arena_printf(&t->round.arena, SLICE_FMT "-%d", SLICE_ARG(topic->name), i);
         }
     }
@@ -248,6 +266,7 @@ static void list_omissions(struct sync_task *t)
 static void written(struct sync_task *t)
 {
     t->offsets_taken = t->offsets->taken;
+    t->offsets_recopies = sum_recopies(t);
     free_snapshot(&t->offsets);
 }
 
