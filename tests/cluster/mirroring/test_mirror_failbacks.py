@@ -375,6 +375,14 @@ def test_a_transaction_that_spans_the_fork_undoes_nothing_that_followed_it_below
     assert 'lack records below the fork' in west.admin(*replay, 'undo', '--include-undecided', check=False).stderr
 
 
+def test_a_tail_can_be_replayed_into_a_compacted_topic_in_a_drill(east, west, tmp_path):
+    mirrored(east, west, 'rehearsed', {'cleanup.policy': 'compact'})
+    west.admin('mirror', 'drill', 'rehearsed')
+    west.admin('replay', '--topic', 'rehearsed', '-p', '0', tail_file(tmp_path, 0, stored(b'other', b'tail')))
+    assert west.values('rehearsed')[-1] == 'tail'
+    west.admin('mirror', 'discard', 'rehearsed')
+
+
 def test_replay_compresses_a_record_as_tightly_as_it_was_stored(west, tmp_path):
     value = bytes(random.Random(1).choices(b'ab', k=50000))
     packed = gzip.compress(wire.record(0, value), 9)
@@ -401,7 +409,7 @@ def test_a_replay_that_is_interrupted_leaves_nothing_or_says_where_to_continue(w
     """A quota holds it up after its first record."""
     name = f'{ending.name}-{atomic}'
     west.create_topic(name, [[1]], {'cleanup.policy': 'compact' if atomic else 'delete'})
-    tail = tail_file(tmp_path, 0, *[stored(b'%d' % i, b'x' * 260000, 1 if atomic else -1) for i in range(4)], ended(1))
+    tail = tail_file(tmp_path, 0, *[stored(b'%d' % i, b'x' * 260000, 1 if atomic else -1) for i in range(8)], ended(1))
     replay = ('replay', '--topic', name, '-p', '0', tail)
     quota = ('quotas', 'set', '--client', name, '--quota')
     west.admin(*quota, 'producer_byte_rate=18000')
@@ -413,7 +421,7 @@ def test_a_replay_that_is_interrupted_leaves_nothing_or_says_where_to_continue(w
     assert command.returncode == (1 if ending == signal.SIGTERM else -ending)
     assert (west.values(name) == []) == atomic
     west.admin(*replay, *advice)
-    assert len(west.values(name)) == 4
+    assert len(west.values(name)) == 8
 
 
 def test_replay_warns_of_either_bound_inside_a_committed_transaction(west, tmp_path):

@@ -21,7 +21,7 @@ def plan_of(site, name, *options):
 
 
 def diverged(site, name):
-    return [(row['from_offset'], row['records']) for row in plan_of(site, name, '--dry-run')['diverged']]
+    return [(row['from_offset'], row['records']) for row in plan_of(site, name, '--dry-run', '--saved')['diverged']]
 
 
 def write(site, name, value, count):
@@ -83,11 +83,14 @@ def test_a_batch_of_a_restored_source_that_spans_the_fork_is_a_tail(east, west, 
 def test_a_compacted_log_that_differs_is_not_emptied_before_it_is_saved(east, west, tmp_path):
     restored(east, west, 'emptied', tmp_path, {'cleanup.policy': 'compact'})
     write(east, 'emptied', b'new', 6)
+    west.produce('emptied', keyed(b'new-0', b'promoted'))
     assert 'nothing was changed: emptied-0 is compacted' in west.admin('mirror', 'reverse', 'emptied', check=False).stderr
     files = [shutil.copy(path, tmp_path) for path in Path(east[1].data, 'emptied-0').glob('*.log')]
+    east.produce('emptied', keyed(b'new-1', b'tail'))
     replay, = advised(west.admin('mirror', 'reverse', 'emptied', '--saved').stderr)
+    west.admin('replay', '--topic', 'emptied', '--partition', '0', *cutoff_files(east, 'emptied'))
     west.admin(*replay, *files)
-    assert west.values('emptied').count('new') == 5
+    assert west.values('emptied')[8:] == ['promoted', 'new', 'tail', 'new', 'new', 'new']  # not keys 0 and 1
 
 
 def test_the_comparison_looks_past_what_compaction_has_removed(east, west, tmp_path):
@@ -99,7 +102,8 @@ def test_the_comparison_looks_past_what_compaction_has_removed(east, west, tmp_p
     assert diverged(west, 'gaps') == []
     write(east, 'gaps', b'new', 5)
     assert diverged(west, 'gaps') == [(4, 4)]
-    done = west.admin('mirror', 'reverse', 'gaps', check=False)
+    assert 'pass --saved' in west.admin('mirror', 'reverse', 'gaps', check=False).stderr
+    done = west.admin('mirror', 'reverse', 'gaps', '--saved', check=False)
     assert 'may also differ at offsets 2 to 3' in done.stdout and 'mirror recopy gaps' in done.stderr
 
 

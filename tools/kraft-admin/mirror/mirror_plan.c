@@ -310,17 +310,29 @@ static void compare_logs(struct planner *p, struct original *o)
             SLICE_ARG(o->copy->name), failed, count, first, o->logs[first].failure);
 }
 
+// The source empties a compacted log that has a tail, and keeps only the tail for good.
+static void require_saved(struct planner *p, const struct original *o, partition_id index, const char *why)
+{
+    if (!o->follows && !args_flag(&p->here->args, "saved"))
+        say(p, "obstacles",
+            SLICE_FMT "-%d is compacted and %s, so the source may lose records below the fork. Stop its "
+                      "producers there, copy the .log files from its leader, and pass --saved",
+            SLICE_ARG(o->copy->name), index, why);
+}
+
 // The source's own records in front of `end`, where its log is cut or ends.
 static void plan_divergence(struct planner *p, const struct original *o, int32_t at, log_offset end)
 {
     partition_id index = o->ends[at].partition;
     const struct log_comparison *log = &o->logs[index];
+    bool compacted = has_config(&o->configs, "cleanup.policy", "compact");
+    bool anew = compacted && end < o->ends[at].offset;
+    if (log->differs_from < 0 && log->failure && anew)
+        require_saved(p, o, index, "could not be compared this time");
     if (log->differs_from < 0 || log->differs_from >= end)
         return;
     log_offset start = o->starts[at].offset, from = log->differs_from > start ? log->differs_from : start;
     log_offset equal_end = log->equal_end > start ? log->equal_end : start;
-    bool compacted = has_config(&o->configs, "cleanup.policy", "compact"),
-         anew = compacted && end < o->ends[at].offset;
     bool uploaded = has_config(&o->configs, "remote.storage.enable", "true") &&
                     try_offset(p, o, at, OFFSET_LAST_UPLOADED) >= 0;
     (void)add_row(p, "diverged", o->copy->name,
@@ -330,11 +342,9 @@ static void plan_divergence(struct planner *p, const struct original *o, int32_t
     if (equal_end < from)
         say(p, "notes", SLICE_FMT "-%d may also differ at offsets %lld to %lld, which could not be compared.",
             SLICE_ARG(o->copy->name), index, (long long)equal_end, (long long)(from - 1));
-    if (anew && !args_flag(&p->here->args, "saved"))
-        say(p, "obstacles",
-            SLICE_FMT "-%d is compacted, so the source would empty it and may lose its offsets %lld to %lld. "
-                      "Copy the partition's .log files from its leader there, then pass --saved",
-            SLICE_ARG(o->copy->name), index, (long long)from, (long long)(end - 1));
+    if (compacted) // it may get a tail before the fence
+        require_saved(p, o, index,
+                      arena_printf(&p->here->arena, "differs from offset %lld on", (long long)from));
 }
 
 // Returns where the source's log will end.

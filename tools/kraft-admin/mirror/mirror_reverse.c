@@ -305,14 +305,14 @@ static bool advise(struct reversal *r, const json_t *row)
     const char *topic = field_text(row, "topic");
     long long index = field_number(row, "partition"), from = field_number(row, "from_offset");
     const char *lead = arena_printf(&a->arena, "%s-%lld differs from offset %lld on.", topic, index, from);
-    const char *replay = arena_printf(&a->arena, "kraft-admin replay --topic %s --partition %lld --from %lld",
-                                      topic, index, from);
-    const char *caveat =
-        json_is_true(json_object_get(row, "compacted")) ? ", even over newer values of their keys" : "";
+    bool compacted = json_is_true(json_object_get(row, "compacted"));
+    const char *replay = arena_printf(&a->arena, "kraft-admin replay --topic %s --partition %lld --%s %lld",
+                                      topic, index, compacted ? "fork" : "from", from);
     bool anew = json_is_true(json_object_get(row, "copied_anew"));
     if (anew)
-        (void)admin_refused(a, "warning: %s '%s --to %lld' with the saved files sends those records here%s",
-                            lead, replay, from + field_number(row, "records") - 1, caveat);
+        (void)admin_refused(
+            a, "warning: %s Replay its tail first. Then '%s' with the saved files sends those records here",
+            lead, replay);
     else if (json_is_true(json_object_get(row, "uploaded")))
         (void)admin_refused(a,
                             "%s It is tiered, so save its records at the old source with 'consume --offset "
@@ -321,8 +321,8 @@ static bool advise(struct reversal *r, const json_t *row)
     else
         (void)admin_refused(a,
                             "%s Run 'kraft-admin mirror recopy %s %s -p %lld' at the old source. Then '%s' "
-                            "with its *.recopied-* files sends those records here%s",
-                            lead, r->name, topic, index, replay, caveat);
+                            "with its *.recopied-* files sends those records here",
+                            lead, r->name, topic, index, replay);
     return !anew;
 }
 

@@ -187,6 +187,11 @@ static int take_partition(struct consumer *c, struct source_partition *s,
 {
     s->revised = false;
     s->unreadable = p->error_code == KE_KAFKA_STORAGE_ERROR;
+    if (p->error_code == KE_POLICY_VIOLATION && c->asks_purges) { // a topic in a drill serves no mirror
+        c->asks_purges = false;
+        c->purged_below = INT64_MAX;
+        return ADMIN_OK;
+    }
     if (p->error_code)
         return partition_error(c, s, p->error_code);
     if (p->diverging_epoch.end_offset >= 0)

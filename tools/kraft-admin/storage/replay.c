@@ -128,7 +128,9 @@ static int replay_files(struct replay *c, const struct batch_files *files)
             find_end(c, at.batch, outcome == BATCH_VISIBLE ? batch_files_decided_at(files, &at) : -1);
         if (batch_base_offset(at.batch) > to)
             continue;
-        if (interrupted && !c->producer.transaction && batch_base_offset(at.batch) >= c->from)
+        // No range could name the rest of transactions that reach beyond --to.
+        bool can_continue = batch_base_offset(at.batch) >= c->from && (!c->whole || c->to == INT64_MAX);
+        if (interrupted && !c->producer.transaction && can_continue)
             return stop_before(c, batch_base_offset(at.batch));
         status = replay_batch(c, at.batch, from, to, outcome);
     }
@@ -289,6 +291,7 @@ static const struct args_option options[] = {
      "were added"},
     {"from", "OFFSET", "skip records before this offset"},
     {"to", "OFFSET", "skip records after this offset"},
+    {"fork", "OFFSET", "treat the files of a whole log as a tail that begins at this offset"},
     {"whole-transactions", NULL,
      "also send the other records of transactions that --from or --to would split"},
     {"include-undecided", NULL, "also send records of transactions that are not whole in the files"},

@@ -68,11 +68,16 @@ int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
     hmap_init_for_peers(&t->begun, HMAP_U64);
     arena_init(&t->arena);
     leave_out_replaced(a);
+    int64_t given_fork;
+    if (!args_number(&a->args, "fork", 0, INT64_MAX, -1, &given_fork))
+        return admin_usage(a, "%s", a->args.error);
     for (int i = 0; i < a->args.words_count; i++) {
         const char *path = a->args.words[i];
         struct cutoff_name name;
         bool is_tail = has_reason(path, ASIDE_TAIL, &name);
-        if (has_reason(path, ASIDE_RECOPIED, &name) && !args_flag(&a->args, "from"))
+        if (is_tail && given_fork >= 0)
+            return admin_usage(a, "%s is a tail, which names its own fork; leave out --fork", path);
+        if (has_reason(path, ASIDE_RECOPIED, &name) && !args_flag(&a->args, "from") && given_fork < 0)
             return admin_usage(
                 a, "%s is of a whole copy; give --from with the first offset that its source has lost", path);
         if (i == 0 && is_tail && check_directory(a, path, partition) != ADMIN_OK)
@@ -88,6 +93,8 @@ int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition)
             t->lacks_head = name.offset > name.begin || t->start > 0;
         }
     }
+    if (given_fork >= 0)
+        t->fork = given_fork;
     return ADMIN_OK;
 }
 

@@ -25,7 +25,7 @@ struct replay_tail {
     struct arena arena;
 };
 
-// Reads the fork from the names of the files, which are the command's operands. These return ADMIN_OK, or an
+// Reads the fork from --fork or the names of the files, the command's operands. These return ADMIN_OK, or an
 // exit code after printing the error. Close it in any case.
 int replay_tail_open(struct replay_tail *t, struct admin *a, int32_t partition);
 // If the topic is compacted, reads what the partition has beyond the fork, or all partitions if some were
