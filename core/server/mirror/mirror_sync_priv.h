@@ -120,7 +120,7 @@ struct sync_task {
     struct hmap unstored;                                 // rows of mirror_sync_copied.c
     struct offset_snapshot *offsets, *lowered;            // that waits to be written; of a lowering
     mono_us offsets_taken;                                // of the last one that was written; 0: none
-    int64_t offsets_recopies;                             // what the partitions' new copies added up to then
+    int64_t offsets_recopies;                             // sum of the cut epochs of new copies at that time
     mono_us copied_refused_until, group_configs_refused_until;
     char *users[SYNC_USERS_MAX];
     size_t users_count;
@@ -192,8 +192,8 @@ sync_step sync__note_unshared;                 // the matching topics that a pro
 void sync__judge_writers(struct sync_task *t); // at the end of every round
 void sync__describe_writers(const struct sync_task *t, struct kp_describe_mirrors_response_mirror *out,
                             struct arena *arena);
-void sync__recall_writers(struct sync_task *t,
-                          const struct image *image); // from what earlier rounds have stored
+// Takes up the findings that earlier rounds have stored, on any broker.
+void sync__recall_writers(struct sync_task *t, const struct image *image);
 void sync__forget_nowhere(struct sync_task *t);
 void sync__forget_writers(struct sync_task *t);
 

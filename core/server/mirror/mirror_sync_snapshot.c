@@ -6,7 +6,7 @@
 // snapshot until the copies have reached those ends. The next one is taken when it has been written.
 //
 // - A stopped partition is not waited for. The groups are listed as ahead of it.
-// - So they are of a partition that is being copied anew, since earlier snapshots counted on its old records.
+// - They are also listed while a partition is copied anew, since earlier snapshots counted on its records.
 // - A group without an offset might begin at the log end. So during a long wait it gets the log start.
 // - A topic in a drill is not copied, and its ends here mean nothing until the discard has cut it. A snapshot
 //   from that time is never reached. It only gives groups the log start, and the next round takes a new one.
