@@ -85,6 +85,13 @@ static bool could_revive(const struct repair_range *range, const struct repair_r
            (sparse && r->state.purged_below > range->from);
 }
 
+// No record in front of the range needs a tombstone or marker that the source has purged, and this log has
+// all those behind it. A follower copies the whole log instead.
+bool repair_may_take_whole_range(const struct repair_range *range)
+{
+    return range->leads && range->begins_log && range->purged_below <= range->to;
+}
+
 static struct repair_decision judge_records(const struct repair_range *range, const struct repair_response *r,
                                             struct errmsg *why)
 {

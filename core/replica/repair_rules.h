@@ -22,6 +22,7 @@ struct repair_range {
     leader_epoch next_epoch;   // of offset `to`; -1 unknown
     bool in_sync;              // the damaged replica is in the ISR, and the source there or in the ELR
     bool leads;                // the damaged replica leads and could not hand over
+    bool begins_log;           // the log has no record in front of the range
     bool compacted;            // offsets may be absent from the range
     log_offset purged_below;   // compaction may have removed tombstones or markers below this offset
 };
@@ -66,6 +67,9 @@ struct repair_decision {
 // `why` (may be NULL) is set unless the verdict is REPAIR_TAKE.
 struct repair_decision repair_judge(const struct repair_range *range, const struct repair_response *r,
                                     struct errmsg *why);
+// Whether batches that `could_revive` may be used all the same, if one source gives the whole range and
+// purges nothing meanwhile. The log then inherits that source's purged_below.
+bool repair_may_take_whole_range(const struct repair_range *range);
 // Whether a source that has the epoch `asked` can repair the range whatever its high watermark says.
 bool repair_epochs_prove_source(const struct repair_range *range, leader_epoch asked);
 

@@ -21,6 +21,7 @@ enum repair_pass {
     PASS_NEXT_EPOCH,       // or the one behind the range
     PASS_EACH_EPOCH,       // or that of the next offset, which vouches only for its own batches
     PASS_REST,             // what that has left, by the epoch behind the range
+    PASS_ONE_SOURCE,       // the beginning of a purged log, all of it from one source
     PASS_MEND_EACH_EPOCH,  // single good batches, also from among a source's own damage
     PASS_MEND_LATER_EPOCH, // the same, by the epoch behind the range or else its last
     PASS_NONE
@@ -42,6 +43,7 @@ struct repair_attempt {
     leader_epoch first_epoch;       // in which it begins
     struct plog_patch *patch;       // of that range; NULL if it is not committed
     uint64_t bytes;                 // added to it
+    log_offset source_purged;       // in PASS_ONE_SOURCE: what its source has told with the first of them
     bool gives_up;                  // it makes a gap of some offsets
     struct repair_survey survey;    // of the leader's log
     bool diverged;         // a source lacks the epoch in which the range ends, or that proves too little

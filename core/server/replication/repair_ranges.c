@@ -14,6 +14,7 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
+#include "storage/log/log_purge.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_give_up.h"
 
@@ -81,6 +82,7 @@ static bool find_range(struct repair_attempt *a, log_offset offset)
             .last_epoch = plog_epoch_of(p->log, d->to - 1),
             .next_epoch = d->to < p->state.log_end ? plog_epoch_of(p->log, d->to) : -1,
             .leads = p->state.role == REPLICA_LEADER && a->history->failures > UNCOMMITTED_FAILURES,
+            .begins_log = from <= p->state.log_start,
             .compacted = plog_may_be_compacted(p->log),
             .purged_below = partition_source_state_locked(p).purged_below};
     }
@@ -154,7 +156,7 @@ static leader_epoch epoch_to_ask(const struct repair_attempt *a)
 {
     const struct repair_range *r = &a->range;
     struct partition *p = a->partition;
-    if (a->pass == PASS_LAST_EPOCH)
+    if (a->pass == PASS_LAST_EPOCH || a->pass == PASS_ONE_SOURCE)
         return r->last_epoch;
     if (a->pass != PASS_EACH_EPOCH && a->pass != PASS_MEND_EACH_EPOCH)
         return r->next_epoch > r->last_epoch ? r->next_epoch : r->last_epoch;
@@ -199,6 +201,9 @@ static bool can_help(const struct repair_attempt *a, enum repair_pass pass)
         return a->bytes == 0 && r->leads && r->compacted && a->first_epoch < r->last_epoch;
     case PASS_REST:
         return a->pass == PASS_EACH_EPOCH && needs_next_epoch;
+    case PASS_ONE_SOURCE: // it drops the patch so far, so that must have nothing to commit
+        return a->unsafe && (a->bytes == 0 || a->must_restore) && repair_may_take_whole_range(r) &&
+               !is_given_up(a, r->from, r->to);
     case PASS_MEND_EACH_EPOCH:
         return !a->damage.missing && may_mend(a);
     case PASS_MEND_LATER_EPOCH:
@@ -216,7 +221,7 @@ static bool begin_next_pass(struct repair_attempt *a)
     if (next == PASS_NONE)
         return false;
     a->pass = next;
-    if (next != PASS_MEND_EACH_EPOCH)
+    if (next != PASS_ONE_SOURCE && next != PASS_MEND_EACH_EPOCH)
         return true;
     a->diverged = false;
     return begin_patch(a) == 0;
@@ -226,7 +231,7 @@ static bool begin_next_pass(struct repair_attempt *a)
 static void pass_given_up(struct repair_attempt *a)
 {
     struct given_up_range range;
-    while (a->patch != NULL && !is_mending(a)) {
+    while (a->patch != NULL && a->pass < PASS_ONE_SOURCE) {
         log_offset next = plog_patch_next(a->patch);
         int err = next >= 0 && partition_find_given_up(a->partition, next, next + 1, &range)
                       ? plog_patch_give_up(a->patch, &range, &a->why)
@@ -351,6 +356,41 @@ static void add_to_patch(struct repair_attempt *a, const struct repair_decision 
         a->asked++;
 }
 
+// No purge begins while a replica is out of sync, so the answers of such a source fit together.
+static bool may_go_on_alone(struct repair_attempt *a, const struct repair_response *r)
+{
+    struct partition *p = a->partition;
+    mutex_lock(&p->lock);
+    bool in_sync = partition_state_in_isr(&p->state, a->sources[a->asked].id);
+    mutex_unlock(&p->lock);
+    if (a->bytes == 0)
+        a->source_purged = r->state.purged_below;
+    return !in_sync && r->state.purged_below == a->source_purged &&
+           a->source_purged != REPAIR_PURGED_UNKNOWN && repair_may_take_whole_range(&a->range);
+}
+
+// False: this source cannot give the whole range in one patch.
+static bool add_from_one_source(struct repair_attempt *a, const struct repair_response *r)
+{
+    struct partition *p = a->partition;
+    if (r == NULL || !may_go_on_alone(a, r))
+        return false;
+    a->range.in_sync = false;
+    struct repair_decision d = repair_judge(&a->range, r, NULL);
+    if (d.verdict != REPAIR_TAKE || plog_patch_add(a->patch, d.records, &a->why) != 0)
+        return false;
+    a->bytes += d.records.len;
+    a->range.next = plog_patch_end(a->patch);
+    if (a->range.next < a->range.to)
+        return plog_patch_next(a->patch) >= 0;
+    mutex_lock(&p->lock);
+    if (p->log != NULL)
+        plog_purge_inherit_patch(p->log, a->source_purged < a->range.to ? a->source_purged : a->range.to);
+    mutex_unlock(&p->lock);
+    a->asked = a->sources_count;
+    return true;
+}
+
 static void mend(struct repair_attempt *a, const struct repair_response *r)
 {
     log_offset committed = r->high_watermark;
@@ -399,6 +439,11 @@ static struct repair_range range_as_asked(const struct repair_attempt *a)
 struct repair_command repair__take_response(struct repair_attempt *a, const struct repair_response *r)
 {
     struct other_replica *source = &a->sources[a->asked];
+    if (a->pass == PASS_ONE_SOURCE) {
+        if (!add_from_one_source(a, r))
+            a->asked = begin_patch(a) == 0 ? a->asked + 1 : a->sources_count;
+        return repair__ask_next(a);
+    }
     if (r == NULL) {
         (void)err_set(&a->why, ERR_AGAIN, "broker %d is not reachable", source->id);
         source->unreachable = a->awaits_source = true;

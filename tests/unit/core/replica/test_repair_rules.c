@@ -179,6 +179,19 @@ static void a_source_that_may_have_purged_the_range_gives_only_complete_batches(
     }
 }
 
+static void only_a_leader_takes_a_purged_range_whole_and_only_at_its_log_start(void **state)
+{
+    struct repair_range range = {.from = 10, .to = 16, .purged_below = 16, .begins_log = true};
+    assert_false(repair_may_take_whole_range(&range));
+    range.leads = true;
+    assert_true(repair_may_take_whole_range(&range));
+    range.purged_below = 17;
+    assert_false(repair_may_take_whole_range(&range));
+    range.purged_below = 0;
+    range.begins_log = false;
+    assert_false(repair_may_take_whole_range(&range));
+}
+
 // The source may hold a value whose tombstone, further on, is gone here.
 static void a_log_that_has_purged_above_the_range_takes_no_other_bytes(void **state)
 {
@@ -302,6 +315,7 @@ TEST_GROUP("repair_rules")
         cmocka_unit_test(a_gap_is_taken_only_in_a_compacted_log),
         cmocka_unit_test(a_last_batch_after_a_gap_waits_for_the_next_fetch),
         cmocka_unit_test(a_source_that_may_have_purged_the_range_gives_only_complete_batches),
+        cmocka_unit_test(only_a_leader_takes_a_purged_range_whole_and_only_at_its_log_start),
         cmocka_unit_test(a_log_that_has_purged_above_the_range_takes_no_other_bytes),
         cmocka_unit_test(errors_and_empty_responses_give_nothing),
         cmocka_unit_test(a_fetch_asks_for_no_more_than_the_range_probably_has),
