@@ -46,12 +46,6 @@ void plog_purge_inherit(struct partition_log *log, log_offset source_below, stru
     }
 }
 
-void plog_purge_inherit_patch(struct partition_log *log, log_offset below)
-{
-    if (log->loaded)
-        plog__note_purge(log, below);
-}
-
 // A known hole is repaired, and is no sign of a purge.
 static int scan_for_gaps(struct partition_log *log, unsigned i, struct errmsg *msg)
 {

@@ -24,7 +24,5 @@ static inline log_offset plog_purged_below(const struct partition_log *log)
 }
 // Call it before appending whole `batches` from a log that is purged below `source_below`; -1: not known.
 void plog_purge_inherit(struct partition_log *log, log_offset source_below, struct slice batches);
-// Call it before a patch puts batches of another log in place that are purged below this offset.
-void plog_purge_inherit_patch(struct partition_log *log, log_offset below);
 
 #endif

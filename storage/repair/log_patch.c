@@ -230,7 +230,7 @@ log_offset plog_patch_end(const struct plog_patch *p)
 // compacted copies of equal length can lack different records.
 bool plog_patch_may_restore(const struct plog_patch *p)
 {
-    return hole_bytes(p) > 0 && !p->gives_up && !(p->lacks_records && p->displaces) &&
+    return hole_bytes(p) > 0 && !p->gives_up && p->purged_below == 0 && !(p->lacks_records && p->displaces) &&
            (is_complete(p) ? p->written == hole_bytes(p) : p->written <= hole_bytes(p));
 }
 
@@ -337,6 +337,16 @@ int plog_patch_add(struct plog_patch *p, struct slice batches, struct errmsg *ms
     if (write_rc || rc)
         return write_rc ? write_rc : rc;
     return p->next > asked || p->at_limit ? 0 : err_set(msg, ERR_AGAIN, "the response has no complete batch");
+}
+
+// An entry of the transaction index must go with its marker, or it would hide the producer's later records.
+void plog_patch_inherit_purge(struct plog_patch *p, log_offset below)
+{
+    if (below <= 0)
+        return;
+    p->purged_below = below < p->hole->to ? below : p->hole->to;
+    p->has_producers |= p->has_aborted;
+    p->has_transactions |= p->has_aborted;
 }
 
 // ---- in place ---------------------------------------------------------------------------------------------

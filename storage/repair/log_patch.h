@@ -5,7 +5,8 @@
 // take the owner's locks themselves; one patch per log at a time.
 //
 // The caller decides whether the source may be trusted: both replicas must have the same history. If
-// either has removed a tombstone or marker from it, the patch must restore the bytes that were there.
+// either has removed a tombstone or marker from it, the patch must restore the bytes that were there, or
+// replace the beginning of the log.
 #ifndef KRAFT_STORAGE_LOG_PATCH_H
 #define KRAFT_STORAGE_LOG_PATCH_H
 
@@ -34,6 +35,8 @@ bool plog_patch_may_restore(const struct plog_patch *patch);
 //   ERR_AGAIN      there is no whole batch in `batches`
 //   other          the patch cannot be written, for example ERR_NOSPACE; abort it
 int plog_patch_add(struct plog_patch *patch, struct slice batches, struct errmsg *msg);
+// For a complete patch whose source has purged below this offset (log_purge.h). The commit takes that over.
+void plog_patch_inherit_purge(struct plog_patch *patch, log_offset below);
 // The partition has had no higher leader epoch. Only that shows a flipped one where the history is lost.
 void plog_patch_limit_epochs(struct plog_patch *patch, leader_epoch highest);
 // Instead of plog_patch_add, where the source is damaged in the range too. Keeps this log's good batches, and

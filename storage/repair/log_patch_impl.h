@@ -45,6 +45,7 @@ struct plog_patch {
     bool displaces;     // a good batch in the hole differs from what the source has in its place
     uint8_t *remains;   // the start of the hole, for that comparison; NULL before it
     size_t remains_bytes;
+    log_offset purged_below; // the batches may lack tombstones and markers below this offset
 };
 
 static inline uint64_t hole_bytes(const struct plog_patch *p)

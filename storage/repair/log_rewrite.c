@@ -289,6 +289,7 @@ static int install(struct plog_patch *p, struct segment **fresh, struct errmsg *
     struct segment *s = *fresh;
     *fresh = NULL;
     unsigned i = exchange(p, log, s);
+    plog__note_purge(log, p->purged_below);
     bool postponed = false;
     rc = write_indexes(log, s, &at, msg);
     if (rc == 0)

@@ -22,6 +22,7 @@ enum repair_pass {
     PASS_EACH_EPOCH,       // or that of the next offset, which vouches only for its own batches
     PASS_REST,             // what that has left, by the epoch behind the range
     PASS_ONE_SOURCE,       // the beginning of a purged log, all of it from one source
+    PASS_ONE_SOURCE_NEXT,  // the same, by the epoch behind the range
     PASS_MEND_EACH_EPOCH,  // single good batches, also from among a source's own damage
     PASS_MEND_LATER_EPOCH, // the same, by the epoch behind the range or else its last
     PASS_NONE

@@ -14,7 +14,6 @@
 #include "core/server/partition/partition_isr.h"
 #include "core/server/partition/partition_priv.h"
 #include "core/server/partition/partition_tier.h"
-#include "storage/log/log_purge.h"
 #include "storage/log/log_visit.h"
 #include "storage/repair/log_give_up.h"
 
@@ -204,6 +203,8 @@ static bool can_help(const struct repair_attempt *a, enum repair_pass pass)
     case PASS_ONE_SOURCE: // it drops the patch so far, so that must have nothing to commit
         return a->unsafe && (a->bytes == 0 || a->must_restore) && repair_may_take_whole_range(r) &&
                !is_given_up(a, r->from, r->to);
+    case PASS_ONE_SOURCE_NEXT:
+        return a->pass == PASS_ONE_SOURCE && r->next_epoch > r->last_epoch;
     case PASS_MEND_EACH_EPOCH:
         return !a->damage.missing && may_mend(a);
     case PASS_MEND_LATER_EPOCH:
@@ -372,21 +373,19 @@ static bool may_go_on_alone(struct repair_attempt *a, const struct repair_respon
 // False: this source cannot give the whole range in one patch.
 static bool add_from_one_source(struct repair_attempt *a, const struct repair_response *r)
 {
-    struct partition *p = a->partition;
     if (r == NULL || !may_go_on_alone(a, r))
         return false;
-    a->range.in_sync = false;
-    struct repair_decision d = repair_judge(&a->range, r, NULL);
+    struct repair_range asked = a->range;
+    asked.in_sync = false;
+    asked.last_epoch = a->asked_epoch;
+    struct repair_decision d = repair_judge(&asked, r, NULL);
     if (d.verdict != REPAIR_TAKE || plog_patch_add(a->patch, d.records, &a->why) != 0)
         return false;
     a->bytes += d.records.len;
     a->range.next = plog_patch_end(a->patch);
     if (a->range.next < a->range.to)
         return plog_patch_next(a->patch) >= 0;
-    mutex_lock(&p->lock);
-    if (p->log != NULL)
-        plog_purge_inherit_patch(p->log, a->source_purged < a->range.to ? a->source_purged : a->range.to);
-    mutex_unlock(&p->lock);
+    plog_patch_inherit_purge(a->patch, a->source_purged);
     a->asked = a->sources_count;
     return true;
 }
@@ -439,7 +438,7 @@ static struct repair_range range_as_asked(const struct repair_attempt *a)
 struct repair_command repair__take_response(struct repair_attempt *a, const struct repair_response *r)
 {
     struct other_replica *source = &a->sources[a->asked];
-    if (a->pass == PASS_ONE_SOURCE) {
+    if (a->pass == PASS_ONE_SOURCE || a->pass == PASS_ONE_SOURCE_NEXT) {
         if (!add_from_one_source(a, r))
             a->asked = begin_patch(a) == 0 ? a->asked + 1 : a->sources_count;
         return repair__ask_next(a);

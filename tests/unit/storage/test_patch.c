@@ -14,6 +14,7 @@
 #include "storage/repair/log_check.h"
 #include "storage/repair/log_patch_impl.h"
 #include "storage/log/log_prefix.h"
+#include "storage/log/log_purge.h"
 #include "storage/log/log_retain.h"
 #include "tests/unit/storage/damage_fixture.h"
 #include "tests/unit/test_group.h"
@@ -582,6 +583,33 @@ static void aborted_records_from_a_less_compacted_source_stay_hidden(void **stat
     }
 }
 
+static void a_patch_from_a_purged_source_drops_the_entry_of_a_missing_marker(void **state)
+{
+    struct replica r;
+    struct plog_patch *patch;
+    struct batch_spec specs[BATCHES] = {{.count = RECORDS, .producer = 8, .transactional = true},
+                                        {.producer = 8, .transactional = true, .marker = true}};
+    for (int i = 2; i < BATCHES; i++)
+        specs[i].count = RECORDS;
+    replica_init(&r, specs, true);
+    r.store.config.cleanup_compact = true;
+    go_down(&r, STOPPED);
+    come_up(&r, STOPPED);
+    assert_int_equal(aborted_in(&r, 0, END), 1);
+    flip(&r, 0, 65, 1);
+    flip(&r, 1, 65, 1);
+    (void)check_all(&r, UINT64_MAX);
+    assert_int_equal(plog_patch_begin(&r.owner, 0, r.store.now, &patch, NULL), 0);
+    assert_int_equal(plog_patch_add(patch, fetch(&r, RECORDS + 1, BATCHES), NULL), 0);
+    plog_patch_inherit_purge(patch, RECORDS + 1);
+    assert_int_equal(plog_patch_commit(patch, NULL), 0);
+    go_down(&r, KILLED);
+    come_up(&r, KILLED);
+    assert_int_equal(aborted_in(&r, 0, END), 0);
+    assert_int_equal(plog_purged_below(r.locks.log), RECORDS + 1);
+    replica_fini(&r);
+}
+
 // Without that file, every later load would read the whole active segment.
 static void the_first_load_after_an_upgrade_stores_the_recent_batches(void **state)
 {
@@ -917,6 +945,7 @@ TEST_GROUP("patch")
         cmocka_unit_test(damage_that_a_replay_meets_is_recorded_and_patched_too),
         cmocka_unit_test(a_patch_that_meets_a_damaged_last_batch_keeps_the_directory_online),
         cmocka_unit_test(a_patch_restores_the_beginning_of_an_aborted_transaction),
+        cmocka_unit_test(a_patch_from_a_purged_source_drops_the_entry_of_a_missing_marker),
         cmocka_unit_test(aborted_records_from_a_less_compacted_source_stay_hidden),
         cmocka_unit_test(the_first_load_after_an_upgrade_stores_the_recent_batches),
         cmocka_unit_test(a_full_disk_at_any_call_of_a_patch_leaves_the_directory_online),
