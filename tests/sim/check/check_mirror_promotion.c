@@ -165,6 +165,7 @@ struct offsets {
     log_offset promised[PLAN_TXN_PARTITIONS]; // committed there
     log_offset last[2][PLAN_TXN_PARTITIONS];  // that the last pass has read on each site; -1 none
     log_offset on_copy[PLAN_TXN_PARTITIONS];  // the last that a client here has sent to a copy; -1 none
+    log_offset failback[PLAN_TXN_PARTITIONS]; // its last cut, which a discard replaces in the image; -1 none
 };
 
 static void *make_offsets(struct sim *s)
@@ -174,6 +175,7 @@ static void *make_offsets(struct sim *s)
     x->sim = s;
     memset(x->last, -1, sizeof x->last);
     memset(x->on_copy, -1, sizeof x->on_copy);
+    memset(x->failback, -1, sizeof x->failback);
     return x;
 }
 
@@ -215,14 +217,18 @@ static log_offset lower(log_offset a, log_offset b)
 }
 
 // The clients commit numbers that may lie beyond the log. Each promotion limits them for good.
-static void limit_promises(void *state, struct sim_node *n, unsigned what)
+static void note_switches(void *state, struct sim_node *n, unsigned what)
 {
     struct offsets *x = state;
     struct mirror_pair p;
-    for (partition_id i = 0; x->sim->mirror && (what & CHANGED_IMAGE) && i < PLAN_TXN_PARTITIONS; i++)
-        if (mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, i, &p) && p.state.mode == MIRROR_MODE_PROMOTED &&
-            !p.state.drill && p.state.fork_offset >= 0)
+    for (partition_id i = 0; x->sim->mirror && (what & CHANGED_IMAGE) && i < PLAN_TXN_PARTITIONS; i++) {
+        if (!mirror_pair_named(x->sim, PLAN_TXN_TOPIC_NAME, i, &p))
+            continue;
+        if (p.state.mode == MIRROR_MODE_PROMOTED && !p.state.drill && p.state.fork_offset >= 0)
             x->promised[i] = lower(x->promised[i], p.state.fork_offset);
+        if (p.state.mode == MIRROR_MODE_COPY && !p.state.discards && !p.state.recopies)
+            x->failback[i] = p.state.cut_offset;
+    }
 }
 
 static void check_offset(const struct offsets *x, const struct mirror_pair *p)
@@ -238,8 +244,9 @@ static void check_offset(const struct offsets *x, const struct mirror_pair *p)
         own == lower(source, end) || (!only_copied && own > source && source <= p->state.cut_offset);
     // So does one that was set back to a cut below the source's fork.
     struct mirror_pair back;
-    agrees |= own == p->state.cut_offset && own < source &&
-              mirror_pair_named(s->peer, p->copy->topic, i, &back) && source <= back.state.fork_offset;
+    bool is_at_cut = own == p->state.cut_offset || (own >= 0 && own == x->failback[i]);
+    agrees |= is_at_cut && own < source && mirror_pair_named(s->peer, p->copy->topic, i, &back) &&
+              source <= back.state.fork_offset;
     // A drill's client that commits after the discard cannot be told from a reader of the copy.
     if (follows && own != x->on_copy[i] && ((own > end && only_copied) || (source > 0 && !agrees)))
         sim_fail(s, FOLLOW, "%s-%d ends at %lld; the group is at %lld here and at %lld at the source",
@@ -266,7 +273,7 @@ const struct sim_checker check_mirrored_offsets = {
     .name = FOLLOW,
     .what = "a copy's groups have the source's offsets, but none beyond its end, and keep them if planned",
     .make = make_offsets,
-    .changed = limit_promises,
+    .changed = note_switches,
     .note = note_offsets,
     .peer_note = note_peer_offsets,
     .at_end = offsets_at_end,
