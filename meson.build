@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Kraft: one static library a room, then the programs in tools/ and the tests.
 project('kraft', 'c',
-  version: '0.4.0',
+  version: '0.5.0',
   license: 'Apache-2.0',
   meson_version: '>= 1.0.0',
   default_options: ['c_std=gnu17', 'warning_level=2', 'werror=true', 'b_ndebug=false',
@@ -33,6 +33,9 @@ endif
 threads_dep = dependency('threads')
 raft_dep = dependency('raft', version: '>= 0.22.1', static: get_option('static_raft'),
   not_found_message: 'libraft 0.22.1 or later is needed (older ones lose committed entries). Debian 13: apt install libraft-dev; Debian 12: it is in bookworm-backports. deploy/setup.sh installs it.')
+if raft_dep.version().version_compare('>= 0.23')
+  error('This system has libraft @0@, but Kraft uses the inner fields of 0.22.x and could lose data with another version. Install 0.22.x, or build in Docker with deploy/tarball.sh --docker. To try the newer one, see "A newer libraft" in raft/README.md.'.format(raft_dep.version()))
+endif
 uv_dep = dependency('libuv', version: '>= 1.44')
 lz4_dep = dependency('liblz4')
 zstd_dep = dependency('libzstd')

@@ -16,7 +16,7 @@ import pytest
 TOP = Path(kraft.TOP)
 DOCS = TOP / 'docs'
 INDEX = DOCS / 'README.md'
-MANUAL = [TOP / 'README.md', TOP / 'SECURITY.md', *sorted(DOCS.glob('**/*.md'))]
+MANUAL = [TOP / 'README.md', TOP / 'SECURITY.md', TOP / 'CONTRIBUTING.md', *sorted(DOCS.glob('**/*.md'))]
 PAGE_WORDS_MAX = 1500
 LINK = r'\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)'
 

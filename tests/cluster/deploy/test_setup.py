@@ -71,3 +71,11 @@ def test_without_apt_or_docker_the_quickstart_lists_exactly_what_is_missing(tmp_
 
 def test_without_apt_a_system_that_has_everything_is_accepted(tmp_path):
     assert run_on(tmp_path, NO_APT | {'pkg-config': 'echo 99.0'}, 'setup.sh', 'build').returncode == 0
+
+
+@pytest.mark.parametrize('version,advice', [('0.22.0', 'older ones lose committed entries'), ('0.23.0', '"A newer libraft" in raft/README.md')])
+def test_the_build_refuses_other_versions_of_libraft(tmp_path, version, advice):
+    (tmp_path / 'raft.pc').write_text(f'Name: raft\nDescription: another version\nVersion: {version}\n')
+    done = subprocess.run(['meson', 'setup', tmp_path / 'build', kraft.TOP], env=os.environ | {'PKG_CONFIG_PATH': str(tmp_path)},
+                          capture_output=True, text=True)
+    assert done.returncode == 1 and advice in done.stdout
