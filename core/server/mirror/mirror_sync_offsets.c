@@ -123,20 +123,25 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     // counts.
     bool reversed = is_reversed(t, topic) && !mirrored_partition_in(t->round.image, topic->id, 0).discards;
     bool only_a_copy = era == 0 || era == own_era;
+    bool compared_all = !changes->early;
     for (int32_t i = first; i < end; i++) {
         partition_id index = g->offsets[i].partition;
         log_offset start = g->local[i].read.offset;
         struct sync_offset local = {start, {copied[index], only_a_copy && start != copied[index]}, INT64_MAX};
         struct sync_offset source = {.offset = g->offsets[i].read.offset, .origin.copied = sent[index]};
         struct offset_change c;
+        if (g->local[i].unreadable || sync_offset_limit(&topic->now->partitions[index]) < 0)
+            compared_all = false;
         if (g->local[i].unreadable || !decide(&g->offsets[i], &local, source, reversed, changes, &c))
             continue;
         copied[index] = c.offset;
         if (c.offset != c.replaced)
             changes->offsets[changes->count++] = c;
     }
+    // The row keeps its old era until every start has been compared with the source's. Otherwise a start from
+    // the time when the topic was writable would pass for one that a client has moved on the copy, and stay.
     struct strbuf text = {0};
-    strbuf_printf(&text, "%lld", (long long)era);
+    strbuf_printf(&text, "%lld", (long long)(only_a_copy || compared_all ? era : own_era));
     for (int32_t i = 0; i < topic->partitions; i++)
         strbuf_printf(&text, " %lld", (long long)copied[i]);
     if (!row || !slice_equal(row->own, strbuf_slice(&text)))

@@ -2,6 +2,7 @@
 """A drill leaves nothing behind, and a switch says what it takes along."""
 import contextlib
 import json
+from concurrent.futures import ThreadPoolExecutor
 
 import monitoring
 import pytest
@@ -160,6 +161,29 @@ def test_a_drill_on_the_old_primary_makes_no_share_group_skip_records(east, west
     east.admin('mirror', 'discard', 'skip')
     east.admin('mirror', 'reverse', 'skip', '--yes')
     assert share_start(east, 'skip-share') == 1
+
+
+def test_the_old_primarys_share_group_skips_nothing_although_the_offsets_had_to_wait(east, west):
+    def move_start(site, offset):
+        site.admin('groups', 'reset-offsets', 'late-share', '--share', '--topic', 'late-in', '--to-offset', str(offset))
+
+    for topic in 'late-in', 'late-out':
+        east.create_topic(topic, [[1]])
+    east.write('late-in', *[b'v'] * 5)
+    move_start(east, 1)
+    west.mirror('late', east, '--groups', 'late.*', '--throttle', '1KB')
+    until('the start', lambda: share_start(west, 'late-share') == 1)
+    west.admin('mirror', 'reverse', 'late', '--yes')  # west keeps its throttle for its next time as the standby
+    east.promote('late')
+    move_start(west, 4)
+    move_start(east, 2)
+    east.write('late-out', *[b'v' * 500_000] * 12)
+    with ThreadPoolExecutor() as pool:  # the throttle can hold up the command's last step
+        failback = pool.submit(east.admin, 'mirror', 'reverse', 'late', '--yes')
+        wait_listed(west, 'late', 'until late-out-0 has caught up with them')
+        west.admin('mirror', 'alter', 'late', '--unset', 'throttle')
+        failback.result()
+    until("the primary's start", lambda: share_start(west, 'late-share') == 2)
 
 
 def test_the_dry_run_of_a_discard_refuses_what_the_discard_does(east, west):
