@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fixtures of the cluster and client tests."""
 import os
+import shlex
 import sys
 
 import pytest
@@ -10,12 +11,27 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), 'lib
 import consumers  # noqa: E402
 import kraft  # noqa: E402
 import monitoring  # noqa: E402
+import reaper  # noqa: E402
 import s3_mock  # noqa: E402
 import wire  # noqa: E402
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_configure(config):
+    """A test that runs out of time ends its whole process, without the fixtures' cleanup. A reaper then kills the test's processes."""
+    if not hasattr(config, 'workerinput'):
+        reaper.fork()
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_setupnodes(specs):
+    """Each parallel worker has its own reaper, so that its successor does not run beside its orphans."""
+    for spec in specs:
+        spec.python = shlex.join([sys.executable, reaper.__file__, sys.executable])
+
+
 def pytest_collection_modifyitems(items):
-    """A slow or extended test may be the first to need an earlier release, which it then has to build."""
+    """Slow and extended tests get a longer time limit."""
     for item in items:
         if (item.get_closest_marker('slow') or item.get_closest_marker('extended')) and not item.get_closest_marker('timeout'):
             item.add_marker(pytest.mark.timeout(600))
