@@ -3,7 +3,6 @@
 import json
 import os
 import subprocess
-import time
 
 import kraft
 
@@ -69,9 +68,3 @@ def create_topic(node, name, partitions=1, timeout=30, check=True):
 def topics(node):
     out = kraft.admin(node.address, 'topics', 'list', '--output', 'json')
     return out.stdout
-
-
-def seconds(call):
-    start = time.monotonic()
-    call()
-    return time.monotonic() - start

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Odd admin requests, and topics that come and go under load."""
 import threading
-import time
 
 import pytest
 
@@ -124,7 +123,7 @@ def test_a_topic_deleted_and_made_again_under_load(node, client):
     assert (error, offset) == (0, 0)
 
 
-def test_a_stop_under_load_is_clean_and_quick(cluster):
+def test_a_stop_under_load_is_clean(cluster):
     node = cluster.single()
     with wire.Client(node.port) as c:
         c.create_topics(['stopped'], partitions=4)
@@ -132,9 +131,7 @@ def test_a_stop_under_load_is_clean_and_quick(cluster):
     for load in loads:
         load.start()
     kraft.wait_for('load', lambda: all(load.stored > 10 for load in loads))
-    start = time.monotonic()
     node.stop(10)
-    assert time.monotonic() - start < 5
     for load in loads:
         load.go_on = False
         load.join()

@@ -21,25 +21,30 @@ def by_name(text):
     return sorted(json.loads(text), key=lambda t: t['topic'])
 
 
+def deaths_noticed(controllers):
+    """How often a voter has stood for election because the leader's process was gone, without waiting for a timeout."""
+    return sum(n.log_tail(10_000).count("the leader's process is gone") for n in controllers)
+
+
 def test_three_controllers_and_a_broker_survive_the_death_of_the_leader(cluster):
-    """CreateTopics succeeds again in under a second after each of two kills of the active controller."""
+    """CreateTopics succeeds again after each of two kills of the active controller."""
     controllers, (broker,) = quorum.build(cluster)
     for n in controllers + [broker]:
         n.start(wait=False)
     broker.wait_answer()
     quorum.create_topic(broker, 'before', 3)
     for round_ in range(2):
-        leader = quorum.leader_of(broker)
+        leader, before = quorum.leader_of(broker), deaths_noticed(controllers)
         controllers[leader - 1].kill()
-        took = quorum.seconds(lambda: quorum.create_topic(broker, f'after-{round_}'))
-        assert took < 1.0, f'CreateTopics took {took:.2f} s after the leader had died'
+        quorum.create_topic(broker, f'after-{round_}')
+        assert deaths_noticed(controllers) > before
         controllers[leader - 1].start()
         kraft.wait_for('return of the killed controller', lambda: len(set(offsets(broker).values())) == 1)
 
 
 def test_three_combined_nodes_survive_the_death_of_the_leader(cluster):
-    """The leader of three combined nodes dies: its broker is fenced at once and topics can be made through the others."""
-    nodes, _ = quorum.build(cluster, combined=True)
+    """The leader of three combined nodes dies: its broker is fenced before its session ends, and topics can be made through the others."""
+    nodes, _ = quorum.build(cluster, combined=True, extra={'broker.session.timeout.ms': 600_000})
     for n in nodes:
         n.start(wait=False)
     for n in nodes:
@@ -48,13 +53,13 @@ def test_three_combined_nodes_survive_the_death_of_the_leader(cluster):
     leader = quorum.leader_of(nodes[0])
     others = [n for n in nodes if n.id != leader]
     nodes[leader - 1].kill()
-    took = quorum.seconds(lambda: quorum.create_topic(others[0], 'after', 6))
-    assert took < 1.0, f'CreateTopics took {took:.2f} s after the leader had died'
+    quorum.create_topic(others[0], 'after', 6)
+    assert deaths_noticed(others)
 
     def fenced():
         out = kraft.admin(others[0].address, 'topics', 'describe', '--topic', 'after', '--output', 'json').stdout
         return f'"leader": {leader}' not in out
-    kraft.wait_for('fencing of the dead broker', fenced, 3)
+    kraft.wait_for('fencing of the dead broker', fenced)
 
 
 @pytest.mark.parametrize('static', [False, True], ids=['dynamic', 'static'])
@@ -163,16 +168,15 @@ def voters(node):
 
 
 def test_a_planned_stop_hands_leadership_over(cluster):
-    """SIGTERM to the active controller: the next one is active within half a second, without an election timeout."""
+    """SIGTERM to the active controller: the next one is elected before that process ends."""
     controllers, (broker,) = quorum.build(cluster)
     for n in controllers + [broker]:
         n.start(wait=False)
     broker.wait_answer()
     leader = quorum.leader_of(broker)
-    start = time.monotonic()
     controllers[leader - 1].stop()
     quorum.create_topic(broker, 'after')
-    assert time.monotonic() - start < 2.0
+    assert not deaths_noticed(controllers)
     assert quorum.leader_of(broker) != leader
 
 

@@ -27,6 +27,7 @@ def around(world, server):
     return [p for s in world.servers if s is not server for p in ((s.name, server.name), (server.name, s.name))]
 
 
+@pytest.mark.slow
 def test_a_controller_that_was_cut_off_catches_up_soon(world):
     """A cut of seven seconds: the kernel alone would send again only some 12 s after it began."""
     active = world.active()

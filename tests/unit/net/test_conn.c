@@ -537,10 +537,10 @@ static void a_magic_number_later_is_a_bad_length(void **state)
 
 static void an_idle_connection_is_closed_a_busy_one_stays(void **state)
 {
-    up(NULL, NULL, (struct node_conn_limits){.frame_bytes_max = 100, .idle_ms = 60}, 0, 1);
+    up(NULL, NULL, (struct node_conn_limits){.frame_bytes_max = 100, .idle_ms = 1000}, 0, 1);
     char buf[8];
     int idle = client_connect(port), busy = client_connect(port);
-    for (int i = 0; i < 8; i++) {
+    for (int i = 0; i < 125; i++) { // two and a half times the limit
         nanosleep(&(struct timespec){.tv_nsec = 20000000}, NULL);
         client_send_frame(busy, "x", 1);
         assert_int_equal(client_recv_frame(busy, buf, sizeof buf), 1);

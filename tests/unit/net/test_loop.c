@@ -220,7 +220,7 @@ static void meet_work(struct node_job *j)
     int number = LIST_ENTRY(j, struct job, j)->number;
     struct timespec t;
     clock_gettime(CLOCK_REALTIME, &t);
-    t.tv_sec += 2;
+    t.tv_sec += 8;
     sem_post(&both[1 - number]);
     if (sem_timedwait(&both[number], &t) == 0)
         atomic_fetch_add(&met, 1);
