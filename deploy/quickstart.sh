@@ -117,10 +117,23 @@ wait_ready() { # wait_ready ID
     say "   node $1 is ready on port $(client_port "$1") (pid $pid)"
 }
 
-compile() { ninja -C build tools/kraft-{server,format,admin,dump} >build/ninja.log 2>&1; }
+show_tenths() { # of ninja's lines, which begin with its percentage
+    local line shown=0
+    while read -r line; do
+        if [[ $line =~ ^([0-9]+)0% ]] && ((BASH_REMATCH[1] > shown)); then
+            shown=${BASH_REMATCH[1]}
+            say "   ${shown}0 % after $SECONDS s"
+        fi
+    done
+}
+
+compile() {
+    NINJA_STATUS='%p ' ninja -C build tools/kraft-{server,format,admin} 2>&1 | tee build/ninja.log | show_tenths
+    return "${PIPESTATUS[0]}"
+}
 
 build_here() {
-    say "2. Build (a minute or two the first time)"
+    say "2. Build (the first time, about three minutes on two cores)"
     mkdir -p build
     if [ ! -f build/build.ninja ]; then
         meson setup build >build/setup.log 2>&1 || { tail -20 build/setup.log >&2; die "meson failed (see above)"; }
