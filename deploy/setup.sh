@@ -1,7 +1,7 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# Installs what Kraft needs: `setup.sh build` to build and run it, `setup.sh test` for the tests as well, and `setup.sh extended`
-# for the optional tests too. `setup.sh package` is for the Debian package, and `setup.sh arm64` for tests/arm64.sh.
+# Installs what Kraft needs: `setup.sh build` to build and run it, `setup.sh basic-test` for tests/run.sh, `setup.sh test` for all that CI
+# runs, and `setup.sh extended` for the optional tests too. `setup.sh package` is for the Debian package, and `setup.sh arm64` for tests/arm64.sh.
 #
 # It works wherever apt offers the versions in packages.txt, and then needs root or sudo. On other systems it installs nothing
 # and lists what a build lacks. Safe to run again: what is there already is left alone.
@@ -10,7 +10,10 @@ set -eu
 say() { printf '%s\n' "setup: $*"; }
 die() { printf '%s\n' "setup: $*" >&2; exit 1; }
 
-case $#:${1:-} in 1:build | 1:package | 1:test | 1:extended | 1:arm64) ;; *) die "usage: setup.sh build|package|test|extended|arm64" ;; esac
+case $#:${1:-} in
+1:build | 1:package | 1:basic-test | 1:test | 1:extended | 1:arm64) ;;
+*) die "usage: setup.sh build|package|basic-test|test|extended|arm64" ;;
+esac
 table=$(sed '/^#/d' "$(dirname "$0")/packages.txt")
 
 have() { command -v "$1" >/dev/null 2>&1; }
@@ -121,9 +124,14 @@ packages=$(printf '%s\n' "$table" | awk '{ print $1 }')
 case $1 in
 package) packages="$packages debhelper" ;;
 arm64) packages="$packages gcc-aarch64-linux-gnu g++-aarch64-linux-gnu qemu-user-static kcat zstd" ;;
+basic-test | test | extended)
+    packages="$packages kcat zstd e2fsprogs strace iproute2 python3-venv git nftables openssl util-linux faketime jq busybox
+      protobuf-compiler libprotobuf-dev krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
+    ;;
+esac
+case $1 in
 test | extended)
-    packages="$packages clang clang-tidy kcat zstd e2fsprogs strace valgrind iproute2 python3-venv git default-jdk-headless maven
-      nftables openssl util-linux faketime jq busybox protobuf-compiler libprotobuf-dev krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit"
+    packages="$packages ccache clang clang-tidy valgrind default-jdk-headless maven"
     have initdb || packages="$packages postgresql"
     have go || packages="$packages golang-go"
     ;;

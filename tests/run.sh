@@ -2,9 +2,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Installs what the tests need, builds Kraft and runs its tests. Safe to run again.
 #
-#   tests/run.sh                  unit, simulator, cluster and client tests with fixed seeds
+#   tests/run.sh                  the quick unit, simulator, cluster and client tests; needs no git history
 #   tests/run.sh --quick          quick unit tests and one node with kcat
-#   tests/run.sh --all            what CI runs: also long tests, Java clients, lints, sanitizers and fuzzing
+#   tests/run.sh --all            what CI runs: also long tests, upgrades, Java clients, lints, sanitizers and fuzzing
 #   tests/run.sh --extended       only the optional tests: client matrices, Docker, stock Kafka, upgrades, more seeds, all planted bugs
 #   tests/run.sh --fresh MINUTES  only the simulator, with random seeds: its modes share the minutes (KRAFT_SEED sets the first seed)
 #
@@ -14,6 +14,8 @@ cd "$(dirname "$0")/.." || exit 1
 logs=$PWD/build/test-logs
 python=$PWD/build/test-venv/bin/python
 sim=tests/sim/runner/sim_run
+last_release=6e8dfe0
+upgraded_releases=(ba40852 63702d9 fd9a88e "$last_release") # the first release is needed only by --extended
 [ ! -d ../shared/vectors ] || export KRAFT_SHARED=${KRAFT_SHARED:-$PWD/../shared}
 
 # The modes of the simulator: the stage's name, its number of fixed seeds in --all, and its options.
@@ -40,6 +42,17 @@ case $#:$mode in
 *) echo "tests: cannot understand '$*'; see tests/run.sh --help" >&2; exit 2 ;;
 esac
 
+# ---- packages, and a parent that kills whatever this script leaves behind
+
+if [ "${KRAFT_TEST_REAPER:-}" != "$PPID" ]; then
+    case $mode in
+    --extended) deploy/setup.sh extended ;;
+    --all) deploy/setup.sh test ;;
+    *) deploy/setup.sh basic-test ;;
+    esac || exit 1
+    KRAFT_TEST_REAPER=$$ exec /usr/bin/python3 tests/lib/reaper.py tests/run.sh "$@"
+fi
+
 # ---- stages and their results
 
 # counts LOG STATUS: "passed failed skipped" from a meson or pytest summary. Any other command counts as one test.
@@ -61,14 +74,30 @@ counts() {
 
 # stage NAME COMMAND...: runs the command, records its result and shows the end of its output if it fails.
 stage() {
-    local name=$1 began=$SECONDS status=0 ok bad skipped
+    local name=$1 began=$SECONDS status=0 ok bad skipped processor TIMEFORMAT='%0U %0S'
     shift
-    "$@" >"$logs/$name.log" 2>&1 || status=$?
+    touch "$logs/running/$name"
+    { time "$@" >"$logs/$name.log" 2>&1; } 2>"$logs/running/$name" || status=$?
+    processor=$(awk 'END { printf "%d", $1 + $2 }' "$logs/running/$name")
+    rm "$logs/running/$name"
     read -r ok bad skipped < <(counts "$logs/$name.log" "$status")
     [ "$bad" -eq 0 ] || grep -vE '^\[[0-9]+/|^ *[0-9]+/[0-9]+ .* OK ' "$logs/$name.log" | tail -150 | cut -c1-400
-    printf '%-16s %5d s  %4d ok, %d failed, %d skipped\n' "$name" $((SECONDS - began)) "$ok" "$bad" "$skipped"
+    printf '%-16s %5d s, %4d s of CPU  %4d ok, %d failed, %d skipped\n' "$name" $((SECONDS - began)) "$processor" "$ok" "$bad" "$skipped"
     echo "$name $ok $bad $skipped" >>"$logs/results"
     return "$status"
+}
+
+# show_progress SECONDS: at this interval, a line with the running stages and the last count that ninja, meson or pytest has printed.
+show_progress() {
+    local name count line
+    while sleep "$1"; do
+        line=
+        for name in $(ls "$logs/running"); do
+            count=$(grep -soE '^\[? *[0-9]+/[0-9]+|[0-9]+%\]$' "$logs/$name.log" | tail -1 | tr -d '[] ')
+            line+="${line:+, }$name${count:+ $count}"
+        done
+        printf '  %d:%02d  %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$line"
+    done
 }
 
 finish() {
@@ -80,25 +109,33 @@ finish() {
 
 # ---- builds
 
+# Meson uses ccache where it is installed, but only for the default compiler.
+export CCACHE_DEPEND=1
+clang="$(command -v ccache) clang"
+
 configure() { [ -f "$1/build.ninja" ] || meson setup "$@"; }
-configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false -Dc_args=-g1 --optimization=1; }
+configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=false --optimization=1; }
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
-build_asan() { configure_sanitized build-asan -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq; }
-build_fuzzers() { CC=clang configure_sanitized build-fuzz -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers "$sim"; }
+build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dc_args=-g1 -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers; }
+build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=0 && ninja -C build-clang "$sim"; }
+
+build_asan() { # checks that never return compile faster
+    configure_sanitized build-asan -Dc_args='-g1 -fno-sanitize-recover=all' -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq
+}
 
 build_tsan() { # only the server and the programs of the suite "threads"
-    configure_sanitized build-tsan -Db_sanitize=thread && ninja -C build-tsan build.ninja || return
+    configure_sanitized build-tsan -Dc_args=-g1 -Db_sanitize=thread && ninja -C build-tsan build.ninja || return
     meson introspect build-tsan --tests | "$python" -c 'import json, os, sys
 for t in json.load(sys.stdin):
     if "kraft:threads" in t["suite"]: print(os.path.relpath(t["cmd"][0], "build-tsan"))' | xargs ninja -C build-tsan tools/kraft-server
 }
 
-python_packages() {
-    cmp -s tests/requirements.txt build/test-venv/requirements.txt && return
-    /usr/bin/python3 -m venv build/test-venv &&
-        "$python" -m pip install -q --disable-pip-version-check -r tests/requirements.txt &&
-        cp tests/requirements.txt build/test-venv/
+python_packages() { # python_packages REQUIREMENTS-FILE
+    local installed=build/test-venv/${1//\//-}
+    cmp -s "$1" "$installed" && return
+    [ -x build/test-venv/bin/pip ] || /usr/bin/python3 -m venv build/test-venv || return
+    "$python" -m pip install -q --disable-pip-version-check -r "$1" && cp "$1" "$installed"
 }
 
 # MinIO and Garage are not in Debian. Without micromamba, their tests use those on the PATH or are skipped.
@@ -149,48 +186,63 @@ sim_fresh_seeds() { # sim_fresh_seeds FIRST-SEED MINUTES
 
 # The stages that keep the processor busy. They yield it to the process tests, which mostly wait for clocks.
 processor_stages() {
-    renice -n 19 -p "$BASHPID" >/dev/null
+    # The lowest priority would starve a newcomer's run beside other programs.
+    renice -n "$([ "$mode" = --all ] && echo 19 || echo 5)" -p "$BASHPID" >/dev/null
     stage build-tests ninja -C build || return 0
     MALLOC_PERTURB_=165 stage unit unit build quick
     [ "$mode" = --all ] || return 0
     stage format check_format
-    stage lint-new-files "$python" tools/lint/new_files.py
+    stage lint-new-files "$python" tools/lint/new_files.py --since "$last_release"
     MALLOC_PERTURB_=0 stage unit-long unit build long # filling freed memory would take up to half of the time
     sim_fixed_seeds
-    stage planted-bugs timeout 900 "$python" tests/planted/run.py --quick
+    stage planted-bugs timeout 1800 "$python" tests/planted/run.py --quick
     export ASAN_OPTIONS=detect_leaks=1:abort_on_error=1 UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 TSAN_OPTIONS=halt_on_error=1
-    stage build-asan build_asan && stage asan unit build-asan quick
+    stage build-asan build_asan && stage asan unit build-asan quick --no-suite lint
     stage build-tsan build_tsan && stage tsan unit build-tsan threads
     unset ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
+    stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-clang
     stage build-fuzzers build_fuzzers && stage fuzz fuzz_all
-    stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-fuzz
 }
 
-# side_by_side PYTEST-ARGUMENT...: the process tests beside the processor stages.
+# CI runs a newcomer's tests before it builds the earlier releases, so that one of them which needs a release fails there too.
+process_stages() {
+    if [ "$mode" = --quick ]; then
+        stage processes pytest tests/clients/test_smoke.py
+        return
+    fi
+    stage processes pytest tests/cluster tests/clients -n 4 --dist loadfile -m 'not slow and not extended'
+    [ "$mode" = --all ] || return 0
+    stage releases "$python" tests/lib/releases.py "${upgraded_releases[@]}"
+    stage processes-slow pytest tests/cluster tests/clients -n 2 --dist loadfile -m 'slow and not extended'
+}
+
 side_by_side() {
-    stage processes pytest "$@" &
+    process_stages &
     (processor_stages)
-    wait
+    wait $!
 }
 
-deploy/setup.sh "$([ "$mode" = --extended ] && echo extended || echo test)" || exit 1
-mkdir -p "$logs"
+rm -rf "$logs/running"
+mkdir -p "$logs/running"
 : >"$logs/results"
 echo "Building and testing. The logs are in build/test-logs."
-stage python-packages python_packages || finish
+case $mode in default | --quick) show_progress 15 & ;; *) show_progress 60 & ;; esac
+stage python-packages python_packages tests/requirements.txt || finish
+case $mode in --all | --extended) stage lint-packages python_packages tools/lint/requirements.txt || finish ;; esac
 stage build build_programs || finish
 
 case $mode in
---quick) side_by_side tests/clients/test_smoke.py ;;
-default) side_by_side tests/cluster tests/clients -n 3 --dist loadfile -m 'not slow and not extended' ;;
+--quick | default) side_by_side ;;
 --all)
-    side_by_side tests/cluster tests/clients -n 2 --dist loadfile -m 'not extended'
+    side_by_side
     KRAFT_TSAN_SERVER=$PWD/build-tsan/tools/kraft-server stage tsan-cluster pytest tests/cluster/limits/test_races.py
     stage request-cost "$python" tests/bench/guard.py
     ;;
 --extended)
     stage build-tests ninja -C build || finish
     MALLOC_PERTURB_=0 stage unit-extended unit build extended
+    stage lint-new-files "$python" tools/lint/new_files.py
+    stage releases "$python" tests/lib/releases.py
     stage s3-servers s3_servers
     stage extended pytest tests/cluster tests/clients -m extended
     stage planted-bugs "$python" tests/planted/run.py

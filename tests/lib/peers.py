@@ -43,17 +43,17 @@ class Confluent:
     def receive(self, topic, count):
         c = Consumer({'bootstrap.servers': self.address, 'group.id': 'unused', 'enable.auto.commit': False, 'fetch.message.max.bytes': LARGE, 'fetch.wait.max.ms': 50})
         c.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
-        got, last = [], time.monotonic()
-        while len(got) < count:
-            batch = c.consume(min(10000, count - len(got)), 1)
+        got, last = 0, time.monotonic()
+        while got < count:
+            batch = c.consume(min(10000, count - got), 1)
             for m in batch:
                 assert m.error() is None, m.error()
-                assert m.offset() == len(got)
-                got.append(m)
+                assert m.offset() == got
+                got += 1
+                yield m
             last = time.monotonic() if batch else last
-            assert time.monotonic() < last + 30, f'only {len(got)} of {count} records came'
+            assert time.monotonic() < last + 30, f'only {got} of {count} records came'
         c.close()
-        return got
 
     def write(self, topic, items, codec='none', acks='all'):
         self.send(topic, items, codec, acks)
@@ -127,7 +127,7 @@ class Java:
 
     def __init__(self, node):
         classes = kafka.compile_source(os.path.join(kraft.TOP, 'tests', 'clients', 'java', 'ClientPeer.java'), os.path.join(kraft.BUILD, 'java-classes'))
-        self.process = subprocess.Popen(['java', '-Xmx1g', '-XX:+UseSerialGC', '-cp', f'{classes}:{kafka.classpath()}', 'ClientPeer', node.address],
+        self.process = subprocess.Popen(['java', '-Xmx1g', *kafka.JVM, '-cp', f'{classes}:{kafka.classpath()}', 'ClientPeer', node.address],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.folder = tempfile.TemporaryDirectory(prefix='kraft-java-')
 

@@ -4,7 +4,7 @@
 A record is (key, value, headers); headers are (name, value) pairs; None is null.
 """
 import os
-import subprocess
+from pathlib import Path
 
 import kraft
 
@@ -48,12 +48,8 @@ def read_lines(path):
 def million_lines():
     """The path of a text of 1,000,000 lines, none empty: this tree's sources and documents, again and again."""
     path = os.path.join(kraft.BUILD, 'million-lines.txt')
-    listing = subprocess.run(['git', 'ls-files', '*.md', '*.c', '*.h', '*.py', 'LICENSE'], cwd=kraft.TOP, capture_output=True, text=True).stdout.split()
-    lines = []
-    for name in listing or ['LICENSE']:
-        if os.path.exists(os.path.join(kraft.TOP, name)):
-            with open(os.path.join(kraft.TOP, name), 'rb') as f:
-                lines += [line for line in f.read().split(b'\n') if line]
+    sources = sorted([*Path(kraft.TOP, 'core').rglob('*.[ch]'), *Path(kraft.TOP, 'docs').rglob('*.md')])
+    lines = [line for source in sources for line in source.read_bytes().split(b'\n') if line]
     with open(path + '.new', 'wb') as f:
         f.write(b'\n'.join((lines * (1000000 // len(lines) + 1))[:1000000]) + b'\n')
     os.replace(path + '.new', path)

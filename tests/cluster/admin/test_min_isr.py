@@ -47,7 +47,7 @@ def write_during_the_copy(brokers):
 
 def start_with_an_older_broker(cluster):
     brokers = replicated.start(cluster, brokers=2, extra=OPEN)
-    releases.restart_as(brokers[11], releases.release_tools(releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server')
+    releases.restart_as(brokers[11], releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server')
     return brokers
 
 

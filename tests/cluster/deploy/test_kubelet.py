@@ -21,13 +21,13 @@ from releases import FOURTH_RELEASE, THIRD_RELEASE, release_tools
 pytestmark = [pytest.mark.extended, pytest.mark.timeout(3000)]
 WAIT_SECONDS_MAX = 3
 PATIENCE = 600
-RELEASES = {'0.2.0': (THIRD_RELEASE, 'KRAFT_0_2_TOOLS'), '0.3.0': (FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')}
+RELEASES = {'0.2.0': THIRD_RELEASE, '0.3.0': FOURTH_RELEASE}
 ZONE = 'topology.kubernetes.io/zone'
 
 
 @pytest.fixture(scope='module')
 def earlier(request):
-    """The commit of the release that a test starts from, and the variable that may name its programs."""
+    """The commit of the release that a test starts from."""
     return RELEASES[getattr(request, 'param', '0.2.0')]
 
 
@@ -36,16 +36,16 @@ def previous(earlier, tmp_path_factory):
     """That release's tree."""
     kubelet.search_path()
     tree = tmp_path_factory.mktemp('previous')
-    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier[0], 'deploy', 'LICENSE'], capture_output=True)
+    archive = subprocess.run(['git', '-C', kraft.TOP, 'archive', earlier, 'deploy', 'LICENSE'], capture_output=True)
     if archive.returncode:
-        pytest.skip(f'commit {earlier[0]} is not in this checkout')
+        pytest.skip(f'commit {earlier} is not in this checkout')
     subprocess.run(['tar', '-x'], cwd=tree, input=archive.stdout, check=True)
     return tree
 
 
 @pytest.fixture(scope='module')
 def images(earlier, previous, tmp_path_factory):
-    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(*earlier))
+    old = kubelet.make_image(tmp_path_factory.mktemp('old'), 'kraft:previous', previous, release_tools(earlier))
     return [old, os.environ.get('KRAFT_IMAGE_ARCHIVE') or kubelet.make_image(tmp_path_factory.mktemp('new'), 'kraft:latest', kraft.TOP, f'{kraft.BUILD}/tools')]
 
 

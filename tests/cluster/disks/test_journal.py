@@ -169,7 +169,7 @@ def test_flush_ms_is_served_by_the_journal(cluster, disk):
 
 
 def third_release(node):
-    node.program = releases.release_tools(releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server'
+    node.program = releases.release_tools(releases.FOURTH_RELEASE) / 'kraft-server'
 
 
 def apache_kafka(node):

@@ -153,7 +153,7 @@ def test_a_broker_of_an_older_release_is_named(cluster):
     new = monitoring.single(cluster, replicated.SETTINGS)
     old = cluster.add(2, roles='broker', bootstrap=new.bootstrap, extra=replicated.SETTINGS)
     old.format(cluster.cluster_id, '--no-initial-controllers')
-    old.program = release_tools(SECOND_RELEASE, 'KRAFT_PREVIOUS_TOOLS') / 'kraft-server'
+    old.program = release_tools(SECOND_RELEASE) / 'kraft-server'
     pair = replicated.Brokers([new, old.start()])
     pair.create_topic('t', [[1], [2]])
     done = verify(new)

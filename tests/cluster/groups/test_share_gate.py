@@ -12,7 +12,7 @@ from share_member import ShareMember
 @pytest.mark.extended
 @pytest.mark.timeout(600)
 def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
-    previous = release_tools(SECOND_RELEASE, 'KRAFT_PREVIOUS_TOOLS')
+    previous = release_tools(SECOND_RELEASE)
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)

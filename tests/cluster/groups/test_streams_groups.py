@@ -101,7 +101,7 @@ def test_internal_topics_are_created_with_the_rights_of_the_member(cluster):
 @pytest.mark.extended
 @pytest.mark.timeout(600)
 def test_the_feature_level_of_an_older_cluster_does_not_open_the_gate(cluster, monkeypatch):
-    previous = release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    previous = release_tools(THIRD_RELEASE)
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         (controller,), (first, last) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)

@@ -152,7 +152,7 @@ def only_replica_on_a_dead_broker(cluster, operator):
 
 @case('mixed_releases')
 def unfinished_upgrade(cluster, operator):
-    previous = releases.release_tools(releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')
+    previous = releases.release_tools(releases.FOURTH_RELEASE)
     first = cluster.single()
     second = add_broker(cluster, first, 2)
     second.program = previous / 'kraft-server'

@@ -120,7 +120,7 @@ def test_a_follower_with_a_small_disk_leaves_room_and_catches_up_when_the_source
 
 
 def test_a_standby_of_0_3_is_upgraded_and_takes_over_from_a_source_that_is_not(cluster):
-    old_server = str(release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server')
+    old_server = str(release_tools(FOURTH_RELEASE) / 'kraft-server')
 
     def old_site(owner):
         node = owner.add(1, extra=dict(sites.SINGLE))

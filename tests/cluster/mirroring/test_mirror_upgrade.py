@@ -19,7 +19,7 @@ def upgrade(site):
 
 @pytest.mark.slow
 def test_the_mirrors_of_0_3_go_on(cluster, monkeypatch):
-    previous = release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')
+    previous = release_tools(FOURTH_RELEASE)
     with kraft.Cluster() as other:
         with monkeypatch.context() as patch:
             patch.setattr(kraft, 'tool', lambda name: str(previous / name))

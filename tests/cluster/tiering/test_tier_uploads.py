@@ -348,7 +348,7 @@ def test_an_empty_mount_point_is_not_used_until_it_is_adopted(cluster, tmp_path)
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_tier_of_0_2_gives_its_identity_only_to_the_store_that_has_its_objects(cluster, tmp_path, monkeypatch):
-    store, previous = tmp_path / 'store', release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    store, previous = tmp_path / 'store', release_tools(THIRD_RELEASE)
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
         brokers = replicated.start(cluster, 1, extra=settings(store))

@@ -65,9 +65,9 @@ def test_what_a_broker_sets_aside_while_it_accepts_older_metadata_stays(cluster)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(('commit', 'variable'), [(releases.THIRD_RELEASE, 'KRAFT_0_2_TOOLS'), (releases.FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')])
-def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, commit, variable):
-    older = releases.release_tools(commit, variable) / 'kraft-server'
+@pytest.mark.parametrize('commit', [releases.THIRD_RELEASE, releases.FOURTH_RELEASE])
+def test_after_an_unclean_election_by_an_older_controller_only_the_last_copy_stays(cluster, commit):
+    older = releases.release_tools(commit) / 'kraft-server'
     brokers = replicated.start(cluster, brokers=3, extra=QUICK)
     controller, = brokers.controllers
     for topic in 'held', 'last':

@@ -24,12 +24,12 @@ import test_tokens
 import verifying
 import wire
 from kraft import start_all
-from releases import FIRST_RELEASE, FOURTH_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
+from releases import FIFTH_RELEASE, FIRST_RELEASE, FOURTH_RELEASE, SECOND_RELEASE, THIRD_RELEASE, release_tools, restart_as
 
 STORED = Path(os.environ.get('KRAFT_SHARED', Path(kraft.TOP).parent / 'shared')) / 'dirs' / 'kraft'
 STORED_THIRD = STORED.with_name(f'kraft-{THIRD_RELEASE}')
 STORED_FOURTH = STORED.with_name(f'kraft-{FOURTH_RELEASE}')
-FOURTH_LEVEL = 4  # of 0.3.0 in the upgrade gate
+STORED_FIFTH = STORED.with_name(f'kraft-{FIFTH_RELEASE}')
 ELR = 'eligible.leader.replicas.version=1'
 
 
@@ -126,6 +126,13 @@ def ask(site, *command):
     return json.loads(site.admin(*command, '--output', 'json').stdout)
 
 
+def assert_has_autopilot_and_mirror(site):
+    autopilot, mirror = ask(site, 'autopilot'), ask(site, 'mirror', 'status', 'site')
+    assert (autopilot['mode'], autopilot['pinned']) == ('advise', ['plain'])
+    assert (mirror['state'], [row['topic'] for row in mirror['topics']]) == ('paused', ['mirrored'])
+    assert site.try_to_write('mirrored') == wire.POLICY_VIOLATION
+
+
 @pytest.mark.skipif(not STORED_FOURTH.is_dir(), reason=f'{STORED_FOURTH} is missing; set KRAFT_SHARED')
 @pytest.mark.parametrize('attributes', ['xattrs', 'no-xattrs'])
 def test_the_directories_of_0_3_open_whole(cluster, attributes):
@@ -135,16 +142,27 @@ def test_the_directories_of_0_3_open_whole(cluster, attributes):
     start_all(cluster.nodes)
     site = sites.Site(cluster.nodes)
     assert_serves_state(site, STORED_FOURTH)
-    autopilot, mirror = ask(site, 'autopilot'), ask(site, 'mirror', 'status', 'site')
-    assert (autopilot['mode'], autopilot['pinned']) == ('advise', ['plain'])
-    assert (mirror['state'], [row['topic'] for row in mirror['topics']]) == ('paused', ['mirrored'])
-    assert site.try_to_write('mirrored') == wire.POLICY_VIOLATION
+    assert_has_autopilot_and_mirror(site)
 
 
-@pytest.mark.skipif(not STORED_FOURTH.is_dir(), reason=f'{STORED_FOURTH} is missing; set KRAFT_SHARED')
-def test_everything_that_0_3_offered_is_still_there(cluster):
-    """Its list includes all that 0.2.0 offered."""
-    surface = json.loads((STORED_FOURTH / 'surface.json').read_text())
+@pytest.mark.skipif(not STORED_FIFTH.is_dir(), reason=f'{STORED_FIFTH} is missing; set KRAFT_SHARED')
+def test_the_directories_of_0_4_open_whole(cluster):
+    """The records of the topic "journaled" exist only in journals. A loss and a restore wait for their confirmation."""
+    unpack(cluster, 'state', STORED_FIFTH, ['--xattrs'])
+    assert {path.stat().st_size for path in Path(cluster.root).glob('state/*/data/journaled-*/*.log')} == {0}
+    start_all(cluster.nodes)
+    site = sites.Site(cluster.nodes)
+    assert_serves_state(site, STORED_FIFTH)
+    assert_has_autopilot_and_mirror(site)
+    assert [(row['topic'], row['cause']) for row in ask(site, 'losses') if row['topic'] in ('lost', 'journaled')] == [('lost', 'log_lost')]
+    assert [(row['topic'], row['partition'], row['state']) for row in ask(site, 'restores')] == [('restored', 0, 'held')]
+
+
+@pytest.mark.skipif(not STORED_FIFTH.is_dir(), reason=f'{STORED_FIFTH} is missing; set KRAFT_SHARED')
+@pytest.mark.parametrize('stored', [STORED_FOURTH, STORED_FIFTH], ids=['0.3.0', '0.4.0'])
+def test_everything_that_a_release_offered_is_still_there(cluster, stored):
+    """The list of 0.3.0 includes all that 0.2.0 offered."""
+    surface = json.loads((stored / 'surface.json').read_text())
     offered = {}
     for command in (name for name in surface if name.startswith('kraft-')):
         program, *words = command.split()
@@ -179,7 +197,7 @@ def test_a_removed_controller_can_be_unregistered(cluster):
 
 @pytest.fixture(scope='module')
 def old_tools():
-    return release_tools(FIRST_RELEASE, 'KRAFT_OLD_TOOLS')
+    return release_tools(FIRST_RELEASE)
 
 
 def create_replicated(node, topic):
@@ -364,7 +382,7 @@ def restart_under_load(brokers, steps, after_restart=lambda step: None):
 @pytest.mark.parametrize('release', [SECOND_RELEASE, THIRD_RELEASE])
 def test_rolling_upgrade_under_load(cluster, monkeypatch, release):
     """The first node goes back once."""
-    previous = release_tools(release, 'KRAFT_PREVIOUS_TOOLS' if release == SECOND_RELEASE else 'KRAFT_0_2_TOOLS')
+    previous = release_tools(release)
     old, new = previous / 'kraft-server', kraft.tool('kraft-server')
     brokers = start_three(format_three(cluster, monkeypatch, previous))
     restart_under_load(brokers, [(1, new), (1, old), (1, new), (2, new), (3, new)])
@@ -408,9 +426,10 @@ def source():
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
-def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
+@pytest.mark.parametrize(('release', 'version', 'level'), [(FOURTH_RELEASE, '0.3.0', 4), (FIFTH_RELEASE, '0.4.0', 5)], ids=['0.3.0', '0.4.0'])
+def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release, version, level):
     """Tokens, a mirror and the autopilot work after every restart, whichever release has the active controller."""
-    previous = release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS')
+    previous = release_tools(release)
     old, new = previous / 'kraft-server', kraft.tool('kraft-server')
     with monkeypatch.context() as patch:
         patch.setattr(kraft, 'tool', lambda name: str(previous / name))
@@ -443,12 +462,16 @@ def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
         for topic in 'events', 'copy':
             assert_each_leads_one(west, topic)
         upgraded = all(node.program == new for node in nodes)
-        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > FOURTH_LEVEL) == upgraded)
+        sites.until('the expected level of the gate', lambda: (gate_level(west[1]) > level) == upgraded)
         current = kraft.admin(west.bootstrap, '--version').stdout.split()[1]
-        releases = [current if node.program == new else '0.3.0' for node in nodes]
-        for node in nodes:  # an older node does not tell, so the tool asks another
-            sites.until('the releases', lambda node=node: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == (
-                releases if current in releases else [None] * 3))
+        releases = [current if node.program == new else version for node in nodes]
+        for node in nodes:
+            told = releases
+            if set(releases) == {'0.3.0'}:  # such a node does not tell, and the tool has no other to ask
+                told = [None] * 3
+            elif node.program == old and version != '0.3.0':  # it has no name for a later release
+                told = ['newer' if name == current else name for name in releases]
+            sites.until('the releases', lambda: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == told)
         for controller in {node.program: node for node in nodes}.values():
             change_under(controller)
         for node in nodes:
@@ -465,7 +488,7 @@ def test_rolling_upgrade_from_0_3_and_back(cluster, source, monkeypatch):
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
-    previous = release_tools(THIRD_RELEASE, 'KRAFT_0_2_TOOLS')
+    previous = release_tools(THIRD_RELEASE)
     (controller,), (old, new) = quorum.build(cluster, 1, 2, extra=replicated.SETTINGS)
     controller.program = old.program = previous / 'kraft-server'
     start_all([controller, old, new])
@@ -491,7 +514,7 @@ def test_replicas_of_this_release_and_the_last_repair_each_other(cluster):
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_health_hears_the_controller_although_the_bootstrap_broker_is_older(cluster):
-    old = release_tools(FOURTH_RELEASE, 'KRAFT_0_3_TOOLS') / 'kraft-server'
+    old = release_tools(FOURTH_RELEASE) / 'kraft-server'
     brokers = replicated.start(cluster, brokers=2)
     restart_as(brokers[11], old)
     for node in brokers.nodes:
