@@ -7,10 +7,12 @@
 //    client has changed since step 1.
 //
 // A committed offset carries its origin. A share group's is a row of its topic instead: "ERA OFFSET...", with
-// the start offset that was last copied for each partition.
+// the start offset that was last copied for each partition. A question mark follows the offset until the
+// partition's start has been compared with the source's in this era.
 #include "core/server/mirror/mirror_sync_groups.h"
 
 #include <stdlib.h>
+#include "core/controller/private_state.h"
 #include "core/metadata/release.h"
 #include "core/metadata/topic_name.h"
 #include "core/protocol/gen/alter_share_group_offsets_request.h"
@@ -28,6 +30,13 @@ struct offset_change {
 
 struct share_row {
     struct slice topic, value;
+};
+
+struct copied_start {
+    log_offset offset; // the one that was last copied; -1 none
+    // False while the local start may date from the time when the topic was writable here. Only afterwards
+    // does a start that differs from `offset` show that a client has moved it on the copy.
+    bool compared;
 };
 
 struct group_changes {
@@ -101,11 +110,16 @@ static void change_committed(struct sync_task *t, int32_t first, int32_t end, st
     }
 }
 
-static log_offset *read_starts(struct sync_task *t, struct slice *row, int32_t partitions)
+static struct copied_start *read_starts(struct sync_task *t, struct slice *row, int32_t partitions)
 {
-    log_offset *starts = SYNC_ARRAY(&t->batch, starts, partitions);
-    for (int32_t i = 0; i < partitions; i++)
-        starts[i] = sync_take_number(row);
+    struct copied_start *starts = SYNC_ARRAY(&t->batch, starts, partitions);
+    for (int32_t i = 0; i < partitions; i++) {
+        struct slice word = private_state_take_word(row);
+        starts[i].compared = word.len == 0 || word.data[word.len - 1] != '?';
+        if (!starts[i].compared)
+            word.len--;
+        starts[i].offset = sync_take_number(&word);
+    }
     return starts;
 }
 
@@ -117,33 +131,37 @@ static void change_starts(struct sync_task *t, int32_t first, int32_t end, struc
     struct slice own = row ? row->own : SLICE_NULL, theirs = row ? row->theirs : SLICE_NULL;
     int64_t era = copied_era(t->round.image, topic->id), own_era = sync_take_number(&own);
     (void)sync_take_number(&theirs);
-    log_offset *copied = read_starts(t, &own, topic->partitions),
-               *sent = read_starts(t, &theirs, topic->partitions);
+    struct copied_start *copied = read_starts(t, &own, topic->partitions);
+    const struct copied_start *sent = read_starts(t, &theirs, topic->partitions);
+    if (era != 0 && era != own_era)
+        for (int32_t i = 0; i < topic->partitions; i++)
+            copied[i].compared = false;
     // Nothing tells a start that a drill has moved from an earlier one, so after a discard the source's
     // counts.
     bool reversed = is_reversed(t, topic) && !mirrored_partition_in(t->round.image, topic->id, 0).discards;
-    bool only_a_copy = era == 0 || era == own_era;
-    bool compared_all = !changes->early;
     for (int32_t i = first; i < end; i++) {
-        partition_id index = g->offsets[i].partition;
-        log_offset start = g->local[i].read.offset;
-        struct sync_offset local = {start, {copied[index], only_a_copy && start != copied[index]}, INT64_MAX};
-        struct sync_offset source = {.offset = g->offsets[i].read.offset, .origin.copied = sent[index]};
-        struct offset_change c;
-        if (g->local[i].unreadable || sync_offset_limit(&topic->now->partitions[index]) < 0)
-            compared_all = false;
-        if (g->local[i].unreadable || !decide(&g->offsets[i], &local, source, reversed, changes, &c))
+        if (g->local[i].unreadable)
             continue;
-        copied[index] = c.offset;
+        partition_id index = g->offsets[i].partition;
+        struct copied_start *last = &copied[index];
+        log_offset start = g->local[i].read.offset;
+        struct sync_offset local = {
+            start, {last->offset, last->compared && start != last->offset}, INT64_MAX};
+        struct sync_offset source = {.offset = g->offsets[i].read.offset,
+                                     .origin.copied = sent[index].offset};
+        if (!changes->early && sync_offset_limit(&topic->now->partitions[index]) >= 0)
+            last->compared = true;
+        struct offset_change c;
+        if (!decide(&g->offsets[i], &local, source, reversed, changes, &c))
+            continue;
+        *last = (struct copied_start){c.offset, true};
         if (c.offset != c.replaced)
             changes->offsets[changes->count++] = c;
     }
-    // The row keeps its old era until every start has been compared with the source's. Otherwise a start from
-    // the time when the topic was writable would pass for one that a client has moved on the copy, and stay.
     struct strbuf text = {0};
-    strbuf_printf(&text, "%lld", (long long)(only_a_copy || compared_all ? era : own_era));
+    strbuf_printf(&text, "%lld", (long long)era);
     for (int32_t i = 0; i < topic->partitions; i++)
-        strbuf_printf(&text, " %lld", (long long)copied[i]);
+        strbuf_printf(&text, " %lld%s", (long long)copied[i].offset, copied[i].compared ? "" : "?");
     if (!row || !slice_equal(row->own, strbuf_slice(&text)))
         changes->rows[changes->rows_count++] =
             (struct share_row){topic->name, arena_dup_slice(&t->batch, strbuf_slice(&text))};
@@ -159,13 +177,13 @@ static void change_to_fork(struct sync_task *t, int32_t first, int32_t end, stru
         g->share && t->round.local ? sync__row(t, COPIED_TOPIC, topic->name, g->id) : NULL;
     struct slice own = row ? row->own : SLICE_NULL;
     (void)sync_take_number(&own);
-    const log_offset *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
+    const struct copied_start *copied = row ? read_starts(t, &own, topic->partitions) : NULL;
     for (int32_t i = first; i < end; i++) {
         const struct sync_offset *local = &g->local[i].read;
         partition_id index = g->offsets[i].partition;
         log_offset fork = topic->now->partitions[index].source_fork;
-        if (copied && copied[index] >= 0 && copied[index] < fork)
-            fork = copied[index];
+        if (copied && copied[index].offset >= 0 && copied[index].offset < fork)
+            fork = copied[index].offset;
         if (local->offset > fork)
             changes->offsets[changes->count++] =
                 (struct offset_change){&g->offsets[i], fork, local->offset, local->origin};
