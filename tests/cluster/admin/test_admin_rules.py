@@ -131,7 +131,7 @@ def test_a_stop_under_load_is_clean(cluster):
     for load in loads:
         load.start()
     kraft.wait_for('load', lambda: all(load.stored > 10 for load in loads))
-    node.stop(10)
+    node.stop()
     for load in loads:
         load.go_on = False
         load.join()

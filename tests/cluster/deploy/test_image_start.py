@@ -166,8 +166,10 @@ def test_kafkas_own_commands_format_and_start_a_node(cluster):
     cluster_id = image.script(cluster.root, 'kafka-storage.sh', 'random-uuid').strip()
     image.script(cluster.root, 'kafka-storage.sh', 'format', '-t', cluster_id, '-c', 'config/kraft/server.properties', '--standalone',
                  '--add-scram', 'SCRAM-SHA-256=[name=first,password=secret]', env=env)
-    image.start_like_a_container(node, 'config/kraft/server.properties', '--override', f'listeners=PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}',
-                                 program=image.script_path(cluster.root, 'kafka-server-start.sh'), KAFKA_LISTENERS='ignored', **env)
+    env = image.launch(node, 'config/kraft/server.properties', '--override', f'listeners=PLAINTEXT://{node.address},CONTROLLER://{node.bootstrap}',
+                       program=image.script_path(cluster.root, 'kafka-server-start.sh'), KAFKA_LISTENERS='ignored', **env)
+    node.wait_answer(60)  # until then, the health check reads the sample's port 9092, where the quickstart's node may answer
+    image.wait_healthy(node, env)
     assert cluster_id in kraft.admin(node.address, 'cluster').stdout and 'first' in kraft.admin(node.address, 'users', 'list').stdout
 
 

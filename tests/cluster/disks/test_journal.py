@@ -241,8 +241,8 @@ def test_a_slow_sync_delays_no_unsynced_topic(cluster, library):  # noqa: F811
 
 def flip_the_first_record(path):
     with path.open('r+b') as f:
-        f.seek(4096 + 50)
-        f.write(b'\xff')
+        (byte,) = os.pread(f.fileno(), 1, 4096 + 50)
+        os.pwrite(f.fileno(), bytes([byte ^ 0xff]), 4096 + 50)
 
 
 @pytest.mark.parametrize('fault', [None, flip_the_first_record, Path.unlink])

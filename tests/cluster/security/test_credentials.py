@@ -24,13 +24,14 @@ class Maker:
     def __init__(self, folder):
         self.folder, self.count = folder, 0
 
-    def make(self, subject, issuer=None, *extensions, days=30):
+    def make(self, subject, issuer=None, *extensions, expired=False):
         self.count += 1
         made = certificates.Identity(None, self.folder / f'made-{self.count}')
         (self.folder / 'extensions').write_text('\n'.join([*NO_IDENTIFIERS, *extensions]))
         request = openssl('req', '-new', '-newkey', *certificates.P256, '-noenc', '-subj', subject, '-keyout', made.key)
         signer = ['-CA', issuer.cert, '-CAkey', issuer.key] if issuer else ['-key', made.key]
-        openssl('x509', '-req', *signer, '-days', days, '-extfile', self.folder / 'extensions', '-out', made.cert, input=request)
+        clock = ['faketime', '-f', '-31d'] if expired else []
+        openssl('x509', '-req', *signer, '-days', 30, '-extfile', self.folder / 'extensions', '-out', made.cert, input=request, prefix=clock)
         install(made.pem, made.key, made.cert, *([issuer.cert] if issuer else []))
         return made
 
@@ -40,7 +41,7 @@ def pki(tmp_path_factory):
     folder = tmp_path_factory.mktemp('forms')
     make, ca = Maker(folder).make, certificates.Authority(folder)
     old, new, foreign = (make('/CN=CA', None, *AUTHORITY) for _ in range(3))
-    expired, pinned = make('/CN=Expired CA', None, *AUTHORITY, days=-1), make('/CN=pinned', None, 'basicConstraints=CA:FALSE', days=-1)
+    expired, pinned = make('/CN=Expired CA', None, *AUTHORITY, expired=True), make('/CN=pinned', None, 'basicConstraints=CA:FALSE', expired=True)
     served = {
         'first of two authorities with one name': make('/CN=a', old), 'second of them': make('/CN=a', new),
         'same subject as its authority': make('/CN=CA', new), 'expired authority': make('/CN=a', expired), 'expired but in the store': pinned,
@@ -49,8 +50,8 @@ def pki(tmp_path_factory):
         'no subject': make('/', old, 'subjectAltName=critical,DNS:pod')}
     refused = {
         'third authority with that name': make('/CN=a', foreign), 'that authority itself': foreign, 'its namesake': make('/CN=CA', foreign),
-        'expired': make('/CN=a', old, days=-1), 'expired namesake': make('/CN=CA', old, days=-1),
-        'expired intermediate': make('/CN=a', make('/CN=middle', old, *AUTHORITY, days=-1)),
+        'expired': make('/CN=a', old, expired=True), 'expired namesake': make('/CN=CA', old, expired=True),
+        'expired intermediate': make('/CN=a', make('/CN=middle', old, *AUTHORITY, expired=True)),
         'for servers': make('/CN=a', old, 'extendedKeyUsage=serverAuth'), 'namesake for servers': make('/CN=CA', old, 'extendedKeyUsage=serverAuth'),
         'any purpose but signing': make('/CN=a', old, 'extendedKeyUsage=anyExtendedKeyUsage', 'keyUsage=keyEncipherment'),
         'signed by a client': make('/CN=a', served['second of them']), 'signed by a trusted client': make('/CN=a', pinned),

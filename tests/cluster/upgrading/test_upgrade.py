@@ -469,7 +469,7 @@ def test_rolling_upgrade_and_back(cluster, source, monkeypatch, release, version
             told = releases
             if set(releases) == {'0.3.0'}:  # such a node does not tell, and the tool has no other to ask
                 told = [None] * 3
-            elif node.program == old and version != '0.3.0':  # it has no name for a later release
+            elif node.program != new and version != '0.3.0':  # it has no name for a later release
                 told = ['newer' if name == current else name for name in releases]
             sites.until('the releases', lambda: [row['release'] for row in ask(sites.Site([node]), 'cluster')['nodes']] == told)
         for controller in {node.program: node for node in nodes}.values():

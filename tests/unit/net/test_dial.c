@@ -277,7 +277,7 @@ static void silence_times_out(void **state)
     mono_us before = node_clock(node);
     assert_int_equal(dial(&x, "127.0.0.10", ntohs(a.sin_port), 100, 0), ERR_TIMEOUT);
     assert_true(node_clock(node) - before >= 100000);
-    assert_true(node_clock(node) - before < 900000);
+    assert_true(node_clock(node) - before < 9000000); // the kernel would go on for two minutes
     for (int i = 0; i < 4; i++)
         close(fill[i]);
     close(fd);

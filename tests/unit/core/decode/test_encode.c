@@ -75,7 +75,7 @@ static void check(enum schema_type type, const struct example *examples, size_t 
 {
     for (const struct example *e = examples; e < examples + count; e++)
         assert_string_equal(write_and_read(type, e->schema, e->json, NULL),
-                            requoted(e->expected ? e->expected : e->json).data);
+                            (const char *)requoted(e->expected ? e->expected : e->json).data);
 }
 
 #define assert_payload(bytes) assert_true(slice_equal(t.payload, SLICE_LIT(bytes)))
