@@ -44,14 +44,15 @@ esac
 
 # ---- packages, and a parent that kills whatever this script leaves behind
 
-if [ "${KRAFT_TEST_REAPER:-}" != "$PPID" ]; then
+if [ -z "${TEST_REAPER:-}" ]; then
     case $mode in
     --extended) deploy/setup.sh extended ;;
     --all) deploy/setup.sh test ;;
     *) deploy/setup.sh basic-test ;;
     esac || exit 1
-    KRAFT_TEST_REAPER=$$ exec /usr/bin/python3 tests/lib/reaper.py tests/run.sh "$@"
+    TEST_REAPER=yes exec /usr/bin/python3 tests/lib/reaper.py tests/run.sh "$@"
 fi
+unset TEST_REAPER
 
 # ---- stages and their results
 
@@ -92,7 +93,9 @@ show_progress() {
     local name count line
     while sleep "$1"; do
         line=
-        for name in $(ls "$logs/running"); do
+        for name in "$logs"/running/*; do
+            [ -e "$name" ] || continue
+            name=${name##*/}
             count=$(grep -soE '^\[? *[0-9]+/[0-9]+|[0-9]+%\]$' "$logs/$name.log" | tail -1 | tr -d '[] ')
             line+="${line:+, }$name${count:+ $count}"
         done
@@ -103,7 +106,7 @@ show_progress() {
 finish() {
     printf '%-16s %5d s\n' total "$SECONDS"
     awk '$3 { print "failed: " $1 } { ok += $2; bad += $3; skip += $4 }
-         END { printf "%d passed, %d failed, %d skipped\n", ok, bad, skip; exit bad > 0 }' "$logs/results"
+         END { printf "%d passed, %d failed, %d skipped\n", ok, bad, skip; exit bad > 0 || ok == 0 }' "$logs/results"
     exit
 }
 
@@ -118,7 +121,7 @@ configure_sanitized() { configure "$@" -Db_lundef=false -Dwerror=false -Ddebug=f
 
 build_programs() { configure build && ninja -C build tools/kraft-{server,format,admin,dump,peers} tests/bench/lock_counter.so; }
 build_fuzzers() { CC=$clang configure_sanitized build-fuzz -Dc_args=-g1 -Dfuzzing=true -Db_sanitize=address,undefined && ninja -C build-fuzz fuzzers; }
-build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=0 && ninja -C build-clang "$sim"; }
+build_clang_sim() { CC=$clang configure build-clang -Dwerror=false -Ddebug=false --optimization=1 && ninja -C build-clang "$sim"; }
 
 build_asan() { # checks that never return compile faster
     configure_sanitized build-asan -Dc_args='-g1 -fno-sanitize-recover=all' -Db_sanitize=address,undefined && ninja -C build-asan meson-test-prereq
@@ -202,24 +205,26 @@ processor_stages() {
     unset ASAN_OPTIONS UBSAN_OPTIONS TSAN_OPTIONS
     stage build-clang build_clang_sim && stage same-trace timeout 900 tests/sim/same_trace.sh build build build-asan build-clang
     stage build-fuzzers build_fuzzers && stage fuzz fuzz_all
+    return 0
 }
 
 # CI runs a newcomer's tests before it builds the earlier releases, so that one of them which needs a release fails there too.
 process_stages() {
     if [ "$mode" = --quick ]; then
         stage processes pytest tests/clients/test_smoke.py
-        return
+        return 0
     fi
     stage processes pytest tests/cluster tests/clients -n 4 --dist loadfile -m 'not slow and not extended'
     [ "$mode" = --all ] || return 0
     stage releases "$python" tests/lib/releases.py "${upgraded_releases[@]}"
     stage processes-slow pytest tests/cluster tests/clients -n 2 --dist loadfile -m 'slow and not extended'
+    return 0
 }
 
-side_by_side() {
+side_by_side() { # each side records its own failures, and fails only if it is killed
     process_stages &
-    (processor_stages)
-    wait $!
+    (processor_stages) || stage processor-side false
+    wait $! || stage process-side false
 }
 
 rm -rf "$logs/running"

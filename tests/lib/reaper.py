@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Kills whatever a process leaves behind, however that process ends.
 
-The reaper is the process's parent and a child subreaper (prctl(2)), so it inherits every orphan, daemons included.
+A reaper is an ancestor of the process and a child subreaper (prctl(2)), so it inherits every orphan, daemons included.
+There are two, one above the other, so that either can clean up when the other is killed.
 As a program, `reaper.py COMMAND...` runs a command in this way and exits with its status."""
 import contextlib
 import ctypes
@@ -11,7 +12,7 @@ import sys
 import time
 from pathlib import Path
 
-PR_SET_CHILD_SUBREAPER = 36
+PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 FORWARDED = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM}
 KILL_SECONDS = 30  # a process that waits for a hung disk cannot be killed
 
@@ -35,10 +36,11 @@ def collect():
 
 
 def wait_for(pid):
-    """Returns the child's exit status as a shell would. A signal from the terminal has reached the child already."""
+    """Returns the child's exit status as a shell would."""
     while pid not in (ended := collect()):
         received = signal.sigwaitinfo({signal.SIGCHLD, *FORWARDED})
-        if received.si_signo in FORWARDED and received.si_code <= 0:  # sent by a process
+        is_from_keyboard = received.si_code > 0 and received.si_signo != signal.SIGHUP  # the child has got it too
+        if received.si_signo in FORWARDED and not is_from_keyboard:
             os.kill(pid, received.si_signo)
     code = os.waitstatus_to_exitcode(ended[pid])
     return code if code >= 0 else 128 - code
@@ -58,18 +60,27 @@ def kill_orphans():
         collect()
 
 
+def prctl(option, value):
+    if ctypes.CDLL(None, use_errno=True).prctl(option, int(value), 0, 0, 0) != 0:
+        raise OSError(ctypes.get_errno(), f'prctl({option}) failed')
+
+
+def become_reaper():
+    """Returns only in a new child."""
+    prctl(PR_SET_CHILD_SUBREAPER, 1)
+    if pid := os.fork():
+        status = wait_for(pid)
+        kill_orphans()
+        os._exit(status)
+
+
 def fork():
-    """Returns in a child, while the caller's process becomes its reaper. Call it before any thread starts."""
-    if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
-        raise OSError(ctypes.get_errno(), 'cannot become a child subreaper')
+    """Returns in a descendant of the caller's process, below two reapers. Call it before any thread starts."""
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD, *FORWARDED})
-    pid = os.fork()
-    if pid == 0:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)
-        return
-    status = wait_for(pid)
-    kill_orphans()
-    os._exit(status)
+    become_reaper()
+    prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
+    become_reaper()
+    signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
 
 if __name__ == '__main__':

@@ -12,6 +12,7 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
@@ -26,6 +27,7 @@ CACHE_SECONDS = 30 * 24 * 3600
 class Check(NamedTuple):
     command: list[str]
     fingerprint: str | None = None  # of all that decides the result; a check without one always runs
+    inputs: Sequence[Path] = ()
 
 
 def git(*args: str) -> list[str]:
@@ -87,7 +89,8 @@ def tidy_checks(files: list[str], build: Path, since: str) -> list[Check]:
         headers = [new_headers[name] for name in read if name in new_headers] if read else list(new_headers.values())
         facts = [linter, entry['command'], headers, [(name, digest(build / name)) for name in read]]
         fingerprint = hashlib.sha256(json.dumps(facts).encode()).hexdigest() if read else None
-        checks.append(Check(['clang-tidy', '--quiet', '-p', str(database), f'--header-filter={"|".join(headers)}', f], fingerprint))
+        command = ['clang-tidy', '--quiet', '-p', str(database), f'--header-filter={"|".join(headers)}', f]
+        checks.append(Check(command, fingerprint, [build / name for name in read]))
     return checks
 
 
@@ -108,7 +111,7 @@ def passes(check: Check) -> bool:
     done = subprocess.run(check.command, cwd=TOP, capture_output=True, text=True)
     if done.returncode != 0:
         print(done.stdout or done.stderr, flush=True)
-    elif check.fingerprint:
+    elif check.fingerprint and all(digest(path) == digest.__wrapped__(path) for path in check.inputs):  # not edited meanwhile
         (CACHE / check.fingerprint).touch()
     return done.returncode == 0
 

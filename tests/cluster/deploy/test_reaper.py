@@ -55,6 +55,13 @@ def test_a_terminated_run_leaves_no_process(tmp_path, options):
     assert [pid for pid in (test, *started) if Path(f'/proc/{pid}').exists()] == []
 
 
+def test_a_killed_run_leaves_no_process(tmp_path):
+    run, test, started = start(tmp_path)
+    run.kill()
+    run.communicate()
+    kraft.wait_for('end of all processes', lambda: not any(Path(f'/proc/{pid}').exists() for pid in (test, *started)), 60)
+
+
 def test_a_command_keeps_its_status_and_loses_its_daemon():
     done = subprocess.run([sys.executable, reaper.__file__, 'sh', '-c', 'setsid sleep 600 >&- & echo $!; exit 3'], stdout=subprocess.PIPE, check=False)
     assert done.returncode == 3
