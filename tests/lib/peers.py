@@ -127,7 +127,7 @@ class Java:
 
     def __init__(self, node):
         classes = kafka.compile_source(os.path.join(kraft.TOP, 'tests', 'clients', 'java', 'ClientPeer.java'), os.path.join(kraft.BUILD, 'java-classes'))
-        self.process = subprocess.Popen(['java', '-Xmx1g', *kafka.JVM, '-cp', f'{classes}:{kafka.classpath()}', 'ClientPeer', node.address],
+        self.process = subprocess.Popen(['java', '-Xmx1g', '-XX:+UseSerialGC', '-cp', f'{classes}:{kafka.classpath()}', 'ClientPeer', node.address],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.folder = tempfile.TemporaryDirectory(prefix='kraft-java-')
 

@@ -125,11 +125,15 @@ def test_a_forced_promotion_fails_until_its_last_copies_can_be_committed(east, w
     west.wait_isr('short', ALL)
     leader = west.wait_leader('short')
     absent = next(node for node in west.nodes if node not in (leader, active_controller(west)))
-    absent.stop()
-    try:
-        east.wait_isr('short', ALL)
+    east.wait_isr('short', ALL)
+    west.wait_partition('short', 'short', state='copying')
+    with kraft.frozen(absent):  # it is still in the ISR, without which the leader would copy nothing
         east.write('short', b'uncommitted')
         until('the copy', lambda: b'uncommitted' in replicated.log_bytes(leader.data, 'short'))
+        absent.process.kill()
+    absent.kill()
+    try:
+        west.wait_isr('short', [node.id for node in west.running()])
         assert west.admin('mirror', 'promote', 'short', '--force', '--wait', '2', check=False).returncode == 1
         west.wait_partition('short', 'short', state='promoting')
         west.admin('topics', 'alter', 'short', '-c', 'min.insync.replicas=2')
