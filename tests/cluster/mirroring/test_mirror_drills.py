@@ -180,7 +180,7 @@ def test_the_old_primarys_share_group_skips_nothing_although_the_offsets_had_to_
     east.write('late-out', *[b'v' * 500_000] * 12)
     with ThreadPoolExecutor() as pool:  # the throttle can hold up the command's last step
         failback = pool.submit(east.admin, 'mirror', 'reverse', 'late', '--yes')
-        wait_listed(west, 'late', 'until late-out-0 has caught up with them')
+        wait_listed(west, 'late', 'has caught up with them')  # it names either topic, since the throttle holds up both
         west.admin('mirror', 'alter', 'late', '--unset', 'throttle')
         failback.result()
     until("the primary's start", lambda: share_start(west, 'late-share') == 2)
